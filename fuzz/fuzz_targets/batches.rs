@@ -1,6 +1,6 @@
-//! Parses arbitrary bytes as batches of all formats: splits, checks, validates as a produce request,
-//! decompresses and reads them. Nothing may panic or use more memory than its limit. Checksums are corrected
-//! first, so that the code behind the check is reached.
+//! Parses arbitrary bytes as batches of all formats: splits, checks, validates as a produce
+//! request, decompresses and reads them. Nothing may panic or use more memory than its limit.
+//! Checksums are corrected first, so that the code behind the check is reached.
 #![no_main]
 
 use bytes::Bytes;

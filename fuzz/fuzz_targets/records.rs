@@ -1,5 +1,6 @@
-//! Decodes arbitrary bytes as every message that logs contain, as framed records, and as keys and values of
-//! coordinators. Nothing may panic, and accepted messages must survive writing and reading.
+//! Decodes arbitrary bytes as every message that logs contain, as framed records, and as keys and
+//! values of coordinators. Nothing may panic, and accepted messages must survive writing and
+//! reading.
 #![no_main]
 
 mod every;

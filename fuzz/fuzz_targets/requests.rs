@@ -1,6 +1,6 @@
-//! Decodes arbitrary bytes as requests: the first two bytes select the API and version, the rest is the body.
-//! All of them are also decoded as a frame. Nothing may panic, and accepted messages must survive writing and
-//! reading.
+//! Decodes arbitrary bytes as requests: the first two bytes select the API and version, the rest is
+//! the body. All of them are also decoded as a frame. Nothing may panic, and accepted messages must
+//! survive writing and reading.
 #![no_main]
 
 mod every;

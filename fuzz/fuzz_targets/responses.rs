@@ -1,5 +1,5 @@
-//! Decodes arbitrary bytes as responses: the first two bytes select the API and version, the rest is the
-//! body. Nothing may panic, and accepted messages must survive writing and reading.
+//! Decodes arbitrary bytes as responses: the first two bytes select the API and version, the rest
+//! is the body. Nothing may panic, and accepted messages must survive writing and reading.
 #![no_main]
 
 mod every;

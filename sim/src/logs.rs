@@ -9,10 +9,12 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::{DefaultGuard, NoSubscriber};
 use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 
-/// Adds what this thread logs at `level` and above to the list of events, until the guard is dropped.
+/// Adds what this thread logs at `level` and above to the list of events, until the guard is
+/// dropped.
 pub fn keep_logs(world: &World, level: Level) -> DefaultGuard {
-    // `tracing` caches whether any thread wants an event. If a thread without a subscriber reaches the event first,
-    // the only subscriber would miss it. A second subscriber makes `tracing` ask all of them
+    // `tracing` caches whether any thread wants an event. If a thread without a subscriber reaches
+    // the event first, the only subscriber would miss it. A second subscriber makes `tracing` ask
+    // all of them
     static SECOND_SUBSCRIBER: OnceLock<Dispatch> = OnceLock::new();
     SECOND_SUBSCRIBER.get_or_init(|| Dispatch::new(NoSubscriber::default()));
     tracing::subscriber::set_default(EventLogger {

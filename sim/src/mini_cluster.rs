@@ -1,6 +1,6 @@
-//! The smallest cluster that uses every part of the simulated world: a leader that appends and acknowledges, two
-//! followers that copy its file, a client, and all kinds of faults. It tests and measures the world itself, without
-//! any code of Milena.
+//! The smallest cluster that uses every part of the simulated world: a leader that appends and
+//! acknowledges, two followers that copy its file, a client, and all kinds of faults. It tests and
+//! measures the world itself, without any code of Milena.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -224,8 +224,9 @@ async fn append_value(
     }
 }
 
-/// Runs the cluster for `seconds` of virtual time under faults, ends with a power loss of the leader, and compares
-/// the logs. Without `fsync` the leader acknowledges values that are not durable.
+/// Runs the cluster for `seconds` of virtual time under faults, ends with a power loss of the
+/// leader, and compares the logs. Without `fsync` the leader acknowledges values that are not
+/// durable.
 pub async fn run_cluster(world: World, seconds: u64, fsync: bool) -> Report {
     let nodes: Vec<Node> = ["n0", "n1", "n2"].map(|name| world.node(name)).into();
     for (index, node) in nodes.iter().enumerate() {

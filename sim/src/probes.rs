@@ -1,6 +1,7 @@
 //! The names of the product's marks and `buggify!` sites that faults and oracles refer to.
 
-/// The site that is a fault. With a short session, lost heartbeats move coordinators faster than a group rebalances.
+/// The site that is a fault. With a short session, lost heartbeats move coordinators faster than a
+/// group rebalances.
 pub(crate) const HEARTBEAT_LEFT_OUT: &str = "heartbeat: one is left out";
 /// The sites that cost a client up to half a second: for a retry, or for a follower's next fetch.
 pub(crate) const DELAYING: [&str; 2] = [

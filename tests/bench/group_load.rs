@@ -1,10 +1,11 @@
-//! Load for the coordinators of groups, with a connection for each member, as real consumers have. It fetches
-//! no records. Run it with `cargo bench -p milena --bench group_load -- ARGUMENTS`:
+//! Load for the coordinators of groups, with a connection for each member, as real consumers have.
+//! It fetches no records. Run it with `cargo bench -p milena --bench group_load -- ARGUMENTS`:
 //!
-//! - `commits HOST:PORT TOPIC CLIENTS SECONDS`: each client commits offsets, one after the other, in its own
-//!   group. Prints the number of acknowledged commits.
-//! - `members HOST:PORT TOPIC GROUPS MEMBERS`: prints the seconds until all members have joined. Then sends
-//!   heartbeats until standard input ends, and prints how many were sent and how many failed.
+//! - `commits HOST:PORT TOPIC CLIENTS SECONDS`: each client commits offsets, one after the other,
+//!   in its own group. Prints the number of acknowledged commits.
+//! - `members HOST:PORT TOPIC GROUPS MEMBERS`: prints the seconds until all members have joined.
+//!   Then sends heartbeats until standard input ends, and prints how many were sent and how many
+//!   failed.
 
 #![allow(
     clippy::disallowed_methods,
@@ -212,7 +213,8 @@ fn subscription(topic: &Str) -> Bytes {
     Bytes::from([&VERSION.to_be_bytes()[..], &value].concat())
 }
 
-/// Runs `clients` that commit. The first commit of each is not counted: it waits for the coordinator.
+/// Runs `clients` that commit. The first commit of each is not counted: it waits for the
+/// coordinator.
 async fn commits(runtime: &Runtime, address: &str, topic: &str, clients: usize, span: Duration) {
     let mut members = Vec::new();
     for number in 0..clients {

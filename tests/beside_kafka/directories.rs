@@ -1,6 +1,7 @@
-//! Exchanges partition directories between Apache Kafka 4.3.1 and our log, in both directions, and checks the
-//! results with Kafka's consumer and `kafka-dump-log`. Needs Java and Maven, so it is not part of the default
-//! tests: `cargo xtask qualify kafka-directories`, or `cargo test -p milena --test beside_kafka directories::`.
+//! Exchanges partition directories between Apache Kafka 4.3.1 and our log, in both directions, and
+//! checks the results with Kafka's consumer and `kafka-dump-log`. Needs Java and Maven, so it is
+//! not part of the default tests: `cargo xtask qualify kafka-directories`, or
+//! `cargo test -p milena --test beside_kafka directories::`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,7 +24,8 @@ const CODECS: [Compression; 5] = [
     Compression::Lz4,
     Compression::Zstd,
 ];
-/// All topics that `Kafka::write` fills. Their records are one second apart, which gives many small segments.
+/// All topics that `Kafka::write` fills. Their records are one second apart, which gives many small
+/// segments.
 const TOPICS: [&str; 7] = [
     "codec-none",
     "codec-gzip",
@@ -216,8 +218,8 @@ async fn append_twenty(ours: &Ours, log: &mut Log, compression: Compression, epo
     }
 }
 
-/// Whether cleaning a log with the records `before` can result in `after`: no new records, and the same value
-/// for each key.
+/// Whether cleaning a log with the records `before` can result in `after`: no new records, and the
+/// same value for each key.
 fn is_cleaned(before: &[String], after: &[&String]) -> bool {
     let mut left = after.iter().peekable();
     for line in before {
@@ -256,9 +258,9 @@ fn only_overwritten_records_and_tombstones_may_be_cleaned() {
     );
 }
 
-/// Opens each of Kafka's directories, reads it, appends to it and closes it. Returns the records that Kafka
-/// must return afterwards. `shown`: the records that Kafka has returned before. If `went_on`, Kafka may have
-/// cleaned the compacted topic since then.
+/// Opens each of Kafka's directories, reads it, appends to it and closes it. Returns the records
+/// that Kafka must return afterwards. `shown`: the records that Kafka has returned before. If
+/// `went_on`, Kafka may have cleaned the compacted topic since then.
 fn take_over(data: &Path, shown: &[String], went_on: bool) -> Vec<String> {
     let host = crate::support::host();
     let runtime = host.runtime();
@@ -309,8 +311,8 @@ fn is_compacted(line: &str) -> bool {
     line.starts_with("compacted\t")
 }
 
-/// Maps each key of the compacted topic to its newest value. A removed tombstone and a remaining one are
-/// equal.
+/// Maps each key of the compacted topic to its newest value. A removed tombstone and a remaining
+/// one are equal.
 fn newest<'a>(lines: impl IntoIterator<Item = &'a String>) -> BTreeMap<&'a str, &'a str> {
     let fields = lines
         .into_iter()
@@ -443,7 +445,8 @@ fn the_directories_of_a_killed_kafka_are_recovered() {
     kafka.write(1);
     kafka.crash();
 
-    // the page cache survives a killed process, so all records exist, but there is no clean shutdown marker
+    // the page cache survives a killed process, so all records exist, but there is no clean
+    // shutdown marker
     let copy = Scratch::new("kafka-killed-copy");
     let status = std::process::Command::new("cp")
         .arg("-a")
@@ -456,8 +459,8 @@ fn the_directories_of_a_killed_kafka_are_recovered() {
     take_over(&copy.path().join("data"), &shown, true);
 }
 
-/// A partition written only by our log: two epochs, several segments, a different codec per batch, and
-/// transactions.
+/// A partition written only by our log: two epochs, several segments, a different codec per batch,
+/// and transactions.
 async fn write_alone(ours: &Ours, topic: &str, id: Uuid) -> Vec<String> {
     let dir = format!("{topic}-0");
     let mut log = Log::create_with(&ours.disk, &ours.points, &dir, id, config())

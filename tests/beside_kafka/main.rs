@@ -1,5 +1,5 @@
-//! Tests beside Apache Kafka and its Java clients. They need Java, Maven and minutes, so only `cargo xtask qualify`
-//! runs them.
+//! Tests beside Apache Kafka and its Java clients. They need Java, Maven and minutes, so only
+//! `cargo xtask qualify` runs them.
 
 #![allow(
     clippy::disallowed_methods,

@@ -1,7 +1,8 @@
-//! A quorum with two voters of Apache Kafka 4.3.1 and one of ours, all of them brokers and controllers. The
-//! active controller is killed: first Kafka's, so that ours takes over, then ours. Topics are created under
-//! both controllers, through both kinds of brokers. Needs Java and Maven, so it is not part of the default
-//! tests: `cargo xtask qualify kafka-quorum`, or `cargo test -p milena --test beside_kafka quorum::`.
+//! A quorum with two voters of Apache Kafka 4.3.1 and one of ours, all of them brokers and
+//! controllers. The active controller is killed: first Kafka's, so that ours takes over, then ours.
+//! Topics are created under both controllers, through both kinds of brokers. Needs Java and Maven,
+//! so it is not part of the default tests: `cargo xtask qualify kafka-quorum`, or
+//! `cargo test -p milena --test beside_kafka quorum::`.
 
 use milena_wire::Str;
 use milena_wire::messages::describe_quorum_request::{
@@ -20,7 +21,8 @@ struct Quorum {
 }
 
 impl Quorum {
-    /// Formats all nodes for the same cluster, Kafka's with Kafka's tool, and starts them, Kafka's first.
+    /// Formats all nodes for the same cluster, Kafka's with Kafka's tool, and starts them, Kafka's
+    /// first.
     fn start() -> Quorum {
         let mut mixed = Mixed::new("mixed", &["broker,controller"; 3], "");
         let id = random_id();
@@ -37,8 +39,8 @@ impl Quorum {
         (0..OURS).for_each(|index| mixed.run(index));
         let mut quorum = Quorum { mixed };
 
-        // a cluster starts with the feature levels of its first leader, and Kafka 4.3 supports fewer than
-        // ours
+        // a cluster starts with the feature levels of its first leader, and Kafka 4.3 supports
+        // fewer than ours
         quorum.leader(&[0, 1]);
         quorum.mixed.cluster.start(&[OURS]);
         quorum

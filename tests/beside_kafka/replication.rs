@@ -1,8 +1,10 @@
-//! A partition with one replica on a broker of Apache Kafka 4.3.1 and one on ours, under Kafka's controller
-//! and under ours. Each broker follows the other, takes over when the other is killed, and returns the
-//! leadership. No acknowledged record is lost, and both have the same bytes. Needs Java, Maven and kcat, so
-//! it is not part of the default tests: `cargo xtask qualify kafka-replication`, or `cargo test -p milena
-//! --test beside_kafka replication::`. KAFKA_VERSION=4.2.1 selects another release.
+//! A partition with one replica on a broker of Apache Kafka 4.3.1 and one on ours, under Kafka's
+//! controller and under ours. Each broker follows the other, takes over when the other is killed,
+//! and returns the leadership. No acknowledged record is lost, and both have the same bytes. Needs
+//! Java, Maven and kcat, so it is not part of the default tests:
+//! `cargo xtask qualify kafka-replication`, or
+//! `cargo test -p milena --test beside_kafka replication::`. KAFKA_VERSION=4.2.1 selects another
+//! release.
 
 use std::fs;
 use std::io::Write;
@@ -95,8 +97,8 @@ impl Pair {
         String::from_utf8(output.stdout).expect("it prints UTF-8")
     }
 
-    /// Whether the partition has this leader and this number of in-sync replicas, according to the broker at
-    /// `via`.
+    /// Whether the partition has this leader and this number of in-sync replicas, according to the
+    /// broker at `via`.
     fn is_led(&self, via: usize, leader: usize, in_sync: usize) -> bool {
         let id = i64::from(self.mixed.cluster.members[leader].id);
         let told = self

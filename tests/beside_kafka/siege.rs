@@ -1,8 +1,9 @@
-//! Runs three `milena serve` processes under load from Java's clients and librdkafka, while leaders,
-//! controllers and followers are killed, frozen, restarted, and cut off from each other if the machine allows
-//! network namespaces. In the end, every consumer has read each record once and in order, and all replicas
-//! have the same bytes. Needs Java, Maven, kcat and several minutes, so it is not part of the default tests:
-//! `cargo xtask qualify siege`, or `cargo test -p milena --test beside_kafka siege::`.
+//! Runs three `milena serve` processes under load from Java's clients and librdkafka, while
+//! leaders, controllers and followers are killed, frozen, restarted, and cut off from each other if
+//! the machine allows network namespaces. In the end, every consumer has read each record once and
+//! in order, and all replicas have the same bytes. Needs Java, Maven, kcat and several minutes, so
+//! it is not part of the default tests: `cargo xtask qualify siege`, or
+//! `cargo test -p milena --test beside_kafka siege::`.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -117,8 +118,8 @@ impl Reader {
         Reader { child, seen, lines }
     }
 
-    /// A consumer that follows a partition during all failures. Unlike librdkafka's, Java's uses fetch
-    /// sessions.
+    /// A consumer that follows a partition during all failures. Unlike librdkafka's, Java's uses
+    /// fetch sessions.
     fn follow(bootstrap: &str, partition: usize) -> Reader {
         if partition % 2 == 1 {
             return Reader::read(bootstrap, partition, i32::MAX as usize);
@@ -221,7 +222,8 @@ impl Siege {
             .join(",")
     }
 
-    /// The node index of a partition's leader, after all replicas of all partitions have joined the ISR.
+    /// The node index of a partition's leader, after all replicas of all partitions have joined the
+    /// ISR.
     fn leader_when_whole(&self, partition: usize) -> usize {
         wait_for("all replicas are in sync", || {
             let told = self
@@ -255,8 +257,8 @@ impl Siege {
         self.mixed.cluster.signal(place, "-CONT");
     }
 
-    /// Cuts the links between `place` and the other nodes, in both directions or only the incoming one.
-    /// Clients can still reach it.
+    /// Cuts the links between `place` and the other nodes, in both directions or only the incoming
+    /// one. Clients can still reach it.
     fn cut_off(&self, place: usize, is_heard: bool) {
         let namespaces = self
             .mixed

@@ -1,7 +1,7 @@
-//! Moves a whole node between Apache Kafka 4.3.1 and ours. `kafka-storage` formats the directory, then ours,
-//! Kafka and ours again run on it, with its metadata log. Each must serve everything that the other has
-//! acknowledged. Needs Java and Maven, so it is not part of the default tests: `cargo xtask qualify
-//! kafka-takeover`, or `cargo test -p milena --test beside_kafka takeover::`.
+//! Moves a whole node between Apache Kafka 4.3.1 and ours. `kafka-storage` formats the directory,
+//! then ours, Kafka and ours again run on it, with its metadata log. Each must serve everything
+//! that the other has acknowledged. Needs Java and Maven, so it is not part of the default tests:
+//! `cargo xtask qualify kafka-takeover`, or `cargo test -p milena --test beside_kafka takeover::`.
 
 use std::io::Write;
 use std::process::{Command, Stdio};

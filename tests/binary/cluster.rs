@@ -1,5 +1,5 @@
-//! Tests of clusters of several `milena serve` processes with property files: the quorum, controllers and
-//! brokers, with kill -9 and with bad input.
+//! Tests of clusters of several `milena serve` processes with property files: the quorum,
+//! controllers and brokers, with kill -9 and with bad input.
 
 use std::fs;
 
@@ -120,8 +120,8 @@ fn three(name: &str) -> Cluster {
     cluster
 }
 
-/// Creates a topic through the node at `index`, and waits until that node knows it. Retries while the quorum
-/// has no leader.
+/// Creates a topic through the node at `index`, and waits until that node knows it. Retries while
+/// the quorum has no leader.
 fn create(cluster: &Cluster, index: usize, topic: &str) {
     wait_for("a topic can be created", || {
         let created = cluster.command(index, &["topic", "create", topic, "--partitions", "3"]);
@@ -548,8 +548,8 @@ fn a_second_controller_with_the_same_id_is_rejected_and_logged_on_both_sides() {
     }
 }
 
-/// Node 1 joins again with a new disk. The settings of the previous node with this id are gone, and its old
-/// disk is not confused with the new one.
+/// Node 1 joins again with a new disk. The settings of the previous node with this id are gone, and
+/// its old disk is not confused with the new one.
 fn comes_back_with_a_new_disk(cluster: &mut Cluster, id: &str) {
     std::fs::remove_dir_all(&cluster.members[0].data).expect("its files are there");
     let formatted = cluster.format(0, &["--cluster-id", id, "--no-initial-controllers"]);

@@ -1,6 +1,6 @@
-//! Tests of several log directories with the real binary and real files: each has its own checkpoints, new
-//! partitions go to the one with the fewest, an unusable directory is skipped, and directories that do not
-//! belong together are rejected without changes.
+//! Tests of several log directories with the real binary and real files: each has its own
+//! checkpoints, new partitions go to the one with the fewest, an unusable directory is skipped, and
+//! directories that do not belong together are rejected without changes.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -509,8 +509,8 @@ fn an_unmounted_disk_is_skipped_and_a_new_one_must_be_formatted() {
     assert!(server.stop().success());
 }
 
-/// Replaces a partition's folder by a file, so that its next segment cannot be created. Returns the path and
-/// that of the moved folder.
+/// Replaces a partition's folder by a file, so that its next segment cannot be created. Returns the
+/// path and that of the moved folder.
 fn break_partition(folder: &Path, partition: usize) -> (PathBuf, PathBuf) {
     let path = folder.join(format!("{TOPIC}-{partition}"));
     let away = folder.with_extension("away");
@@ -642,8 +642,8 @@ fn the_node_stops_with_a_reason_when_the_metadata_directory_fails() {
     assert!(server.stop().success());
 }
 
-/// Unexpected entries are reported, so that an operator who restored a wrong backup notices it. There is one
-/// line per file, whatever the number of partitions.
+/// Unexpected entries are reported, so that an operator who restored a wrong backup notices it.
+/// There is one line per file, whatever the number of partitions.
 #[test]
 fn unexpected_entries_are_reported_once_per_file() {
     const POINTS: &str = "recovery-point-offset-checkpoint";

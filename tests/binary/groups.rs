@@ -1,5 +1,5 @@
-//! Tests of consumer groups with kcat (librdkafka): members read, commit, leave and come back, also while the broker or
-//! another member is killed.
+//! Tests of consumer groups with kcat (librdkafka): members read, commit, leave and come back, also
+//! while the broker or another member is killed.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};

@@ -1,5 +1,5 @@
-//! Tests with kcat (librdkafka): a book is written and read back with every codec, and while the broker is
-//! killed. kcat must be able to read everything that the broker accepts.
+//! Tests with kcat (librdkafka): a book is written and read back with every codec, and while the
+//! broker is killed. kcat must be able to read everything that the broker accepts.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -85,7 +85,8 @@ fn a_book_can_be_written_and_read_with_every_codec() {
         stored.insert(codec, fs::metadata(log).expect("the topic has a log").len());
     }
 
-    // librdkafka silently sends uncompressed data if it believes that the broker does not support a codec
+    // librdkafka silently sends uncompressed data if it believes that the broker does not support a
+    // codec
     for (codec, bytes) in &stored {
         assert!(
             *codec == "none" || bytes * 4 < stored["none"] * 3,
@@ -121,8 +122,8 @@ fn kcat_reads_batches_that_the_broker_has_recompressed() {
             &[&arguments[..], &["--bootstrap", &server.address]].concat(),
         ));
 
-        // kcat sends gzip, but snappy if the topic uses gzip, because the broker would not recompress the
-        // batches
+        // kcat sends gzip, but snappy if the topic uses gzip, because the broker would not
+        // recompress the batches
         let from = if codec == "gzip" { "snappy" } else { "gzip" };
         succeed(kcat(
             &server.address,
@@ -137,8 +138,8 @@ fn kcat_reads_batches_that_the_broker_has_recompressed() {
     assert!(server.stop().success(), "a clean shutdown has exit code 0");
 }
 
-/// Sends the book line by line with kcat, while the broker is killed and restarted several times. Returns the
-/// records of the topic afterwards.
+/// Sends the book line by line with kcat, while the broker is killed and restarted several times.
+/// Returns the records of the topic afterwards.
 fn send_through_kills(name: &str, settings: &[&str]) -> Vec<String> {
     const KILLS: usize = 3;
 
@@ -226,8 +227,8 @@ fn a_plain_producer_loses_no_acknowledged_record_after_kills() {
     );
 }
 
-/// Sends `records` unchanged to partition 0 of `topic`, and returns the error code. It uses Produce version
-/// 8, the last one before flexible versions, without a client id and a transaction.
+/// Sends `records` unchanged to partition 0 of `topic`, and returns the error code. It uses Produce
+/// version 8, the last one before flexible versions, without a client id and a transaction.
 fn produce_raw(stream: &mut TcpStream, topic: &str, records: &[u8]) -> ErrorCode {
     const TO_CODE: usize = 4 + 4 + 2 + 4 + 4;
 
@@ -491,8 +492,8 @@ fn read_committed_consumers_do_not_see_aborted_or_open_transactions() {
             .to_owned()
     };
 
-    // one line, two aborted records with their marker, one committed record with its marker: the open
-    // transaction starts at 6
+    // one line, two aborted records with their marker, one committed record with its marker: the
+    // open transaction starts at 6
     assert_eq!(offset_at("-1", "read_uncommitted"), "t [0] offset 7");
     assert_eq!(offset_at("-1", "read_committed"), "t [0] offset 6");
     let open_at = OPEN_AT.get().to_string();

@@ -1,5 +1,5 @@
-//! Tests of nodes with several listeners: each client gets the addresses of the listener that it uses, and
-//! brokers replicate over the inter-broker listener.
+//! Tests of nodes with several listeners: each client gets the addresses of the listener that it
+//! uses, and brokers replicate over the inter-broker listener.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -15,8 +15,8 @@ use crate::support::{Scratch, Server, host, milena};
 
 const TOPIC: &str = "by-any-listener";
 
-/// The ids and addresses of the brokers for a client of the listener at `address`, from Metadata and from
-/// DescribeCluster.
+/// The ids and addresses of the brokers for a client of the listener at `address`, from Metadata
+/// and from DescribeCluster.
 fn brokers(host: &Host, address: &str) -> Vec<(i32, String)> {
     let (name, port) = address.rsplit_once(':').expect("host:port");
     let port = port.parse().expect("a port");

@@ -1,4 +1,5 @@
-//! Tests of the real binary as a process. They are one program, because each program links the product.
+//! Tests of the real binary as a process. They are one program, because each program links the
+//! product.
 
 #![allow(
     clippy::disallowed_methods,

@@ -1,6 +1,6 @@
-//! Tests of a topic with three replicas on three `milena serve` processes. Records that were acknowledged
-//! with acks=all survive the loss of any node, once and in order, and finally all replicas have the same
-//! bytes. The topic is also moved to other brokers while it is written.
+//! Tests of a topic with three replicas on three `milena serve` processes. Records that were
+//! acknowledged with acks=all survive the loss of any node, once and in order, and finally all
+//! replicas have the same bytes. The topic is also moved to other brokers while it is written.
 
 use std::fs;
 use std::io::Write;

@@ -1,5 +1,5 @@
-//! Tests of `milena serve`: it starts, prints the next steps, stops cleanly and starts again. Bad input gets
-//! a one-line error and a non-zero exit code, and changes nothing on the disk.
+//! Tests of `milena serve`: it starts, prints the next steps, stops cleanly and starts again. Bad
+//! input gets a one-line error and a non-zero exit code, and changes nothing on the disk.
 
 use std::fs;
 use std::io::{ErrorKind, Read, Write};

@@ -1,5 +1,5 @@
-//! Tests that topic settings stored by earlier releases are kept. An unknown or unreadable setting must not
-//! affect the other settings of a topic, or records could be deleted.
+//! Tests that topic settings stored by earlier releases are kept. An unknown or unreadable setting
+//! must not affect the other settings of a topic, or records could be deleted.
 
 use std::io::Write;
 use std::process::Stdio;
@@ -54,8 +54,8 @@ fn read(server: &Server, topic: &str) -> String {
     )
 }
 
-/// Waits until retention has checked every log: a topic with the default retention has lost its records
-/// twice.
+/// Waits until retention has checked every log: a topic with the default retention has lost its
+/// records twice.
 fn until_retention_ran(server: &Server) {
     for _ in 0..2 {
         run(server, &["produce", "inherits"], "soon gone\n");

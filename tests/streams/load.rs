@@ -1,4 +1,5 @@
-//! The input, the applications and the check of `kills.py` and `bench.py`. `Load.java` has the same applications.
+//! The input, the applications and the check of `kills.py` and `bench.py`. `Load.java` has the same
+//! applications.
 //!
 //! ```text
 //! streams_load HOST:PORT fill TOPIC RECORDS KEYS PER_SECOND      numbers from 1, under scattered keys; 0: no limit
@@ -225,7 +226,8 @@ async fn check(client: &Client, records: i64, keys: u64) -> Outcome {
     check_topic(client, &TopicName::new("sums")?, &sums).await
 }
 
-/// Reads until each key has its expected value, and nothing more follows. Each update must be above the last.
+/// Reads until each key has its expected value, and nothing more follows. Each update must be above
+/// the last.
 async fn check_topic(client: &Client, topic: &TopicName, expected: &[i64]) -> Outcome {
     let reader = |partition| client.reader(topic, PartitionIndex(partition), Offset::ZERO);
     let mut readers: Vec<_> = (0..partitions(client, topic).await?).map(reader).collect();

@@ -91,8 +91,8 @@ pub fn host(namespaces: Option<&Namespaces>, index: usize) -> String {
 }
 
 impl Cluster {
-    /// Creates nodes with these roles and their property files. `more` returns additional lines for a node
-    /// id. Ids start at 1.
+    /// Creates nodes with these roles and their property files. `more` returns additional lines for
+    /// a node id. Ids start at 1.
     pub fn new(name: &str, roles: &[&str], more: impl Fn(i32, &[u16]) -> String) -> Cluster {
         Cluster::on(None, name, roles, more)
     }
@@ -208,7 +208,8 @@ impl Cluster {
         }
     }
 
-    /// Starts a node that must be rejected, with these additional options. Returns the one-line error.
+    /// Starts a node that must be rejected, with these additional options. Returns the one-line
+    /// error.
     pub fn refused(&self, index: usize, more: &[&str]) -> String {
         let config = self.members[index].config.to_str().expect("UTF-8");
         let output = milena(&["serve", "--config", config])

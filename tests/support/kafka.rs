@@ -1,6 +1,6 @@
-//! A real Apache Kafka for tests, through the scripts in `tests/peer-kafka`. It is downloaded once with
-//! Maven, runs on loopback ports, and is used with its own tools and clients. Without Java and Maven, a test
-//! fails with a message.
+//! A real Apache Kafka for tests, through the scripts in `tests/peer-kafka`. It is downloaded once
+//! with Maven, runs on loopback ports, and is used with its own tools and clients. Without Java and
+//! Maven, a test fails with a message.
 
 #![allow(dead_code, reason = "each test uses only a part")]
 

@@ -1,5 +1,5 @@
-//! Writes settings into the metadata log of a stopped node that today's controllers would reject, as earlier
-//! releases have stored them.
+//! Writes settings into the metadata log of a stopped node that today's controllers would reject,
+//! as earlier releases have stored them.
 
 #![allow(dead_code, reason = "each test uses only a part")]
 
@@ -17,8 +17,8 @@ use milena_wire::metadata_record::MetadataRecord;
 /// Kafka's number for topics as config resources.
 const TOPIC: i8 = 2;
 
-/// Appends settings of `topic` to the metadata log below `data`. The node must be the only voter; it commits
-/// the records when it starts.
+/// Appends settings of `topic` to the metadata log below `data`. The node must be the only voter;
+/// it commits the records when it starts.
 pub fn store(data: &Path, topic: &str, settings: &[(&str, &str)]) {
     let path = newest_segment(&data.join("__cluster_metadata-0"));
     let (end, epoch) = end(&path);

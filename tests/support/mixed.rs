@@ -1,5 +1,5 @@
-//! Clusters with nodes of Apache Kafka and ours, each with a property file. A test decides for each node
-//! which of the two it starts.
+//! Clusters with nodes of Apache Kafka and ours, each with a property file. A test decides for each
+//! node which of the two it starts.
 
 #![allow(dead_code, reason = "each test uses only a part")]
 

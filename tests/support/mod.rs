@@ -1,5 +1,5 @@
-//! Runs the real binary as a process for tests: starts it, reads its output, kills it and restarts it. It
-//! never waits for a fixed time, only for output or for the end of the process.
+//! Runs the real binary as a process for tests: starts it, reads its output, kills it and restarts
+//! it. It never waits for a fixed time, only for output or for the end of the process.
 
 #![allow(dead_code, reason = "each test uses only a part")]
 
@@ -83,8 +83,9 @@ pub fn milena(arguments: &[&str]) -> Command {
 
 /// A host for a client inside the test.
 pub fn host() -> Host {
-    // A new host installs a panic hook that aborts the process. A failing test must unwind instead, so that its
-    // servers are stopped and the other tests go on. Two tests at once could put back each other's hooks.
+    // A new host installs a panic hook that aborts the process. A failing test must unwind instead,
+    // so that its servers are stopped and the other tests go on. Two tests at once could put back
+    // each other's hooks.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
 
@@ -97,8 +98,8 @@ pub fn host() -> Host {
 /// Lets the system choose a free port.
 pub const ANY_PORT: u16 = 0;
 
-/// Tests choose ports below the system's ephemeral range, so that neither an outgoing connection nor a
-/// listener on [`ANY_PORT`] can take a chosen port before it is used.
+/// Tests choose ports below the system's ephemeral range, so that neither an outgoing connection
+/// nor a listener on [`ANY_PORT`] can take a chosen port before it is used.
 const PORTS: std::ops::Range<u32> = 10_000..20_000;
 
 /// A free port that no other test uses. It is even, and the next port is reserved too.

@@ -1,6 +1,6 @@
-//! Network namespaces, one per node, with a separate link between each pair that can be cut in one or both
-//! directions. The test itself can reach all of them. They are created with ip(8) and tc(8) if that is
-//! allowed, and removed when dropped.
+//! Network namespaces, one per node, with a separate link between each pair that can be cut in one
+//! or both directions. The test itself can reach all of them. They are created with ip(8) and tc(8)
+//! if that is allowed, and removed when dropped.
 
 #![allow(dead_code, reason = "each test uses only a part")]
 

@@ -1,6 +1,7 @@
-//! Compares Milena's codec with the `kafka-protocol` crate, for every request and response, on valid and
-//! corrupt input. Both must accept the same input and write the same bytes. Every difference must be
-//! explained by a row of `disagreements.toml`, and every row must still be needed.
+//! Compares Milena's codec with the `kafka-protocol` crate, for every request and response, on
+//! valid and corrupt input. Both must accept the same input and write the same bytes. Every
+//! difference must be explained by a row of `disagreements.toml`, and every row must still be
+//! needed.
 //!
 //! `MILENA_DIFFERENTIAL_ROUNDS` sets the number of inputs for each version of each message.
 
@@ -30,8 +31,8 @@ const THEY_LACK: [&str; 4] = [
     "UnregisterController",
 ];
 
-/// The default number of inputs for each version of each message. It is enough to need every row of the
-/// table.
+/// The default number of inputs for each version of each message. It is enough to need every row of
+/// the table.
 const ROUNDS: u64 = 3_000;
 
 enum Theirs {
@@ -91,7 +92,8 @@ fn place_of<M: Message>(
         DecodeProblem::Truncated { .. } if error.details().field.ends_with(".tags") => {
             " by what a tag announces"
         }
-        // with more bytes after the input, the error stays the same if the end of a tagged field caused it
+        // with more bytes after the input, the error stays the same if the end of a tagged field
+        // caused it
         DecodeProblem::Truncated { .. }
         | DecodeProblem::ArrayTooLong { .. }
         | DecodeProblem::TooManyTags { .. } => {
@@ -115,8 +117,8 @@ fn place_of<M: Message>(
     }
 }
 
-/// Added to the number of unread bytes for a message with a tag above 31 bits, so that the table can name
-/// this case.
+/// Added to the number of unread bytes for a message with a tag above 31 bits, so that the table
+/// can name this case.
 const HUGE_TAG: usize = 1 << 40;
 
 /// Whether `message` has an unknown tag above 31 bits. The debug text contains all unknown tags.

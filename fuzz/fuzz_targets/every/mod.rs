@@ -1,5 +1,5 @@
-//! Decodes bytes as a message that is selected by number. The memory in use must never exceed the budget for
-//! the input's size.
+//! Decodes bytes as a message that is selected by number. The memory in use must never exceed the
+//! budget for the input's size.
 
 use bytes::Bytes;
 use milena_meter::{Meter, cost};
@@ -11,7 +11,8 @@ use milena_wire::{
 #[global_allocator]
 static METER: Meter = Meter;
 
-/// Runs `decode` on inputs of the sizes `frames`, and checks that its memory stays within their budget.
+/// Runs `decode` on inputs of the sizes `frames`, and checks that its memory stays within their
+/// budget.
 pub fn within_budget<T>(frames: &[usize], decode: impl FnOnce() -> T) -> T {
     let (decoded, cost) = cost(decode);
     let limit: usize = frames

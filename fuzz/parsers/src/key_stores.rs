@@ -8,7 +8,8 @@ pub fn run(input: &[u8]) {
         return;
     }
 
-    // Without a password, neither the MAC of PKCS12 nor the checksum of JKS keeps a changed file from the parser.
+    // Without a password, neither the MAC of PKCS12 nor the checksum of JKS keeps a changed file
+    // from the parser.
     milena_tls::open_untrusted(input, None);
     milena_tls::open_untrusted(input, Some(PASSWORD));
 }

@@ -1,5 +1,6 @@
-//! Fuzz targets for the parsers of our own that read users' text and files. No input may cause a panic, and some
-//! targets check more. They are one program, so that it links once: `MILENA_FUZZ_TARGET` names the target.
+//! Fuzz targets for the parsers of our own that read users' text and files. No input may cause a
+//! panic, and some targets check more. They are one program, so that it links once:
+//! `MILENA_FUZZ_TARGET` names the target.
 #![no_main]
 
 mod avro;

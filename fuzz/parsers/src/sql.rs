@@ -21,8 +21,8 @@ pub fn run(input: &[u8]) {
         Err(error) => _ = error.to_string(),
     }
 
-    // Casts and functions have parsers too: of numbers, times, zones, JSON paths and URLs. Binding runs them on
-    // constants, with a low limit on its work.
+    // Casts and functions have parsers too: of numbers, times, zones, JSON paths and URLs. Binding
+    // runs them on constants, with a low limit on its work.
     if let Ok(expression) = parse_expression(text, &context) {
         _ = Scope::default().bind(&expression);
     }

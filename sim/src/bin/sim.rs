@@ -2,13 +2,14 @@
 
 use std::process::ExitCode;
 
-/// A run allocates about a million times on its own thread. The system's allocator would take a tenth of its time.
+/// A run allocates about a million times on its own thread. The system's allocator would take a
+/// tenth of its time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // A panic of the simulated product is a result, which is caught, saved and shrunk. This is no compile error,
-    // so that the whole workspace can be built with the profile of `milena`.
+    // A panic of the simulated product is a result, which is caught, saved and shrunk. This is no
+    // compile error, so that the whole workspace can be built with the profile of `milena`.
     if cfg!(panic = "abort") {
         eprintln!(
             "error: this simulator was built with `panic = \"abort\"` and cannot catch panics; \

@@ -1,5 +1,5 @@
-//! Saves a failure as a file: the plan, preceded by the message of the check, the seed, the commit and the command
-//! that replays it.
+//! Saves a failure as a file: the plan, preceded by the message of the check, the seed, the commit
+//! and the command that replays it.
 
 use std::fs;
 use std::io;

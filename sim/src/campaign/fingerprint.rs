@@ -1,5 +1,5 @@
-//! The fingerprint of a failure: the rule and the message without numbers that differ from run to run. Failures of
-//! the same kind have the same fingerprint.
+//! The fingerprint of a failure: the rule and the message without numbers that differ from run to
+//! run. Failures of the same kind have the same fingerprint.
 
 use milena_world::digest;
 
@@ -16,8 +16,8 @@ pub fn fingerprint(rule: &str, message: &str) -> String {
     format!("{:08x}", digest(text.as_bytes()) >> 32)
 }
 
-/// `message` without what differs from run to run: numbers, times, ids, lists, and everything after the first line
-/// or `;`, where messages describe circumstances.
+/// `message` without what differs from run to run: numbers, times, ids, lists, and everything after
+/// the first line or `;`, where messages describe circumstances.
 pub fn normal(message: &str) -> String {
     let message = message.split(['\n', ';']).next().unwrap_or_default();
     let mut out = String::new();

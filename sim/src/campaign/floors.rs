@@ -1,5 +1,5 @@
-//! Floors: how often a campaign must have reached something, so that a run without failures means something. They
-//! are in `sim/floors.toml`.
+//! Floors: how often a campaign must have reached something, so that a run without failures means
+//! something. They are in `sim/floors.toml`.
 
 use super::{Settings, Tally};
 
@@ -24,9 +24,9 @@ impl Floor {
     }
 }
 
-/// Compares `tally` with the floors in `settings`. `[per-run]` has averages. `[runs-per-1000]` and, for long
-/// campaigns, `[runs-per-10000]` have numbers of runs in which something happened at all. Campaigns of several
-/// nodes have their own sections.
+/// Compares `tally` with the floors in `settings`. `[per-run]` has averages. `[runs-per-1000]` and,
+/// for long campaigns, `[runs-per-10000]` have numbers of runs in which something happened at all.
+/// Campaigns of several nodes have their own sections.
 pub fn check(settings: &Settings, tally: &Tally, nodes: u16) -> Vec<Floor> {
     let runs = tally.runs;
     let of = |section: &str| {

@@ -1,5 +1,5 @@
-//! Runs many plans in worker processes, sums up what happened in them, and saves their failures. Nothing here may
-//! change a run while it goes on.
+//! Runs many plans in worker processes, sums up what happened in them, and saves their failures.
+//! Nothing here may change a run while it goes on.
 
 mod failure;
 mod fingerprint;

@@ -1,5 +1,6 @@
-//! Runs plans in worker processes, a few at a time. A run that hangs is ended, and one that dies takes only its
-//! worker with it; both count as failures. Results do not depend on which worker ran what.
+//! Runs plans in worker processes, a few at a time. A run that hangs is ended, and one that dies
+//! takes only its worker with it; both count as failures. Results do not depend on which worker ran
+//! what.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
@@ -12,11 +13,12 @@ use std::time::Duration;
 
 use super::{Report, Request};
 
-/// After this much real time a run is considered hung. Runs that loop are ended earlier by their number of polls,
-/// which is the same on every machine. This limit is for a poll that never returns.
+/// After this much real time a run is considered hung. Runs that loop are ended earlier by their
+/// number of polls, which is the same on every machine. This limit is for a poll that never
+/// returns.
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// Settings that keep a worker's memory from run to run. Each run is a new thread, and returning its pages to the
-/// system took an eighth of the time.
+/// Settings that keep a worker's memory from run to run. Each run is a new thread, and returning
+/// its pages to the system took an eighth of the time.
 const MALLOC: [(&str, &str); 4] = [
     ("MALLOC_ARENA_MAX", "1"),
     ("MALLOC_TOP_PAD_", "67108864"),
@@ -68,9 +70,9 @@ impl Pool {
         self.lanes.len()
     }
 
-    /// Runs the requests of `work` in order. `take` gets each report with its number, in the order in which runs
-    /// end. Once it returns false no new run begins, but those under way are still reported. So at the end every
-    /// request before the last reported one has been reported.
+    /// Runs the requests of `work` in order. `take` gets each report with its number, in the order
+    /// in which runs end. Once it returns false no new run begins, but those under way are still
+    /// reported. So at the end every request before the last reported one has been reported.
     pub fn run(
         &mut self,
         work: impl Iterator<Item = Request> + Send,
@@ -140,7 +142,8 @@ impl Pool {
 }
 
 impl Drop for Pool {
-    /// Waits for the workers, so that none outlives the campaign and their CPU time counts as its own.
+    /// Waits for the workers, so that none outlives the campaign and their CPU time counts as its
+    /// own.
     fn drop(&mut self) {
         for mut lane in self.lanes.drain(..).flatten() {
             // an idle worker has nothing to save, and may have ended already

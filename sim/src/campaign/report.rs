@@ -1,5 +1,5 @@
-//! The result of a run in a form that is passed between processes: its sums, and what is needed to save a failure.
-//! It does not contain the events of the run.
+//! The result of a run in a form that is passed between processes: its sums, and what is needed to
+//! save a failure. It does not contain the events of the run.
 
 use std::collections::BTreeMap;
 
@@ -67,8 +67,8 @@ impl Request {
 /// How a run failed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Broken {
-    /// The broken rule: an oracle's id, or `panic`, `deadlock`, `time-limit`, `spin`, `double-run`, `hang`, `died`
-    /// or `out-of-memory`.
+    /// The broken rule: an oracle's id, or `panic`, `deadlock`, `time-limit`, `spin`, `double-run`,
+    /// `hang`, `died` or `out-of-memory`.
     pub rule: String,
     /// A digest that is equal for failures of the same kind.
     pub fingerprint: String,

@@ -1,5 +1,5 @@
-//! Reads the part of TOML that floors and planted bugs use: `key = value` in sections, with quoted strings, whole
-//! numbers, lists of strings on one line, and comments.
+//! Reads the part of TOML that floors and planted bugs use: `key = value` in sections, with quoted
+//! strings, whole numbers, lists of strings on one line, and comments.
 
 use std::collections::BTreeMap;
 

@@ -11,7 +11,8 @@ pub struct Tally {
     pub runs: u64,
     /// The longest wait of a client in milliseconds, and its seed.
     pub longest_stall: Option<(u64, u64)>,
-    /// The wait with the longest part that no fault explains: that part in milliseconds, the wait, and its seed.
+    /// The wait with the longest part that no fault explains: that part in milliseconds, the wait,
+    /// and its seed.
     pub least_explained: Option<((u64, String), u64)>,
     sums: BTreeMap<String, (u64, u64)>,
 }

@@ -1,5 +1,5 @@
-//! A worker process: it reads one request per line and writes one report per line, until its input ends. A run that
-//! hangs, uses all memory or aborts affects only its own process.
+//! A worker process: it reads one request per line and writes one report per line, until its input
+//! ends. A run that hangs, uses all memory or aborts affects only its own process.
 
 use std::io::{self, BufRead, Write};
 

@@ -1,5 +1,5 @@
-//! Checks that a record would survive a power loss at this moment: all bytes of its batch are durable, in a file
-//! whose name is durable.
+//! Checks that a record would survive a power loss at this moment: all bytes of its batch are
+//! durable, in a file whose name is durable.
 
 use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader, Limits};

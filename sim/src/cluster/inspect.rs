@@ -36,8 +36,8 @@ impl Cluster {
         Some(broker.snapshot().await)
     }
 
-    /// The nodes that have replicas of `tp` according to the metadata, in order. `None` if that is unknown or
-    /// changes.
+    /// The nodes that have replicas of `tp` according to the metadata, in order. `None` if that is
+    /// unknown or changes.
     pub async fn replica_nodes(&self, tp: PlanPartition) -> Option<Vec<usize>> {
         self.of_partition(tp, |partition| partition.replicas.clone())
             .await
@@ -86,7 +86,8 @@ impl Cluster {
         usize::try_from(partition.leader?.get() - 1).ok()
     }
 
-    /// A replica of this node that is in another log directory than the metadata says, as a sentence.
+    /// A replica of this node that is in another log directory than the metadata says, as a
+    /// sentence.
     pub async fn misplaced(&self) -> Option<String> {
         let snapshot = self.snapshot().await?;
         let node = NodeId(i32::from(self.index) + 1);
@@ -110,8 +111,8 @@ impl Cluster {
         })
     }
 
-    /// Whether this node leads `tp` and no other replica can get into the ISR, because a record is corrupted
-    /// that only the leader has.
+    /// Whether this node leads `tp` and no other replica can get into the ISR, because a record is
+    /// corrupted that only the leader has.
     pub(crate) async fn blocks_isr(&self, tp: PlanPartition) -> bool {
         let Some(snapshot) = self.snapshot().await else {
             return false;
@@ -154,9 +155,9 @@ impl Cluster {
         brokers.into_iter().all(|broker| broker.is_settled())
     }
 
-    /// The partitions without a leader of topics that were created under faults, according to a node that serves.
-    /// It may be unknown whether such a log was created. Records acknowledged there are still compared with what is
-    /// read at the end.
+    /// The partitions without a leader of topics that were created under faults, according to a
+    /// node that serves. It may be unknown whether such a log was created. Records acknowledged
+    /// there are still compared with what is read at the end.
     pub(crate) async fn new_leaderless_partitions(&self) -> Vec<PlanPartition> {
         let Some(serving) = self.members().find(|member| member.running().is_some()) else {
             return Vec::new();
@@ -192,8 +193,8 @@ impl Cluster {
         found
     }
 
-    /// The broker's own high watermark of `tp`, if it is the only node and leads now. A new leader's high
-    /// watermark may be lower than the one that its predecessor reported (KIP-207).
+    /// The broker's own high watermark of `tp`, if it is the only node and leads now. A new
+    /// leader's high watermark may be lower than the one that its predecessor reported (KIP-207).
     pub async fn high_watermark(&self, tp: PlanPartition) -> Option<Offset> {
         if self.plan.nodes > 1 {
             return None;

@@ -1,4 +1,5 @@
-//! Reads the files of a partition's log on a node's disks: its batches, leader epochs, start and end.
+//! Reads the files of a partition's log on a node's disks: its batches, leader epochs, start and
+//! end.
 
 use std::collections::BTreeSet;
 
@@ -32,8 +33,8 @@ pub(crate) fn report_stopped_epochs(cluster: &Cluster, served: &[PlanPartition])
     }
 }
 
-/// Whether all replicas of `tp` end at the same offset. A log that retention emptied still has the name of its
-/// last segment.
+/// Whether all replicas of `tp` end at the same offset. A log that retention emptied still has the
+/// name of its last segment.
 pub(crate) fn have_equal_ends(cluster: &Cluster, tp: PlanPartition) -> bool {
     let end = |member: Cluster| {
         let disk = member.disk_of(tp);

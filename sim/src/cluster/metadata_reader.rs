@@ -1,5 +1,6 @@
-//! Reads the metadata log together with every process, and reports to oracles what that process read: batches,
-//! snapshots compared with the batches that they replace, leaders, and the resulting metadata.
+//! Reads the metadata log together with every process, and reports to oracles what that process
+//! read: batches, snapshots compared with the batches that they replace, leaders, and the resulting
+//! metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -41,7 +42,8 @@ pub(crate) struct ReadCounts {
 }
 
 impl MetadataReader {
-    /// Reads the same metadata log as `process`, a host and the number of its start, for as long as it lives.
+    /// Reads the same metadata log as `process`, a host and the number of its start, for as long as
+    /// it lives.
     pub(crate) fn follow(
         &self,
         world: &World,
@@ -204,8 +206,8 @@ impl MetadataReader {
     }
 }
 
-/// The high watermark and the voters of `metalog`, if the record of these is committed. `led` is an epoch in which it has
-/// raised the high watermark as the leader.
+/// The high watermark and the voters of `metalog`, if the record of these is committed. `led` is an
+/// epoch in which it has raised the high watermark as the leader.
 fn committed(metalog: &MetaLog, led: Option<LeaderEpoch>) -> Option<Observation> {
     let end = metalog.high_watermark()?.offset();
     let in_force = metalog.voters()?;

@@ -1,6 +1,6 @@
-//! The simulated cluster: its nodes, the supervisor that restarts them, and access to their state for oracles. The
-//! supervisor restarts a node whenever it is down, as systemd would, and must not help it in any other way. Each
-//! value of `Cluster` acts on one of the nodes.
+//! The simulated cluster: its nodes, the supervisor that restarts them, and access to their state
+//! for oracles. The supervisor restarts a node whenever it is down, as systemd would, and must not
+//! help it in any other way. Each value of `Cluster` acts on one of the nodes.
 
 mod durable_record;
 mod inspect;
@@ -57,8 +57,8 @@ const RESTART: Duration = Duration::from_millis(100);
 pub struct Cluster {
     /// The world.
     pub world: World,
-    /// The node that this value acts on. It is the first, except for [`Cluster::members`] and faults that name
-    /// another.
+    /// The node that this value acts on. It is the first, except for [`Cluster::members`] and
+    /// faults that name another.
     pub node: Node,
     /// Its number, from 0.
     index: u16,
@@ -225,12 +225,13 @@ impl Cluster {
         !self.lock().more_than_records
     }
 
-    /// Compares the recovery points on a disk with its batches: all of them, or only those that changed.
+    /// Compares the recovery points on a disk with its batches: all of them, or only those that
+    /// changed.
     fn check_recovery_points(&self, index: u16, all: bool) {
         let disk = self.disk_at(index);
 
-        // if another disk has a copy of the log too, one of them is set aside and its recovery point is removed
-        // later
+        // if another disk has a copy of the log too, one of them is set aside and its recovery
+        // point is removed later
         let others = (0..self.plan.disks).filter(|other| *other != index);
         let elsewhere = others.flat_map(|other| self.disk_at(other).durable_names(""));
         let gone = self.moved.iter().cloned().chain(elsewhere).collect();
@@ -307,9 +308,10 @@ impl Cluster {
         (0..self.plan.disks).map(|index| self.disk_at(index))
     }
 
-    /// This node's disk with the log of `tp`, or the first disk if it has none. If two disks have one, for
-    /// example because a disk was missing and the replica started again on another, it is the disk that the node
-    /// serves from or last served from. If it never served the partition, it is the disk with the longer log.
+    /// This node's disk with the log of `tp`, or the first disk if it has none. If two disks have
+    /// one, for example because a disk was missing and the replica started again on another, it is
+    /// the disk that the node serves from or last served from. If it never served the partition, it
+    /// is the disk with the longer log.
     pub fn disk_of(&self, tp: PlanPartition) -> DiskControl {
         let dir = tp.to_string();
 
@@ -352,9 +354,9 @@ impl Cluster {
         self.plan.nodes == 1 || self.disk_of(tp).is_populated(&tp.to_string())
     }
 
-    /// Checks that the record of `payload` is at `offset` on the disks of at least `min.insync.replicas` nodes. A
-    /// disk that was replaced since the record was `sent` counts as well, because the record may have been
-    /// committed before.
+    /// Checks that the record of `payload` is at `offset` on the disks of at least
+    /// `min.insync.replicas` nodes. A disk that was replaced since the record was `sent` counts as
+    /// well, because the record may have been committed before.
     pub(crate) fn is_on_enough_disks(
         &self,
         payload: Payload,
@@ -492,8 +494,8 @@ impl Cluster {
         self.ended(end);
     }
 
-    /// The cluster id with which this node is formatted before it starts. That happens to new disks, and with
-    /// several nodes until the node has run.
+    /// The cluster id with which this node is formatted before it starts. That happens to new
+    /// disks, and with several nodes until the node has run.
     fn cluster_to_format(&self) -> Option<String> {
         // after the repair, disks that could not be formatted at first are formatted as well
         let is_new = |disk: DiskControl| disk.contents(META_PROPERTIES).is_none();
@@ -657,8 +659,9 @@ impl Cluster {
         })
     }
 
-    /// Breaks a client machine forever, so that [`Cluster::heal`] does not repair it. `how` is `dead`, `dark`
-    /// (without power), `mute`, `deaf` or `slow`. Client 0 is never broken, since it must make progress.
+    /// Breaks a client machine forever, so that [`Cluster::heal`] does not repair it. `how` is
+    /// `dead`, `dark` (without power), `mute`, `deaf` or `slow`. Client 0 is never broken, since it
+    /// must make progress.
     pub fn break_forever(&self, index: i64, how: &str) {
         let client = self.client(index);
         let index =
@@ -715,7 +718,8 @@ impl Cluster {
         self.lock().broken_clients.contains_key(&index)
     }
 
-    /// Repairs all faults except machines that are broken forever. The supervisor restarts the nodes.
+    /// Repairs all faults except machines that are broken forever. The supervisor restarts the
+    /// nodes.
     pub fn heal(&self) {
         self.lock().healed = true;
         self.world.heal_all();

@@ -1,5 +1,5 @@
-//! The recovery points that would survive a power loss, and the end of each log on the durable disk content. It
-//! never looks at the page cache or at what a node knows.
+//! The recovery points that would survive a power loss, and the end of each log on the durable disk
+//! content. It never looks at the page cache or at what a node knows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,9 +17,9 @@ use crate::plan::topics::RECREATED_TOPICS;
 /// The length of a batch before its records.
 const BATCH_HEADER: usize = 61;
 
-/// The durable recovery points by directory; empty if the file is missing or unreadable. Deleted logs are left out,
-/// because their directory is renamed before its recovery point is removed, and so are logs that may have moved to
-/// other nodes or disks.
+/// The durable recovery points by directory; empty if the file is missing or unreadable. Deleted
+/// logs are left out, because their directory is renamed before its recovery point is removed, and
+/// so are logs that may have moved to other nodes or disks.
 pub(crate) fn durable_claims(
     disk: &DiskControl,
     gone: &BTreeSet<String>,
@@ -55,9 +55,9 @@ fn is_reborn(dir: &str) -> bool {
     topic.is_some_and(|topic| topic >= RECREATED_TOPICS)
 }
 
-/// The segments of a log. The result of a compaction counts instead of the segments that it replaces, and segments
-/// below the durable log start do not count, since their deletion may not be durable. Opening the log finishes
-/// both.
+/// The segments of a log. The result of a compaction counts instead of the segments that it
+/// replaces, and segments below the durable log start do not count, since their deletion may not be
+/// durable. Opening the log finishes both.
 fn segments(disk: &DiskControl, dir: &str) -> Vec<(Offset, String)> {
     let names = disk.durable_names(dir);
     let mut segments: BTreeMap<Offset, String> = BTreeMap::new();
@@ -79,7 +79,8 @@ fn segments(disk: &DiskControl, dir: &str) -> Vec<(Offset, String)> {
     segments[below..].to_vec()
 }
 
-/// The durable end of the log in `dir`: complete batches without a gap. Segments of a compacted log may have gaps.
+/// The durable end of the log in `dir`: complete batches without a gap. Segments of a compacted log
+/// may have gaps.
 pub(super) fn durable_end(disk: &DiskControl, dir: &str, is_compacted: bool) -> Offset {
     let segments = segments(disk, dir);
     let mut end = segments.first().map_or(Offset::ZERO, |(base, _)| *base);
@@ -130,7 +131,8 @@ fn end_of(bytes: &[u8], base: Offset, may_have_holes: bool) -> (Offset, bool) {
     (end, true)
 }
 
-/// A file of `tp` and a bit in it that belongs to records of a batch below `point`. `which` selects the bit.
+/// A file of `tp` and a bit in it that belongs to records of a batch below `point`. `which` selects
+/// the bit.
 pub(crate) fn records_below(
     disk: &DiskControl,
     tp: PlanPartition,

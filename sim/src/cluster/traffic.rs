@@ -1,5 +1,6 @@
-//! Reads the requests to controllers on the wire, so that checks and faults do not depend on what a node knows of itself:
-//! the epochs, votes and fetch offsets that nodes name, and their AlterPartition requests.
+//! Reads the requests to controllers on the wire, so that checks and faults do not depend on what a
+//! node knows of itself: the epochs, votes and fetch offsets that nodes name, and their
+//! AlterPartition requests.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -86,8 +87,8 @@ fn id_of(machine: &Node) -> Option<NodeId> {
 struct Reader {
     traffic: Traffic,
     world: World,
-    /// The Vote requests without a response, by connection and correlation id: their version, and their candidate unless
-    /// it is a pre-vote.
+    /// The Vote requests without a response, by connection and correlation id: their version, and
+    /// their candidate unless it is a pre-vote.
     votes: BTreeMap<(u64, i32), (i16, Option<NodeId>)>,
     /// What was reported last of each node, which is not reported again.
     said: BTreeMap<NodeId, (u64, Ballot)>,

@@ -1,4 +1,5 @@
-//! `sim registry`, `sim connect`, `sim streams` and `sim security`: run seeds of such a world, one after the other.
+//! `sim registry`, `sim connect`, `sim streams` and `sim security`: run seeds of such a world, one
+//! after the other.
 
 use std::time::Duration;
 

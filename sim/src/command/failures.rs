@@ -145,8 +145,8 @@ mod tests {
 
     const AT: Duration = Duration::from_millis(1_250);
 
-    /// The report of a small plan whose run ended with `failure`. Its hash is fixed, so that no change of the world
-    /// changes the snapshots.
+    /// The report of a small plan whose run ended with `failure`. Its hash is fixed, so that no
+    /// change of the world changes the snapshots.
     fn report(seed: u64, failure: Option<Failure>) -> Report {
         let text = format!(
             "milena-plan form=2\nworld seed={seed}\ntopic\nproducer records=3\nfault at_us=900 kind=power down_us=5000"

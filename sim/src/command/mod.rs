@@ -1,4 +1,5 @@
-//! The command line: `run`, `hunt`, `replay`, `shrink`, `scenario`, `museum`, `oracles`. It only parses and prints.
+//! The command line: `run`, `hunt`, `replay`, `shrink`, `scenario`, `museum`, `oracles`. It only
+//! parses and prints.
 
 /// `println!` for commands. A closed pipe is no error; a full disk is.
 macro_rules! say {

@@ -1,4 +1,5 @@
-//! `sim museum`: plants each known bug and measures how soon it is found, or only checks that the patches still apply.
+//! `sim museum`: plants each known bug and measures how soon it is found, or only checks that the
+//! patches still apply.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +16,8 @@ use crate::museum::{
     measure_families, page, planted_bugs, shrunk_file, simulator, sources,
 };
 
-/// `--check` plants only bugs with at most this median, so that it takes about a minute, most of it for building.
+/// `--check` plants only bugs with at most this median, so that it takes about a minute, most of it
+/// for building.
 const MEDIAN_MAX: u64 = 100;
 
 /// Plant known bugs.
@@ -100,7 +102,8 @@ pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
     Ok(good)
 }
 
-/// Checks that all patches apply, and that a few bugs are found: those in recently changed crates first.
+/// Checks that all patches apply, and that a few bugs are found: those in recently changed crates
+/// first.
 fn check_some(museum: &Museum, root: &Path, bugs: &[PlantedBug]) -> Result<bool, Problem> {
     let mut good = true;
     for bug in bugs {

@@ -45,7 +45,8 @@ impl ProgressBar {
         self.bar.set_message(message.into());
     }
 
-    /// Prints a line above the bar immediately, so that it is seen even if the command is interrupted.
+    /// Prints a line above the bar immediately, so that it is seen even if the command is
+    /// interrupted.
     pub(super) fn note(&self, text: impl Display) {
         self.bar.suspend(|| eprintln!("{text}"));
     }
@@ -56,7 +57,8 @@ impl ProgressBar {
     }
 }
 
-/// Prints a line. A closed pipe is ignored; any other error ends the program, since the result would be lost.
+/// Prints a line. A closed pipe is ignored; any other error ends the program, since the result
+/// would be lost.
 pub(super) fn print_line(text: fmt::Arguments<'_>) {
     match writeln!(stdout(), "{text}") {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {

@@ -1,5 +1,5 @@
-//! `sim replay`: runs a plan again and shows it as lines in fixed columns, step by step, or as a page, with the
-//! nodes' logs and the cause of each event.
+//! `sim replay`: runs a plan again and shows it as lines in fixed columns, step by step, or as a
+//! page, with the nodes' logs and the cause of each event.
 
 use std::io::{BufWriter, Write, stdin, stdout};
 use std::path::{Path, PathBuf};
@@ -43,7 +43,8 @@ pub(super) struct Replay {
     /// Only events on these nodes: n1, c0, world.
     #[arg(long, value_delimiter = ',')]
     node: Vec<String>,
-    /// Only these kinds or layers of events: story (the default), wire, disk, replica, log, engine, all.
+    /// Only these kinds or layers of events: story (the default), wire, disk, replica, log, engine,
+    /// all.
     #[arg(long, value_delimiter = ',')]
     kind: Vec<String>,
     /// Only events about this topic or partition: t0, t0-1.

@@ -1,4 +1,5 @@
-//! `sim run`: runs seeds, prints failures with the command that replays each, the table of sums, and the floors.
+//! `sim run`: runs seeds, prints failures with the command that replays each, the table of sums,
+//! and the floors.
 
 use std::fs;
 
@@ -30,8 +31,8 @@ pub(super) struct Run {
     /// The number of nodes of a cluster.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
-    /// Run only the control plane of several nodes, under more faults: topics are created and deleted, and there
-    /// are no records.
+    /// Run only the control plane of several nodes, under more faults: topics are created and
+    /// deleted, and there are no records.
     #[arg(long, conflicts_with_all = ["jobs", "floors", "only", "twice", "json", "all"])]
     control: bool,
     /// How many seeds run at a time [default: the number of cores]

@@ -1,4 +1,5 @@
-//! `sim scenario`: runs scenarios and compares the output of their commands with their files, or updates the files.
+//! `sim scenario`: runs scenarios and compares the output of their commands with their files, or
+//! updates the files.
 
 use std::fs;
 use std::path::{Path, PathBuf};

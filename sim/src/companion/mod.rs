@@ -1,5 +1,5 @@
-//! Runs without a plan, on a cluster with the faults of `control_plane`: the Schema Registry, Connect, Streams, and
-//! clients that must log in. This file has what they share.
+//! Runs without a plan, on a cluster with the faults of `control_plane`: the Schema Registry,
+//! Connect, Streams, and clients that must log in. This file has what they share.
 
 pub mod connect;
 pub mod registry;

@@ -1,5 +1,5 @@
-//! Clients that create and delete topics and get producer ids through any broker, and the comparison of brokers
-//! with what these clients were told.
+//! Clients that create and delete topics and get producer ids through any broker, and the
+//! comparison of brokers with what these clients were told.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -121,7 +121,8 @@ impl Client {
                 self.is_shown(connection, &name, Some(reported.topic_id))
                     .await?;
             }
-            // a broker repeats a request to the controller if it does not know whether it was received
+            // a broker repeats a request to the controller if it does not know whether it was
+            // received
             Some(ErrorCode::TopicAlreadyExists) => self.known.learn(&name, Fate::Made(None)),
             _ => self.known.unanswered(),
         }
@@ -211,8 +212,8 @@ impl Client {
     }
 }
 
-/// Checks that every broker comes to show what clients were told, that all show the same, and that each can create
-/// a topic.
+/// Checks that every broker comes to show what clients were told, that all show the same, and that
+/// each can create a topic.
 pub(super) async fn check_brokers(nodes: &Nodes, known: &KnownState, patience: Duration) {
     let machine = nodes.world.node("c0");
     let runtime = machine.runtime().expect("nothing happens to clients");

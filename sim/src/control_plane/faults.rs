@@ -1,5 +1,5 @@
-//! Faults of processes, machines, links and clocks, several at a time. Disks are correct, except that a power loss
-//! takes unsynced data.
+//! Faults of processes, machines, links and clocks, several at a time. Disks are correct, except
+//! that a power loss takes unsynced data.
 
 use std::time::Duration;
 
@@ -36,7 +36,8 @@ pub(crate) async fn inject_faults(nodes: &Nodes, span: Duration) -> u64 {
     }
 }
 
-/// From now on, until clients stop, strikes some nodes right after a vote, a change of voters or a truncation.
+/// From now on, until clients stop, strikes some nodes right after a vote, a change of voters or a
+/// truncation.
 pub(super) fn aim(nodes: &Nodes, known: &KnownState) {
     for (_, mark) in MOMENTS {
         let this = nodes.clone();

@@ -1,5 +1,6 @@
-//! What clients were told, which must stay true: a created topic exists with its id, a deleted topic never comes
-//! back, and a producer id is given out once. A request without a result may have had an effect or not.
+//! What clients were told, which must stay true: a created topic exists with its id, a deleted
+//! topic never comes back, and a producer id is given out once. A request without a result may have
+//! had an effect or not.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,6 +1,7 @@
-//! The control plane of several nodes under faults: the leader of the metadata quorum, the content of the metadata
-//! log, and the topics and producer ids that clients are told about. A seed draws roles, faults and requests during
-//! the run. No records are written; that is tested by plans of several nodes (`run`).
+//! The control plane of several nodes under faults: the leader of the metadata quorum, the content
+//! of the metadata log, and the topics and producer ids that clients are told about. A seed draws
+//! roles, faults and requests during the run. No records are written; that is tested by plans of
+//! several nodes (`run`).
 
 mod clients;
 pub(crate) mod faults;

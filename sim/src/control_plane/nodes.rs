@@ -1,5 +1,5 @@
-//! The nodes and their supervisor, which restarts every node that is down, as systemd would. No node may end by
-//! itself, since no fault here is a reason for it.
+//! The nodes and their supervisor, which restarts every node that is down, as systemd would. No
+//! node may end by itself, since no fault here is a reason for it.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -256,8 +256,8 @@ impl Nodes {
         state.serves.is_none() && state.down_until <= self.world.now() + Duration::from_secs(1)
     }
 
-    /// The end of the metadata by which the broker at `host` must decide from now on: what it shows, and at least
-    /// what was committed before it started.
+    /// The end of the metadata by which the broker at `host` must decide from now on: what it
+    /// shows, and at least what was committed before it started.
     pub(crate) fn known_by(&self, host: &str) -> Offset {
         let state = self.state_of(host);
         state.shown().max(state.committed_at_start)

@@ -1,5 +1,5 @@
-//! Moves the groups of a seed to the consumer protocol (KIP-848): all their members, or some, so that groups migrate in
-//! both directions as members come and go.
+//! Moves the groups of a seed to the consumer protocol (KIP-848): all their members, or some, so
+//! that groups migrate in both directions as members come and go.
 
 use milena_world::{Salt, Stream};
 

@@ -1,6 +1,6 @@
-//! The consumer groups of a seed: when their members live and what happens to them, clients that commit offsets
-//! without being members, and the settings of group coordinators. All of it has one random stream and is added to a
-//! complete plan, so that seeds without groups stay as they are.
+//! The consumer groups of a seed: when their members live and what happens to them, clients that
+//! commit offsets without being members, and the settings of group coordinators. All of it has one
+//! random stream and is added to a complete plan, so that seeds without groups stay as they are.
 
 use milena_world::{Ratio, Salt, Stream};
 

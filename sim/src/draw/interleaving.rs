@@ -1,6 +1,6 @@
-//! Seeds for races between the tasks of one node: every entry into shared state yields or is preempted, and a consumer
-//! fetches without a pause at the end of a partition that is written. So something happens between any two reads of the
-//! same state (KAFKA-9807).
+//! Seeds for races between the tasks of one node: every entry into shared state yields or is
+//! preempted, and a consumer fetches without a pause at the end of a partition that is written. So
+//! something happens between any two reads of the same state (KAFKA-9807).
 
 use milena_world::{Ratio, Salt, Stream};
 

@@ -1,5 +1,6 @@
-//! Draws a plan from a seed by swarm testing: first which fault families it has, about half of them, then how
-//! strong each is. Bugs hide if every fault is always present, and also if all are weak.
+//! Draws a plan from a seed by swarm testing: first which fault families it has, about half of
+//! them, then how strong each is. Bugs hide if every fault is always present, and also if all are
+//! weak.
 
 mod consumer_groups;
 mod groups;
@@ -35,7 +36,8 @@ const RETAINED: Ratio = Ratio::new(1, 4);
 const SEVERAL_DISKS: Ratio = Ratio::new(1, 4);
 /// The most log directories.
 const DISKS_MAX: u64 = 3;
-/// The share of fault families that a seed has. A few seeds have few, since other faults could hide a bug.
+/// The share of fault families that a seed has. A few seeds have few, since other faults could hide
+/// a bug.
 const DENSITIES: &[Ratio] = &[
     Ratio::new(1, 6),
     Ratio::new(1, 3),
@@ -59,8 +61,8 @@ pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
     with_transactions(with_groups(with_interleaving(plan)))
 }
 
-/// The plan of `seed` with faults of `families` only, all of which it has. The last restart is also limited to
-/// them, and no `buggify!` site fires. It shows what these families find alone.
+/// The plan of `seed` with faults of `families` only, all of which it has. The last restart is also
+/// limited to them, and no `buggify!` site fires. It shows what these families find alone.
 pub fn draw_with(seed: u64, nodes: u16, families: &[String]) -> Plan {
     let plan = draw_of(seed, nodes, Some(families));
     let plan = with_transactions(with_groups(if nodes == 1 { plan } else { spread(plan) }));
@@ -150,8 +152,8 @@ fn pick(random: &mut Stream, of: &[u64]) -> u64 {
     of[random.below(of.len() as u64) as usize]
 }
 
-/// The window of connections, with its own random stream. With a small one a client that does not read soon blocks
-/// its peer.
+/// The window of connections, with its own random stream. With a small one a client that does not
+/// read soon blocks its peer.
 fn window_bytes(seed: u64) -> u32 {
     let mut random = Stream::new(seed, Salt::Config, "window");
     pick(
@@ -167,8 +169,9 @@ const HEARTBEAT_TAKES_MS: u64 = 100;
 fn knobs(random: &mut Stream, auto_partitions: u16, nodes: u16) -> Args {
     let heartbeat_ms = pick(random, &[20, 100, 1_000, 2_000]);
 
-    // A heartbeat takes a round trip and a commit. With a shorter session a healthy node would be fenced again and
-    // again. A fetch that waits longer than a session for `min_bytes` never gets a reply with records, as in Kafka.
+    // A heartbeat takes a round trip and a commit. With a shorter session a healthy node would be
+    // fenced again and again. A fetch that waits longer than a session for `min_bytes` never gets a
+    // reply with records, as in Kafka.
     let session_ms = (heartbeat_ms * pick(random, &[2, 3, 9]))
         .max(heartbeat_ms + HEARTBEAT_TAKES_MS * u64::from(nodes));
     let mut args = Args::new()
@@ -292,7 +295,8 @@ fn snapshots(seed: u64, knobs: &mut [Args]) {
     }
 }
 
-/// How long records may stay unsynced in topics that acknowledge them before. It has its own random stream.
+/// How long records may stay unsynced in topics that acknowledge them before. It has its own random
+/// stream.
 fn flush_times(seed: u64, topics: &mut [Topic]) {
     let mut random = Stream::new(seed, Salt::Config, "flush.ms");
     for topic in topics.iter_mut().filter(|topic| !topic.is_durable()) {
@@ -334,8 +338,9 @@ fn deletion(seed: u64, knobs: &mut [Args], topics: &mut [Topic]) {
     }
 }
 
-/// The number of log directories, and which of them each fault affects, with its own random stream. Either all
-/// faults affect the same one, or each any of them, since one fault may reveal the damage of another.
+/// The number of log directories, and which of them each fault affects, with its own random stream.
+/// Either all faults affect the same one, or each any of them, since one fault may reveal the
+/// damage of another.
 fn disks(seed: u64, faults: Vec<Fault>) -> (u16, Vec<Fault>) {
     let mut random = Stream::new(seed, Salt::Faults, "disks");
     if !random.chance(SEVERAL_DISKS) {
@@ -369,7 +374,8 @@ fn producer(random: &mut Stream, of: &Load) -> Producer {
     let mode = Mode::ALL[random.below(Mode::ALL.len() as u64) as usize];
     let records = random.between(20, 800 / of.count);
 
-    // sends fill the fault phase: one pause after `burst` sends, which lasts half of the longest pause on average
+    // sends fill the fault phase: one pause after `burst` sends, which lasts half of the longest
+    // pause on average
     let burst = pick(random, &[1, 1, 4, 30]);
     let pause_us = of.safety_ms * 1_000 * burst * 2 / records * pick(random, &[1, 2, 3]) / 3;
     Producer {
@@ -398,7 +404,8 @@ fn readers(random: &mut Stream, clients: u16, topics: u64) -> Vec<Reader> {
             topic: random.below(topics) as u16,
             kind: ReaderKind::ALL[random.below(ReaderKind::ALL.len() as u64) as usize],
             max_bytes,
-            // a consumer that asks for as much as it accepts always waits, since the next batch may not fit
+            // a consumer that asks for as much as it accepts always waits, since the next batch may
+            // not fit
             min_bytes: (pick(random, &[1, 1, 1_000]) as i32)
                 .min(max_bytes / 10)
                 .max(1),
@@ -410,8 +417,8 @@ fn readers(random: &mut Stream, clients: u16, topics: u64) -> Vec<Reader> {
     readers
 }
 
-/// The operations of clients beside producing and consuming. Each is in every third seed and has its own random
-/// stream.
+/// The operations of clients beside producing and consuming. Each is in every third seed and has
+/// its own random stream.
 fn acts(seed: u64, safety_ms: u64, clients: u16) -> Vec<Act> {
     let mut acts = Vec::new();
     for operation in OPERATIONS {
@@ -436,8 +443,8 @@ fn acts(seed: u64, safety_ms: u64, clients: u16) -> Vec<Act> {
 
 /// The family with which a seed goes beyond the promises.
 fn beyond(random: &mut Stream, nodes: u16) -> &'static str {
-    // several nodes only survive corruption below the recovery point. At the end of a log it looks like a torn
-    // tail, and a node that begins with such a log may be elected
+    // several nodes only survive corruption below the recovery point. At the end of a log it looks
+    // like a torn tail, and a node that begins with such a log may be elected
     let is_possible =
         |name: &str| nodes == 1 || [replaced_disk::NAME, rot_vouched::NAME].contains(&name);
     let weight = |family: &&crate::fault::Family| match family.chance {
@@ -454,9 +461,9 @@ fn beyond(random: &mut Stream, nodes: u16) -> &'static str {
     picked.expect("weights add up").name
 }
 
-/// The faults of a seed. First it is drawn whether the seed goes beyond the promises and how many families it has.
-/// Each family has its own random stream, so that a new family does not change the others. `only` limits the faults
-/// to these families.
+/// The faults of a seed. First it is drawn whether the seed goes beyond the promises and how many
+/// families it has. Each family has its own random stream, so that a new family does not change the
+/// others. `only` limits the faults to these families.
 fn faults(
     seed: u64,
     random: &mut Stream,

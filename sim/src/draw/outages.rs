@@ -1,5 +1,6 @@
-//! Seeds of several nodes whose only faults are long outages, each of one node or one link. Other faults follow each other
-//! so closely that they explain most stalls; here the rest of the cluster must go on for many seconds.
+//! Seeds of several nodes whose only faults are long outages, each of one node or one link. Other
+//! faults follow each other so closely that they explain most stalls; here the rest of the cluster
+//! must go on for many seconds.
 
 use milena_world::{Ratio, Salt, Stream};
 
@@ -16,7 +17,8 @@ pub(super) fn has_long_outages(seed: u64, nodes: u16) -> bool {
     nodes > 2 && Stream::new(seed, Salt::Faults, "long outages").chance(LONG_OUTAGES)
 }
 
-/// Replaces the faults of the plan if its seed is such. Timeouts become short, since the bounds of stalls include them.
+/// Replaces the faults of the plan if its seed is such. Timeouts become short, since the bounds of
+/// stalls include them.
 pub(super) fn with_long_outages(mut plan: Plan) -> Plan {
     if !has_long_outages(plan.seed, plan.nodes) {
         return plan;

@@ -1,5 +1,5 @@
-//! Turns a plan that was drawn for one node into one for several: decides which node each fault affects, and leaves
-//! out what is not promised or possible with several nodes.
+//! Turns a plan that was drawn for one node into one for several: decides which node each fault
+//! affects, and leaves out what is not promised or possible with several nodes.
 
 use milena_world::{Ratio, Salt, Stream};
 
@@ -32,7 +32,8 @@ const AGREED: [&str; 2] = ["broker.heartbeat.interval.ms", "broker.session.timeo
 pub(super) fn spread(mut plan: Plan) -> Plan {
     let mut random = Stream::new(plan.seed, Salt::Faults, "nodes");
 
-    // either all faults affect one node, or each any of them, since one fault may reveal the damage of another
+    // either all faults affect one node, or each any of them, since one fault may reveal the damage
+    // of another
     let only = (random.below(4) == 0).then(|| random.below(u64::from(plan.nodes)) as u16);
     let faults = std::mem::take(&mut plan.faults);
     plan.faults = faults
@@ -79,8 +80,8 @@ pub(super) fn spread(mut plan: Plan) -> Plan {
     plan
 }
 
-/// Usually limits corruption to one node, so that the others have all data, and lets nodes search for corrupted
-/// data.
+/// Usually limits corruption to one node, so that the others have all data, and lets nodes search
+/// for corrupted data.
 fn corrupt_one_node(plan: &mut Plan) {
     let mut random = Stream::new(plan.seed, Salt::Faults, "rot at one");
     let node = random.below(u64::from(plan.nodes)) as u16;
@@ -113,8 +114,8 @@ fn corrupt_one_node(plan: &mut Plan) {
     }
 }
 
-/// In some plans the last replica in the ISR may acknowledge alone. Then every disk is needed, so none is lost or
-/// corrupted.
+/// In some plans the last replica in the ISR may acknowledge alone. Then every disk is needed, so
+/// none is lost or corrupted.
 fn lone_acks(plan: &mut Plan) {
     plan.lone_acks = Stream::new(plan.seed, Salt::Config, "min.insync.replicas").chance(LONE_ACKS);
     if plan.lone_acks {

@@ -1,5 +1,6 @@
-//! The transactions of a seed: the lives of their producers, and the settings of coordinators. All of it has one random
-//! stream and is added to a complete plan, so that other seeds stay as they are.
+//! The transactions of a seed: the lives of their producers, and the settings of coordinators. All
+//! of it has one random stream and is added to a complete plan, so that other seeds stay as they
+//! are.
 
 use milena_world::{Ratio, Salt, Stream};
 
@@ -7,7 +8,8 @@ use crate::plan::transactions::{PRODUCER, REQUESTS, RESEND, SETUP};
 use crate::plan::{Act, Args, Plan};
 use crate::workload::Work;
 
-/// How many of the seeds without consumer groups have transactions. With both, a run would take too long.
+/// How many of the seeds without consumer groups have transactions. With both, a run would take too
+/// long.
 const TRANSACTIONS: Ratio = Ratio::new(1, 4);
 /// The most processes with one transactional id.
 const LIVES_MAX: u64 = 4;

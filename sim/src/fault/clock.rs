@@ -14,12 +14,12 @@ fn machine(cluster: &Cluster, args: &Args) -> Node {
     }
 }
 
-/// The most milliseconds that several jumps together may move a clock. Two machines then differ by less than
-/// `message.timestamp.after.max.ms`, an hour.
+/// The most milliseconds that several jumps together may move a clock. Two machines then differ by
+/// less than `message.timestamp.after.max.ms`, an hour.
 const AHEAD_MAX_MS: i64 = 1_200_000;
 
-/// By how much a clock moves that is `ahead` already and is to jump by `by`. A single jump is never reduced, but
-/// several do not add up beyond the limit.
+/// By how much a clock moves that is `ahead` already and is to jump by `by`. A single jump is never
+/// reduced, but several do not add up beyond the limit.
 fn bounded(ahead: i64, by: i64) -> i64 {
     let most = AHEAD_MAX_MS.max(by.saturating_abs());
     ahead

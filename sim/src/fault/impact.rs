@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::plan::{DataLoss, Fault};
 
-/// The longest time until a sender retransmits what a blocked link held back, with some round trips.
+/// The longest time until a sender retransmits what a blocked link held back, with some round
+/// trips.
 pub(crate) const RETRANSMISSION: Duration = Duration::from_secs(2);
 /// The longest time for a segment that is lost again and again.
 const LOSSES: Duration = Duration::from_secs(13);
@@ -12,14 +13,16 @@ const LOSSES: Duration = Duration::from_secs(13);
 /// How a fault may delay clients.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Impact {
-    /// Not at all, or by taking a node or a link out, which is seen when it happens. It may be too short to be seen; then
-    /// it delays everything by at most this time.
+    /// Not at all, or by taking a node or a link out, which is seen when it happens. It may be too
+    /// short to be seen; then it delays everything by at most this time.
     Brief(Duration),
     /// A wall clock jumps, so that transactions may time out later.
     Clock,
-    /// This client machine is affected while the fault lasts and for so long afterwards; `None`: forever.
+    /// This client machine is affected while the fault lasts and for so long afterwards; `None`:
+    /// forever.
     Client(i64, Option<Duration>),
-    /// The node is slow but not gone, and acks=all waits for it: while the fault lasts and for so long afterwards.
+    /// The node is slow but not gone, and acks=all waits for it: while the fault lasts and for so
+    /// long afterwards.
     Slow(Duration),
     /// A disk of the node may fail at any time from now on, and stays out of service.
     Disk,

@@ -1,6 +1,7 @@
-//! Faults. A fault is a value with a time and belongs to a family. A family is one file: it draws faults for a seed
-//! and implements them. A fault ends by itself, and everything is repaired at the end of the fault phase. Faults
-//! must not depend on the state of the system under test, except that some wait for the moment at which they strike.
+//! Faults. A fault is a value with a time and belongs to a family. A family is one file: it draws
+//! faults for a seed and implements them. A fault ends by itself, and everything is repaired at the
+//! end of the fault phase. Faults must not depend on the state of the system under test, except
+//! that some wait for the moment at which they strike.
 
 mod clock;
 pub(crate) mod disk;
@@ -19,7 +20,8 @@ use crate::plan::{Args, DataLoss, Fault, PlanError};
 
 /// A family of faults. A seed uses all of it or nothing.
 pub struct Family {
-    /// Its name in tables and floors. Its random stream is derived from the name, so renaming changes the faults.
+    /// Its name in tables and floors. Its random stream is derived from the name, so renaming
+    /// changes the faults.
     pub name: &'static str,
     /// What happens, for tables.
     pub what: &'static str,
@@ -40,8 +42,8 @@ pub enum Chance {
     Usual,
     /// The same, for seeds of several nodes only.
     Between,
-    /// Only in seeds that go beyond the promises. Each of them uses one such family, so that effects can be told
-    /// apart; this is the weight of the family.
+    /// Only in seeds that go beyond the promises. Each of them uses one such family, so that
+    /// effects can be told apart; this is the weight of the family.
     Beyond(u64),
 }
 
@@ -55,8 +57,8 @@ pub struct Kind {
     pub words: &'static [(&'static str, &'static [&'static str])],
     /// The data that it may destroy.
     pub data_loss: DataLoss,
-    /// Whether something stays out of service after the fault until the node is restarted, as Kafka documents it
-    /// for log directories.
+    /// Whether something stays out of service after the fault until the node is restarted, as Kafka
+    /// documents it for log directories.
     pub needs_restart: bool,
     /// Whether it affects one of the node's disks. `disk=` names it if it is not the first.
     pub affects_disk: bool,
@@ -148,9 +150,10 @@ impl Fault {
         between.any(|family| family.kinds.iter().any(|kind| kind.name == self.kind))
     }
 
-    /// Whether it is possible with this number of nodes. Without its first disk, which has the metadata log, a node
-    /// does not start, and a single node would begin a new cluster. A voter that forgot its vote may vote twice,
-    /// unless its new disk makes it another voter (KIP-853), which a static list of voters cannot express.
+    /// Whether it is possible with this number of nodes. Without its first disk, which has the
+    /// metadata log, a node does not start, and a single node would begin a new cluster. A voter
+    /// that forgot its vote may vote twice, unless its new disk makes it another voter (KIP-853),
+    /// which a static list of voters cannot express.
     pub(crate) fn is_possible(&self, nodes: u16) -> bool {
         let needs_the_rest = self.kind == disk::unmounted_disk::NAME
             || (nodes > 1 && self.kind == disk::replaced_disk::NAME);

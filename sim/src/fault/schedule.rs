@@ -40,8 +40,8 @@ impl FaultSchedule<'_> {
         self.random.below(self.duration_us)
     }
 
-    /// A random span in microseconds. Its magnitude is drawn first, so that short and long spans are equally
-    /// frequent.
+    /// A random span in microseconds. Its magnitude is drawn first, so that short and long spans
+    /// are equally frequent.
     pub fn span(&mut self, low_us: u64, high_us: u64) -> u64 {
         let magnitudes = (high_us / low_us.max(1)).max(1).ilog2();
         let high = low_us << self.random.between(0, u64::from(magnitudes));
@@ -58,8 +58,8 @@ impl FaultSchedule<'_> {
         self.random.below(u64::from(self.nodes))
     }
 
-    /// Adds crashes at any time, some of them right after the start, when the directory is formatted, and some soon
-    /// after another crash, during recovery.
+    /// Adds crashes at any time, some of them right after the start, when the directory is
+    /// formatted, and some soon after another crash, during recovery.
     pub(super) fn add_crashes(&mut self, kind: &str) {
         for _ in 0..self.times() {
             let mut at = match self.random.below(5) {

@@ -1,6 +1,6 @@
-//! The page `docs/guarantees.md`: guarantees with the checks and planted bugs of each, what each check promises and
-//! when it holds, fault families and client operations. All of it comes from the code, and an entry without a
-//! counterpart is an error.
+//! The page `docs/guarantees.md`: guarantees with the checks and planted bugs of each, what each
+//! check promises and when it holds, fault families and client operations. All of it comes from the
+//! code, and an entry without a counterpart is an error.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

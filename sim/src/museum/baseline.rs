@@ -1,5 +1,6 @@
-//! Which seeds pass without a planted bug. All planted bugs use the same ranges of seeds, so results are kept under
-//! cargo's target directory and used again. They are valid for one commit only.
+//! Which seeds pass without a planted bug. All planted bugs use the same ranges of seeds, so
+//! results are kept under cargo's target directory and used again. They are valid for one commit
+//! only.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -51,9 +52,10 @@ impl Baseline {
     }
 }
 
-/// Runs `seeds` with the sources as they are at `commit`, without the bug. The inner error names a seed that fails the
-/// bug's check anyway, so that the check does not prove the bug. A seed that fails another check first is run again for
-/// this check alone. `report` gets how many seeds are done, of how many.
+/// Runs `seeds` with the sources as they are at `commit`, without the bug. The inner error names a
+/// seed that fails the bug's check anyway, so that the check does not prove the bug. A seed that
+/// fails another check first is run again for this check alone. `report` gets how many seeds are
+/// done, of how many.
 pub(super) fn passes(
     (root, commit): (&Path, &str),
     bug: &PlantedBug,

@@ -1,5 +1,5 @@
-//! A copy of the sources with a planted bug: patched, built, its unit tests run. The sources themselves are never
-//! changed, and the copy never keeps a bug.
+//! A copy of the sources with a planted bug: patched, built, its unit tests run. The sources
+//! themselves are never changed, and the copy never keeps a bug.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -11,8 +11,8 @@ use milena_world::digest;
 
 use super::{PlantedBug, git};
 
-/// Where planted bugs are built, under cargo's target directory. It stays from one bug to the next, so that only the
-/// changed crates and those above them are built again.
+/// Where planted bugs are built, under cargo's target directory. It stays from one bug to the next,
+/// so that only the changed crates and those above them are built again.
 const FOLDER: &str = "museum";
 
 pub(super) fn folder(root: &Path) -> PathBuf {
@@ -37,7 +37,8 @@ pub fn plant(root: &Path, bug: &PlantedBug) -> Result<PatchedCopy, String> {
     Ok(PatchedCopy { folder, tree })
 }
 
-/// The simulator with `bug` in it, built from the sources at `commit`, or kept from an earlier call.
+/// The simulator with `bug` in it, built from the sources at `commit`, or kept from an earlier
+/// call.
 pub fn simulator(root: &Path, bug: &PlantedBug, commit: &str) -> Result<PathBuf, String> {
     let built = folder(root).join("built").join(&bug.id);
     let kept = built.join(format!(
@@ -85,8 +86,8 @@ impl PatchedCopy {
             command.env("CARGO_BUILD_BUILD_DIR", target);
         }
 
-        // cargo names what it builds of a workspace by the paths within it. With the same profile the next build of the
-        // sources would use the copy's crates, with the bug in them
+        // cargo names what it builds of a workspace by the paths within it. With the same profile
+        // the next build of the sources would use the copy's crates, with the bug in them
         command
             .env("CARGO_PROFILE_DEV_DEBUG", "none")
             .env("CARGO_PROFILE_CAMPAIGN_DEBUG", "none");
@@ -140,8 +141,8 @@ fn package_of(folder: &str) -> Option<String> {
     })
 }
 
-/// Makes `tree` equal to the sources, except for ignored files. Files that are equal are not written, so that cargo
-/// builds only what a patch changed.
+/// Makes `tree` equal to the sources, except for ignored files. Files that are equal are not
+/// written, so that cargo builds only what a patch changed.
 fn copy_sources(root: &Path, tree: &Path) -> Result<(), String> {
     let options = [
         "ls-files",

@@ -1,5 +1,5 @@
-//! Which fault families are needed to find a planted bug: it is searched with these families only, and again with each
-//! of them left out.
+//! Which fault families are needed to find a planted bug: it is searched with these families only,
+//! and again with each of them left out.
 
 use std::path::Path;
 
@@ -11,10 +11,12 @@ use crate::fault::FAMILIES;
 
 /// In how many ranges of seeds each set of families is tried. They follow all other ranges.
 const TRIED: u64 = 5;
-/// With a family left out, a range is as long as the longest search with it took, and at least this long.
+/// With a family left out, a range is as long as the longest search with it took, and at least this
+/// long.
 const WITHOUT_MIN: u64 = 30;
 
-/// The sets of families that `bug.toml` lists: each a string of family names with spaces between them.
+/// The sets of families that `bug.toml` lists: each a string of family names with spaces between
+/// them.
 pub(super) fn sets(listed: &[String]) -> Result<Vec<Vec<String>>, String> {
     let mut sets = Vec::new();
     for text in listed {

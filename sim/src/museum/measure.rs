@@ -1,5 +1,5 @@
-//! Measures after how many seeds a planted bug is found, over fixed ranges of seeds, and whether the same seeds pass
-//! without the bug. This is slow, so the record is saved after every range.
+//! Measures after how many seeds a planted bug is found, over fixed ranges of seeds, and whether
+//! the same seeds pass without the bug. This is slow, so the record is saved after every range.
 
 use std::fs;
 use std::path::Path;
@@ -12,8 +12,8 @@ use crate::shrink::{Limits, shrink};
 
 /// The most runs for shrinking a failure.
 const SHRINK_RUNS: u64 = 1_500;
-/// How many ranges are explored. They follow those of the measurement, so that the length of a range is chosen by other
-/// seeds than it is measured with.
+/// How many ranges are explored. They follow those of the measurement, so that the length of a
+/// range is chosen by other seeds than it is measured with.
 pub const EXPLORED: u64 = 5;
 
 /// The progress of a measurement.
@@ -26,7 +26,8 @@ pub enum Progress<'a> {
     Range(&'a Record),
 }
 
-/// The runs that search for `bug` in `count` seeds from `from` on. `families` limits the faults to these families.
+/// The runs that search for `bug` in `count` seeds from `from` on. `families` limits the faults to
+/// these families.
 fn requests(
     bug: &PlantedBug,
     (from, count): (u64, u64),
@@ -95,8 +96,8 @@ pub fn find(root: &Path, bug: &PlantedBug, commit: &str, jobs: usize) -> Result<
     Ok(format!("found after {seeds} seeds: {message}"))
 }
 
-/// Searches for `bug` in ranges of `count` seeds that the measurement does not use. Returns after how many seeds it was
-/// found in each, which helps to choose `seeds` in `bug.toml`.
+/// Searches for `bug` in ranges of `count` seeds that the measurement does not use. Returns after
+/// how many seeds it was found in each, which helps to choose `seeds` in `bug.toml`.
 pub fn explore(
     root: &Path,
     bug: &PlantedBug,
@@ -117,7 +118,8 @@ pub fn explore(
     Ok(all)
 }
 
-/// Measures `bug` at `commit` in at most `most` more ranges, and continues an interrupted measurement.
+/// Measures `bug` at `commit` in at most `most` more ranges, and continues an interrupted
+/// measurement.
 pub fn measure(
     root: &Path,
     bug: &PlantedBug,

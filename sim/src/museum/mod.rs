@@ -1,5 +1,5 @@
-//! Planted bugs: each is a patch that brings a known bug back, and the check that must find it. Patches are applied to
-//! a copy of the sources, never to the sources.
+//! Planted bugs: each is a patch that brings a known bug back, and the check that must find it.
+//! Patches are applied to a copy of the sources, never to the sources.
 
 mod baseline;
 mod copy;
@@ -138,8 +138,8 @@ pub fn changed_files(root: &Path) -> Result<BTreeSet<String>, String> {
     Ok(changed.lines().map(str::to_owned).collect())
 }
 
-/// The last commit that changed what a measurement depends on, with a `+` if there are changes since. Records and pages
-/// are not part of it, since each measurement changes them.
+/// The last commit that changed what a measurement depends on, with a `+` if there are changes
+/// since. Records and pages are not part of it, since each measurement changes them.
 pub fn sources(root: &Path) -> Result<String, String> {
     const SOURCES: [&str; 8] = [
         "--",

@@ -1,7 +1,7 @@
-//! The format in which a bug is planted: lines to replace, without line numbers. A block starts with `in FOLDER`. Lines
-//! that start with a space or `-` must stand in this order in exactly one place of the folder's sources; `-` removes a
-//! line, `+` adds one. Indentation, comments and empty lines are ignored, so that a patch survives edits nearby and files
-//! that are moved.
+//! The format in which a bug is planted: lines to replace, without line numbers. A block starts
+//! with `in FOLDER`. Lines that start with a space or `-` must stand in this order in exactly one
+//! place of the folder's sources; `-` removes a line, `+` adds one. Indentation, comments and empty
+//! lines are ignored, so that a patch survives edits nearby and files that are moved.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,5 +1,5 @@
-//! The measurements of a planted bug, kept beside it. They are saved while they are made, so that an interrupted
-//! measurement continues where it stopped.
+//! The measurements of a planted bug, kept beside it. They are saved while they are made, so that
+//! an interrupted measurement continues where it stopped.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -85,8 +85,8 @@ impl Record {
         fs::write(&file, text + "\n").map_err(|error| format!("{}: {error}", file.display()))
     }
 
-    /// The median number of seeds until the check fails. A range without a failure counts as infinite; nothing if the
-    /// median is.
+    /// The median number of seeds until the check fails. A range without a failure counts as
+    /// infinite; nothing if the median is.
     pub fn median(&self) -> Option<u64> {
         let mut seeds: Vec<u64> = self
             .found_after
@@ -117,7 +117,8 @@ impl Record {
             && self.passes_unit_tests.is_some()
     }
 
-    /// Whether the simulator finds the bug, only with the bug in the sources, and unit tests do not find it.
+    /// Whether the simulator finds the bug, only with the bug in the sources, and unit tests do not
+    /// find it.
     pub fn counts(&self) -> bool {
         self.is_complete()
             && self.passes_unit_tests == Some(true)

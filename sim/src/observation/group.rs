@@ -38,7 +38,8 @@ pub enum OfMember {
     Got {
         /// Their partition.
         tp: PlanPartition,
-        /// The generation in which it got its last assignment; `None` if it is not a member any more.
+        /// The generation in which it got its last assignment; `None` if it is not a member any
+        /// more.
         generation: Option<i32>,
         /// The records in order; `None` for one that no producer of the plan sent.
         records: Vec<(Offset, Option<RecordId>)>,
@@ -60,7 +61,8 @@ pub enum OfMember {
     },
 }
 
-/// What happens to the offset of a group without members. Each committed offset is unique in the run.
+/// What happens to the offset of a group without members. Each committed offset is unique in the
+/// run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OfRegister {
     /// A commit is sent, once.
@@ -84,7 +86,8 @@ pub enum OfRegister {
     },
 }
 
-/// The state of a group: its committed offsets with everything that is stored with them, and the ids of its members.
+/// The state of a group: its committed offsets with everything that is stored with them, and the
+/// ids of its members.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct GroupState {
     /// The committed offset, leader epoch and text by partition.
@@ -121,7 +124,8 @@ fn list(partitions: &[PlanPartition]) -> String {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum OfHeartbeats {
-    /// A heartbeat that was sent at the time `asked` has succeeded. The member now has this epoch and these partitions.
+    /// A heartbeat that was sent at the time `asked` has succeeded. The member now has this epoch
+    /// and these partitions.
     Answered {
         member: String,
         asked: u64,

@@ -493,7 +493,8 @@ pub enum Observation {
         tp: PlanPartition,
         /// The source and its epochs.
         known: EpochsKnown,
-        /// The epoch of each batch in the files, by first offset. The last entry is the end of the log.
+        /// The epoch of each batch in the files, by first offset. The last entry is the end of the
+        /// log.
         batches: Vec<(Offset, LeaderEpoch)>,
         /// The end of the log.
         end: Offset,
@@ -554,7 +555,8 @@ pub enum Observation {
         /// What happened instead.
         what: String,
     },
-    /// All faults are repaired, sessions from before have expired, and every node knows the leaders.
+    /// All faults are repaired, sessions from before have expired, and every node knows the
+    /// leaders.
     Settled,
 }
 

@@ -1,5 +1,5 @@
-//! The value of a record: its producer, its number and partition, filler bytes, and a checksum, so that every value
-//! is unique and cannot be confused.
+//! The value of a record: its producer, its number and partition, filler bytes, and a checksum, so
+//! that every value is unique and cannot be confused.
 
 use std::fmt;
 

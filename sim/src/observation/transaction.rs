@@ -1,5 +1,5 @@
-//! Observations about transactions. Values only. Transactions and records have numbers that are unique in the run and rise
-//! with time.
+//! Observations about transactions. Values only. Transactions and records have numbers that are
+//! unique in the run and rise with time.
 
 use std::fmt;
 

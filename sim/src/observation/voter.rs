@@ -1,4 +1,5 @@
-//! Observations of the replicas of the metadata log: what they say to each other, and what they take for committed.
+//! Observations of the replicas of the metadata log: what they say to each other, and what they
+//! take for committed.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The judge passes every observation to the oracles, fails the run at the first broken rule, and counts what was
-//! checked.
+//! The judge passes every observation to the oracles, fails the run at the first broken rule, and
+//! counts what was checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -33,7 +33,8 @@ pub struct Counts {
     pub epochs: u64,
     /// How often a client got the list of topics.
     pub topics_shown: u64,
-    /// The longest wait of a client whose machine is not broken forever, after the topics were created.
+    /// The longest wait of a client whose machine is not broken forever, after the topics were
+    /// created.
     pub longest_stall: Option<Stall>,
     /// The wait with the longest part that no fault explains.
     pub least_explained: Option<Stall>,
@@ -53,8 +54,8 @@ pub struct Judge {
     counts: Arc<Mutex<Counts>>,
 }
 
-/// Rules that do not hold for the files and replies of a corrupted replica. The other replicas repair it, and all
-/// other rules hold.
+/// Rules that do not hold for the files and replies of a corrupted replica. The other replicas
+/// repair it, and all other rules hold.
 const OF_ONE_REPLICA: [&str; 6] = [
     "clean-stop",
     "cut-in-silence",

@@ -1,6 +1,6 @@
-//! Whether a reply may be outdated. A silent leader is replaced and goes on answering clients until it hears of the
-//! new one, and brokers learn one after the other what the controller decided. After the cluster has settled, a
-//! reply may lack only what changed later.
+//! Whether a reply may be outdated. A silent leader is replaced and goes on answering clients until
+//! it hears of the new one, and brokers learn one after the other what the controller decided.
+//! After the cluster has settled, a reply may lack only what changed later.
 
 use crate::observation::Observation;
 use crate::plan::Plan;
@@ -35,7 +35,8 @@ impl Leaders {
         }
     }
 
-    /// Whether there are several brokers and they have settled, so that nothing waits until all know of a new change.
+    /// Whether there are several brokers and they have settled, so that nothing waits until all
+    /// know of a new change.
     pub(super) fn have_settled(&self) -> bool {
         self.may_differ && self.settled.is_some()
     }

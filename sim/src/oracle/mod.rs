@@ -1,6 +1,6 @@
-//! Oracles: the checks of every run. Clients and audits report observations ([`Observation`]), and each oracle checks one
-//! promise with them. An oracle is one file with its rule, its state and a test history that breaks the rule.
-//! Oracles use nothing but observations.
+//! Oracles: the checks of every run. Clients and audits report observations ([`Observation`]), and
+//! each oracle checks one promise with them. An oracle is one file with its rule, its state and a
+//! test history that breaks the rule. Oracles use nothing but observations.
 
 pub mod anomaly;
 mod cleanup;
@@ -29,8 +29,8 @@ use crate::plan::Plan;
 
 /// Checks one promise.
 pub trait Oracle: Send {
-    /// Takes an observation at time `tick`, of the kinds that its rule lists. Returns how the rule is broken, if it
-    /// is.
+    /// Takes an observation at time `tick`, of the kinds that its rule lists. Returns how the rule
+    /// is broken, if it is.
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String>;
 }
 
@@ -44,7 +44,8 @@ pub struct Registered {
     pub watch: fn(&Plan) -> Box<dyn Oracle>,
 }
 
-/// Registers oracle modules. Each has a `RULE`, a function `watch`, and a test that breaks the rule.
+/// Registers oracle modules. Each has a `RULE`, a function `watch`, and a test that breaks the
+/// rule.
 macro_rules! oracles {
     ($($folder:ident::$module:ident,)+) => {
         /// Every oracle. To add one, write its file and add it here and to its folder's `mod.rs`.

@@ -1,5 +1,5 @@
-//! The description of an oracle: its promise, the guarantees that it checks, what it observes, and up to which
-//! damage it holds.
+//! The description of an oracle: its promise, the guarantees that it checks, what it observes, and
+//! up to which damage it holds.
 
 use crate::plan::Damage;
 

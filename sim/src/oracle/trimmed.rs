@@ -1,5 +1,5 @@
-//! Which records may have been deleted: below a log start that was requested, or any of a topic with retention.
-//! Nothing else may be missing.
+//! Which records may have been deleted: below a log start that was requested, or any of a topic
+//! with retention. Nothing else may be missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 

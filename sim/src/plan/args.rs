@@ -1,5 +1,5 @@
-//! One line of a plan: a word and `key=value` arguments. A reader takes arguments out, and what is left over is an
-//! error.
+//! One line of a plan: a word and `key=value` arguments. A reader takes arguments out, and what is
+//! left over is an error.
 
 use std::collections::BTreeMap;
 use std::fmt;

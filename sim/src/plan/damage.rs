@@ -1,6 +1,7 @@
-//! How much damage the guarantees promise to survive. The data that faults destroy on each node decides how a run
-//! is checked: within the promises every oracle holds; beyond them data may be lost, and only some oracles hold,
-//! because nothing may be silently wrong. Each oracle's rule says when it holds.
+//! How much damage the guarantees promise to survive. The data that faults destroy on each node
+//! decides how a run is checked: within the promises every oracle holds; beyond them data may be
+//! lost, and only some oracles hold, because nothing may be silently wrong. Each oracle's rule says
+//! when it holds.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -44,8 +45,8 @@ impl fmt::Display for Damage {
 /// A promise that the faults exceed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Exceeded {
-    /// P1: acks=all with `min.insync.replicas` m survives m - 1 losses. A power loss does not count for records
-    /// that are synced before they are acknowledged; the loss of a disk does.
+    /// P1: acks=all with `min.insync.replicas` m survives m - 1 losses. A power loss does not count
+    /// for records that are synced before they are acknowledged; the loss of a disk does.
     P1,
     /// P2: a majority of the voters keeps its disks.
     P2,
@@ -106,8 +107,8 @@ impl DamagedNodes {
             .collect()
     }
 
-    /// The number of nodes that may have lost unsynced records, as far as the others can tell. A replica that does
-    /// not come back from a clean stop is no longer eligible (KIP-966).
+    /// The number of nodes that may have lost unsynced records, as far as the others can tell. A
+    /// replica that does not come back from a clean stop is no longer eligible (KIP-966).
     fn may_have_lost(&self) -> usize {
         let lost: BTreeSet<usize> = self.unsynced.union(&self.replaced).copied().collect();
         if lost.is_empty() {
@@ -164,8 +165,9 @@ impl Plan {
         self.damaged_nodes().damage(self.shape(true))
     }
 
-    /// Whether topic `index` may lose acknowledged records: it does not sync them before, and too many nodes lost
-    /// or may have lost unsynced data. Lost records may later appear at other offsets.
+    /// Whether topic `index` may lose acknowledged records: it does not sync them before, and too
+    /// many nodes lost or may have lost unsynced data. Lost records may later appear at other
+    /// offsets.
     pub fn may_lose_unsynced(&self, index: u16) -> bool {
         let durable = self
             .topics

@@ -1,4 +1,5 @@
-//! A fault as a value, and what it means for the checks of a run. The families in `fault/` create and perform it.
+//! A fault as a value, and what it means for the checks of a run. The families in `fault/` create
+//! and perform it.
 
 use super::act::VOTERS;
 use super::{Args, Plan};
@@ -7,7 +8,8 @@ use super::{Args, Plan};
 pub(crate) const NODE: &str = "node";
 /// The argument with the number of the disk.
 pub(crate) const DISK: &str = "disk";
-/// Faults after which the node is gone or still reachable by the others, so that none of its heartbeats is lost.
+/// Faults after which the node is gone or still reachable by the others, so that none of its
+/// heartbeats is lost.
 pub(crate) const NEVER_SILENT: [&str; 14] = [
     "absent",
     "kill",
@@ -51,7 +53,8 @@ pub(crate) struct Harm {
 pub enum DataLoss {
     /// Nothing that was written.
     Nothing,
-    /// Nothing, but the process did not stop cleanly, and other nodes cannot tell that from a power loss.
+    /// Nothing, but the process did not stop cleanly, and other nodes cannot tell that from a power
+    /// loss.
     Unclean,
     /// Data that was not synced.
     Unsynced,
@@ -126,11 +129,11 @@ impl Fault {
 }
 
 impl Plan {
-    /// Whether a former leader may go on answering clients that have not heard of the new one, with old but true
-    /// data.
+    /// Whether a former leader may go on answering clients that have not heard of the new one, with
+    /// old but true data.
     pub fn may_have_two_leaders(&self) -> bool {
-        // a controller that is removed while it leads looks for its successor only after an election timeout, and a
-        // short session of its broker expires before that
+        // a controller that is removed while it leads looks for its successor only after an
+        // election timeout, and a short session of its broker expires before that
         let removes_voters = self.acts.iter().any(|act| act.kind == VOTERS);
         self.nodes > 1 && (removes_voters || self.faults.iter().any(Fault::may_be_silent))
     }

@@ -4,12 +4,14 @@ use super::act::{COMMIT_OFFSETS, GROUP_MEMBER, HEARTBEATS};
 use super::topics::{GROUPS, PlanPartition};
 use super::{Args, Plan};
 
-/// A member whose `assignor` starts with this uses the consumer protocol (KIP-848). The rest names the assignor.
+/// A member whose `assignor` starts with this uses the consumer protocol (KIP-848). The rest names
+/// the assignor.
 pub(crate) const SERVER_ASSIGNOR: &str = "server-";
-/// How far wall clocks jump in a seed whose offsets expire. It is more than `offsets.retention.minutes=1`.
+/// How far wall clocks jump in a seed whose offsets expire. It is more than
+/// `offsets.retention.minutes=1`.
 pub(crate) const EXPIRY_JUMP_MS: i64 = 90_000;
-/// The properties that plans with groups need, unless their knobs have them. Kafka's shortest session lasts as long as
-/// a whole run.
+/// The properties that plans with groups need, unless their knobs have them. Kafka's shortest
+/// session lasts as long as a whole run.
 const DEFAULTS: [(&str, &str); 2] = [
     ("group.min.session.timeout.ms", "100"),
     ("group.initial.rebalance.delay.ms", "0"),

@@ -1,6 +1,6 @@
-//! A run as a value: cluster, properties, workload, and faults with their times. A seed draws a plan (`draw/`),
-//! and plans are saved as text (`plan_file/`). Only the plan and the random numbers of its seed decide what a run
-//! does.
+//! A run as a value: cluster, properties, workload, and faults with their times. A seed draws a
+//! plan (`draw/`), and plans are saved as text (`plan_file/`). Only the plan and the random numbers
+//! of its seed decide what a run does.
 
 pub(crate) mod act;
 mod args;
@@ -37,7 +37,8 @@ pub(crate) const CONTROLLER_PORT: u16 = 9093;
 const BROKER_PORT: u16 = 9094;
 /// The largest replication factor (`default.replication.factor`).
 const REPLICAS_MAX: u16 = 3;
-/// How often new records are required in a run: before and after the last restart, and while a node stays down.
+/// How often new records are required in a run: before and after the last restart, and while a node
+/// stays down.
 pub const PROBES: u16 = 3;
 
 /// Everything that decides a run.
@@ -45,28 +46,32 @@ pub const PROBES: u16 = 3;
 pub struct Plan {
     /// The seed of all random streams.
     pub seed: u64,
-    /// How long faults happen, in milliseconds of virtual time. Then everything is repaired and checked.
+    /// How long faults happen, in milliseconds of virtual time. Then everything is repaired and
+    /// checked.
     pub safety_ms: u64,
     /// Whether `buggify!` sites may fire.
     pub buggify: bool,
     /// How many of 100 entries into shared state are preceded by a yield.
     pub yield_percent: u32,
-    /// The longest time for which a task is preempted instead of such a yield, in microseconds; 0 for never.
+    /// The longest time for which a task is preempted instead of such a yield, in microseconds; 0
+    /// for never.
     pub preempt_us: u64,
     /// The window of a connection: the unread bytes in each direction after which a writer waits.
     pub window_bytes: u32,
     /// The number of nodes.
     pub nodes: u16,
-    /// The number of log directories of each node, each on its own disk. The first has the metadata log.
+    /// The number of log directories of each node, each on its own disk. The first has the metadata
+    /// log.
     pub disks: u16,
-    /// Whether a single replica may acknowledge with acks=all: `min.insync.replicas` is 1, which is Kafka's
-    /// default. Otherwise it is a majority.
+    /// Whether a single replica may acknowledge with acks=all: `min.insync.replicas` is 1, which is
+    /// Kafka's default. Otherwise it is a majority.
     pub lone_acks: bool,
     /// Whether brokers use a separate listener among themselves.
     pub broker_listener: bool,
     /// The number of client machines.
     pub clients: u16,
-    /// Broker properties. Each start of a node takes the next set, and each node begins with another one.
+    /// Broker properties. Each start of a node takes the next set, and each node begins with
+    /// another one.
     pub knobs: Vec<Args>,
     /// The topics, `t0`, `t1` and so on.
     pub topics: Vec<Topic>,
@@ -333,7 +338,8 @@ impl Plan {
         Duration::from_millis(self.safety_ms)
     }
 
-    /// The longest time that any start of a node has for the property `key`, which is in milliseconds.
+    /// The longest time that any start of a node has for the property `key`, which is in
+    /// milliseconds.
     pub(crate) fn longest(&self, key: &str, default: Duration) -> Duration {
         let of_start = |knobs: &Args| knobs.get(key).map_or(default, Duration::from_millis);
         self.knobs.iter().map(of_start).max().unwrap_or(default)

@@ -1,4 +1,5 @@
-//! What a plan says about transactions: their operations and topics, and what their coordinators need.
+//! What a plan says about transactions: their operations and topics, and what their coordinators
+//! need.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Checks of a whole plan: references between lines, and combinations that are not possible. Every plan that a seed
-//! draws passes.
+//! Checks of a whole plan: references between lines, and combinations that are not possible. Every
+//! plan that a seed draws passes.
 
 use milena_config::{
     ServerConfig, broker_keys, own_keys, parse_properties, topic_keys, validate_topic_config,
@@ -22,7 +22,8 @@ const DISKS_MAX: u16 = 8;
 const PARTITIONS_MAX: u16 = 64;
 /// The longest value of a record, in bytes.
 const VALUE_BYTES_MAX: u64 = 16 << 20;
-/// The largest number in an argument of an operation or a fault: about 12 days in microseconds, or a terabyte.
+/// The largest number in an argument of an operation or a fault: about 12 days in microseconds, or
+/// a terabyte.
 const NUMBER_MAX: i64 = 1 << 40;
 /// Properties that the simulator sets itself.
 const OWN_KEYS: [&str; 8] = [
@@ -150,8 +151,8 @@ impl Plan {
         Ok(())
     }
 
-    /// A topic that is created automatically has as many partitions as the node's configuration says, at every
-    /// start.
+    /// A topic that is created automatically has as many partitions as the node's configuration
+    /// says, at every start.
     fn check_auto(&self, made: Made, partitions: u16) -> Result<(), PlanError> {
         let of_node = |knobs: &Args| knobs.find("num.partitions").ok().flatten().unwrap_or(1);
         let usual = [Args::new()];

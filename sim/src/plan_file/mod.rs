@@ -1,5 +1,5 @@
-//! Plans as text with one line for each part. A printed plan is read as the same plan. Default values are left out.
-//! Lines that begin with `#` are comments.
+//! Plans as text with one line for each part. A printed plan is read as the same plan. Default
+//! values are left out. Lines that begin with `#` are comments.
 
 mod check;
 mod saved;

@@ -1,5 +1,6 @@
-//! The final checks of consumer groups: once their members stop changing, each group becomes stable and commits the ends
-//! of its partitions. Then the state of its coordinator is compared with the records of the coordinator's partition.
+//! The final checks of consumer groups: once their members stop changing, each group becomes stable
+//! and commits the ends of its partitions. Then the state of its coordinator is compared with the
+//! records of the coordinator's partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -128,7 +129,8 @@ async fn settles(
         };
 
         if world.now() + TIMEOUT / 2 >= deadline {
-            // the delays of `buggify!` sites can be longer than the plan's commit timeout, so that no rebalance ends
+            // the delays of `buggify!` sites can be longer than the plan's commit timeout, so that
+            // no rebalance ends
             world.stop_buggify();
         }
 
@@ -149,8 +151,8 @@ async fn settles(
     Ok(())
 }
 
-/// Requires that the offsets of groups with members do not expire: as much time passes for the brokers as offsets are kept
-/// without members.
+/// Requires that the offsets of groups with members do not expire: as much time passes for the
+/// brokers as offsets are kept without members.
 async fn offsets_stay(
     context: &RunContext,
     plan: &Plan,
@@ -243,8 +245,8 @@ async fn lack(
     }))
 }
 
-/// Compares the state of each group with the records of its partition. Nothing changes groups any more, but their
-/// coordinators may still delete expired offsets.
+/// Compares the state of each group with the records of its partition. Nothing changes groups any
+/// more, but their coordinators may still delete expired offsets.
 async fn compare_states(context: &RunContext, plan: &Plan, client: &Client) -> Result<(), String> {
     let world = &context.cluster.world;
     let deadline = world.now() + TIMEOUT;

@@ -1,5 +1,6 @@
-//! How fast a consumer can read at all: it polls one partition after the other, waits at each for up to its own
-//! timeout, and pauses between polls. This time is not the broker's fault. Pure: it never reads a clock.
+//! How fast a consumer can read at all: it polls one partition after the other, waits at each for
+//! up to its own timeout, and pauses between polls. This time is not the broker's fault. Pure: it
+//! never reads a clock.
 
 use std::time::Duration;
 
@@ -25,7 +26,8 @@ impl LagLimit {
         }
     }
 
-    /// Whether the consumer is stuck or too slow: after `elapsed` it has advanced only `steps` times.
+    /// Whether the consumer is stuck or too slow: after `elapsed` it has advanced only `steps`
+    /// times.
     pub(super) fn is_behind(&self, elapsed: Duration, steps: u32) -> bool {
         elapsed >= self.patience + self.round * steps
     }

@@ -1,4 +1,5 @@
-//! Runs one plan: builds its cluster in a simulated world, and takes it through the phases of a run.
+//! Runs one plan: builds its cluster in a simulated world, and takes it through the phases of a
+//! run.
 
 mod groups;
 mod lag_limit;
@@ -43,7 +44,8 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// The rule that was broken, if any: an oracle's id, or `panic`, `deadlock`, `time-limit` or `spin`.
+    /// The rule that was broken, if any: an oracle's id, or `panic`, `deadlock`, `time-limit` or
+    /// `spin`.
     pub fn rule(&self) -> Option<&'static str> {
         Some(match self.result.failure.as_ref()? {
             Failure::Oracle { oracle, .. } => oracle,

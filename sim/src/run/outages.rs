@@ -1,5 +1,5 @@
-//! Watches which nodes and links are out, and notes for how long that explains stalls of clients. It also reports a leader
-//! of the metadata quorum that no majority reaches.
+//! Watches which nodes and links are out, and notes for how long that explains stalls of clients.
+//! It also reports a leader of the metadata quorum that no majority reaches.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -86,7 +86,8 @@ impl Sample {
         }
     }
 
-    /// Whether a link is blocked between two nodes that both reach a third, so that the controller may fence neither.
+    /// Whether a link is blocked between two nodes that both reach a third, so that the controller
+    /// may fence neither.
     fn has_partial_cut(&self) -> bool {
         let is_cut = |one: usize, other: usize| {
             self.cut.contains(&(one, other)) || self.cut.contains(&(other, one))
@@ -106,7 +107,8 @@ impl Sample {
             .fold(self.nodes.len(), usize::min)
     }
 
-    /// Whether node `leader` leads the quorum, runs, and cannot be reached by a majority of the voters.
+    /// Whether node `leader` leads the quorum, runs, and cannot be reached by a majority of the
+    /// voters.
     fn leads_alone(&self, leader: usize) -> bool {
         let Some((voters, true)) = &self.nodes[leader].voters else {
             return false;
@@ -123,7 +125,8 @@ impl Sample {
 struct Watch {
     context: RunContext,
     members: Vec<Cluster>,
-    /// Since when each leader of the quorum has been without a majority, and when that was last reported.
+    /// Since when each leader of the quorum has been without a majority, and when that was last
+    /// reported.
     alone: BTreeMap<usize, (Duration, Duration)>,
 }
 
@@ -166,7 +169,8 @@ impl Watch {
                 context.disrupt(Scope::Silence, INTERVAL);
             }
 
-            // a process that is back before the controller has noticed its end waits until its session expires
+            // a process that is back before the controller has noticed its end waits until its
+            // session expires
             let is_unnoticed =
                 new.incarnation != old.incarnation && !new.serves && self.is_unfenced(index);
             let has_failed =
@@ -273,7 +277,8 @@ impl Watch {
         }
     }
 
-    /// What has no bound now, because there is no core of nodes, or it has too few replicas of a partition.
+    /// What has no bound now, because there is no core of nodes, or it has too few replicas of a
+    /// partition.
     fn unserved(&self, now: &Sample, broken: &Broken, image: &Image) -> Option<Scope> {
         let plan = self.context.cluster.plan();
         let is_whole = *broken == Broken::default();
@@ -326,7 +331,8 @@ impl Watch {
             .any(|(old, new)| old.incarnation != new.incarnation);
 
         for (index, member) in self.members.iter().enumerate() {
-            // fetches that were under way may still arrive, and a node that waits for its disk resigns later
+            // fetches that were under way may still arrive, and a node that waits for its disk
+            // resigns later
             if !now.leads_alone(index) || has_started || self.context.stalls.is_slow(time) {
                 self.alone.remove(&index);
                 continue;

@@ -1,5 +1,6 @@
-//! The phases of a run: start the cluster and the clients, inject the plan's faults, repair everything, require
-//! progress within a time limit, restart the nodes a last time, and read everything back.
+//! The phases of a run: start the cluster and the clients, inject the plan's faults, repair
+//! everything, require progress within a time limit, restart the nodes a last time, and read
+//! everything back.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,8 +34,8 @@ const STATE_INTERVAL: Duration = Duration::from_millis(250);
 const COMPACTION_TIME: Duration = Duration::from_secs(1);
 /// An operator acts on what nodes have not repaired by themselves after this time.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(45);
-/// A leader of the quorum that was removed looks for its successor after at most this time. Its broker may be fenced
-/// meanwhile.
+/// A leader of the quorum that was removed looks for its successor after at most this time. Its
+/// broker may be fenced meanwhile.
 const RESIGNED: Duration = Duration::from_secs(2);
 /// How long the nodes are down at the last restart.
 const LAST_DOWN: Duration = Duration::from_millis(50);
@@ -229,8 +230,8 @@ async fn demand_records(
     .await
 }
 
-/// While a node stays down, the other nodes must accept records wherever enough of them are left. Then the node
-/// comes back.
+/// While a node stays down, the other nodes must accept records wherever enough of them are left.
+/// Then the node comes back.
 async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(), String> {
     let cluster = &context.cluster;
     let away = cluster.away();
@@ -257,8 +258,9 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
             plan.topics[usize::from(tp.topic)].is_durable() && !moved.contains(&tp.to_string())
         };
         for tp in plan.partitions().filter(is_asked) {
-            // partitions that are not created yet or are moving may need the missing node. Usually any two of three
-            // nodes have all committed records; if a lone leader may acknowledge, it may be the missing one
+            // partitions that are not created yet or are moving may need the missing node. Usually
+            // any two of three nodes have all committed records; if a lone leader may acknowledge,
+            // it may be the missing one
             let known = if plan.lone_acks {
                 cluster.eligible(tp).await
             } else {
@@ -358,7 +360,8 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     .await?;
 
     if plan.last == Last::Power && plan.repairs_corruption() {
-        // if all replicas may have lost unsynced records, only the last leader may lead, and it may be corrupted
+        // if all replicas may have lost unsynced records, only the last leader may lead, and it may
+        // be corrupted
         elect_uncleanly(context, plan).await?;
     }
 
@@ -384,9 +387,10 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     Ok(())
 }
 
-/// Elects leaders uncleanly for topics that may lose records, and for topics that were created under faults. It is
-/// needed if a disk was replaced, a file was corrupted, or one of several disks may have been missing at a start:
-/// if the last leader's log was there, no replica is known to have everything.
+/// Elects leaders uncleanly for topics that may lose records, and for topics that were created
+/// under faults. It is needed if a disk was replaced, a file was corrupted, or one of several disks
+/// may have been missing at a start: if the last leader's log was there, no replica is known to
+/// have everything.
 async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String> {
     if plan.nodes == 1
         || !(plan.disks > 1
@@ -426,9 +430,9 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
     Ok(())
 }
 
-/// If a record was corrupted at the leader before any other replica had it, the others cannot get it and stay out
-/// of the ISR. An operator reads that in the leader's log, stops this node, elects another leader and starts the
-/// node again.
+/// If a record was corrupted at the leader before any other replica had it, the others cannot get
+/// it and stay out of the ISR. An operator reads that in the leader's log, stops this node, elects
+/// another leader and starts the node again.
 async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<(), String> {
     for tp in plan
         .partitions()
@@ -576,7 +580,8 @@ async fn read_everything(
     let mut ends = Vec::new();
     for tp in plan.partitions() {
         let read = async || read_all(context, &runtime, &client, tp).await;
-        // a leader may serve corrupted records until its disks were checked; then another node leads
+        // a leader may serve corrupted records until its disks were checked; then another node
+        // leads
         ends.push((
             tp,
             in_time(plan.repairs_corruption(), &runtime, &tp.to_string(), read).await?,
@@ -609,7 +614,8 @@ async fn read_compacted(context: &RunContext, plan: &Plan) -> Result<(), String>
 
     match client.describe_topics(&[COMPACTED.topic()]).await {
         Ok(_) => {}
-        // the client that was to create it was cut off. That it was created and lost is checked by another oracle
+        // the client that was to create it was cut off. That it was created and lost is checked by
+        // another oracle
         Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => return Ok(()),
         Err(error) => return Err(format!("the compacted topic cannot be described: {error}")),
     }
@@ -694,8 +700,8 @@ async fn topics_and_epochs(context: &RunContext, plan: &Plan) -> Result<(), Stri
     Ok(())
 }
 
-/// For a run with more faults than Milena promises to survive: reads what can be read. If only records were
-/// corrupted, the nodes must serve.
+/// For a run with more faults than Milena promises to survive: reads what can be read. If only
+/// records were corrupted, the nodes must serve.
 async fn check_beyond_promises(context: &RunContext, plan: &Plan) {
     let (runtime, client) = last_client(context);
     let cluster = &context.cluster;

@@ -1,5 +1,5 @@
-//! The final checks of transactions: those of crashed producers end in time, one that waits for a partition holds up no
-//! other, all input is processed, and everything is read back.
+//! The final checks of transactions: those of crashed producers end in time, one that waits for a
+//! partition holds up no other, all input is processed, and everything is read back.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,8 +19,8 @@ use crate::workload::RunContext;
 use crate::workload::transaction::application::{Application, GROUP, config, machines};
 use crate::workload::transaction::{AGAIN, Actor, named};
 
-/// How much longer than its timeout a transaction may stay open in a healthy cluster. It is well below the 30 s after
-/// which brokers give up a request.
+/// How much longer than its timeout a transaction may stay open in a healthy cluster. It is well
+/// below the 30 s after which brokers give up a request.
 const GRACE: Duration = Duration::from_secs(10);
 /// A partition that needs all its replicas.
 const STUCK: PlanPartition = PlanPartition {
@@ -33,8 +33,8 @@ const NEIGHBORS: [&str; 2] = ["Aa", "BB"];
 /// What is not yet as it must be.
 type Lack = Result<Option<String>, ClientError>;
 
-/// Kills all applications, and requires that their transactions end. This comes before the last restart of the nodes,
-/// which would hide a coordinator that has stopped working.
+/// Kills all applications, and requires that their transactions end. This comes before the last
+/// restart of the nodes, which would hide a coordinator that has stopped working.
 pub(super) async fn transactions_end(context: &RunContext, plan: &Plan) -> Result<(), String> {
     if !plan.has_transactions() {
         return Ok(());
@@ -240,8 +240,8 @@ async fn read_all(
     Ok(reads)
 }
 
-/// Two transactions of one coordinator time out while a node is down. The marker of the first cannot be written, and the
-/// second must end all the same.
+/// Two transactions of one coordinator time out while a node is down. The marker of the first
+/// cannot be written, and the second must end all the same.
 async fn stuck_partition(actor: &Actor) -> Result<(), String> {
     let context = &actor.context;
     let cluster = &actor.context.cluster;

@@ -1,4 +1,5 @@
-//! The cluster of a scenario: nodes, clients and producers by name, and records without a result yet.
+//! The cluster of a scenario: nodes, clients and producers by name, and records without a result
+//! yet.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -246,7 +247,8 @@ impl ScenarioCluster {
 pub(super) struct EventLog;
 
 impl EventLog {
-    /// Notes an operation of a client or its result, in the same words as workloads, which views of a run rely on.
+    /// Notes an operation of a client or its result, in the same words as workloads, which views of
+    /// a run rely on.
     pub fn note(&self, client: &Node, text: &str) {
         client.note("op", digest(text.as_bytes()), || text.to_owned());
     }

@@ -1,5 +1,5 @@
-//! The text of a scenario: prose after `#`, commands, and below each command `----` and its output, up to an empty
-//! line. Writing a scenario changes nothing but the output of commands.
+//! The text of a scenario: prose after `#`, commands, and below each command `----` and its output,
+//! up to an empty line. Writing a scenario changes nothing but the output of commands.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -154,7 +154,8 @@ pub(super) fn difference(expected: &str, said: &str) -> String {
         .to_owned()
 }
 
-/// A scenario as a chapter of a document, with prose as text and commands with their output as blocks.
+/// A scenario as a chapter of a document, with prose as text and commands with their output as
+/// blocks.
 pub fn docs(path: &Path, scenario: &Scenario) -> String {
     let mut text = String::new();
     let mut code = String::new();

@@ -1,6 +1,7 @@
-//! Scenarios: text files that drive a cluster with commands and have their expected output. `file.rs` reads and
-//! writes the text, `words.rs` parses a command, `verbs.rs` has the table of commands, and `cluster.rs` the cluster.
-//! A scenario has its own seed and depends on nothing but its text.
+//! Scenarios: text files that drive a cluster with commands and have their expected output.
+//! `file.rs` reads and writes the text, `words.rs` parses a command, `verbs.rs` has the table of
+//! commands, and `cluster.rs` the cluster. A scenario has its own seed and depends on nothing but
+//! its text.
 
 mod clients;
 mod cluster;
@@ -30,7 +31,8 @@ const SEED: u64 = 1;
 /// The result of a scenario.
 #[derive(Clone, Debug)]
 pub struct Played {
-    /// The output of each command, in order. It is shorter than the list of commands if the run ended early.
+    /// The output of each command, in order. It is shorter than the list of commands if the run
+    /// ended early.
     pub said: Vec<String>,
     /// The expectations that failed, by the index of the command.
     pub broken: Vec<(usize, String)>,

@@ -1,5 +1,5 @@
-//! Shows every step that led to the acknowledgement of a record, oldest first, with the source file that performs
-//! it. A test checks that these files exist.
+//! Shows every step that led to the acknowledgement of a record, oldest first, with the source file
+//! that performs it. A test checks that these files exist.
 
 use super::cluster::{Failed, Output, ScenarioCluster};
 use crate::view::{Layer, View};

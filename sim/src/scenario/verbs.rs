@@ -1,5 +1,5 @@
-//! The commands of scenarios: how each is written, what it does, and its arguments. A scenario with an unknown
-//! command or argument is rejected before it runs.
+//! The commands of scenarios: how each is written, what it does, and its arguments. A scenario with
+//! an unknown command or argument is rejected before it runs.
 
 use std::fmt::Write;
 use std::future::Future;

@@ -1,5 +1,5 @@
-//! Parses a command: its name, words, and `key=value`, with quotes around text with spaces. Errors say what was
-//! expected and what may have been meant.
+//! Parses a command: its name, words, and `key=value`, with quotes around text with spaces. Errors
+//! say what was expected and what may have been meant.
 
 use std::collections::BTreeMap;
 use std::fmt;

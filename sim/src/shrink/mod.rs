@@ -1,6 +1,6 @@
-//! Shrinking: reduces a failing plan while it fails in the same way, with the same rule and fingerprint. It depends
-//! on the plan and the order of candidates only, not on which run ends first, so that the number of workers does
-//! not change the result.
+//! Shrinking: reduces a failing plan while it fails in the same way, with the same rule and
+//! fingerprint. It depends on the plan and the order of candidates only, not on which run ends
+//! first, so that the number of workers does not change the result.
 
 mod search;
 mod sheet;
@@ -18,8 +18,8 @@ const ROUNDS_MAX: usize = 6;
 
 /// Runs plans.
 pub trait Runner {
-    /// The first request of `work` whose report is `wanted`, even if a later one ended earlier; `None` if there is
-    /// none.
+    /// The first request of `work` whose report is `wanted`, even if a later one ended earlier;
+    /// `None` if there is none.
     fn first(
         &mut self,
         work: Vec<Request>,
@@ -85,8 +85,8 @@ pub struct Step<'a> {
     pub runs: u64,
 }
 
-/// Reduces `plan`; `None` if it does not fail. `like` is the failure to look for, if it is known; otherwise it is
-/// the current one.
+/// Reduces `plan`; `None` if it does not fail. `like` is the failure to look for, if it is known;
+/// otherwise it is the current one.
 pub fn shrink(
     runner: &mut dyn Runner,
     plan: &Plan,
@@ -145,8 +145,8 @@ mod tests {
     use crate::draw::draw;
     use crate::plan::Mode;
 
-    /// Fails if a power loss affects a producer that sends at least two records. A small plan only fails with every
-    /// second seed.
+    /// Fails if a power loss affects a producer that sends at least two records. A small plan only
+    /// fails with every second seed.
     struct FakeRunner(Vec<String>);
 
     fn fails(plan: &Plan) -> bool {

@@ -1,5 +1,5 @@
-//! The smallest plan so far, and the search for a smaller one among candidates: delta debugging with several runs
-//! at a time.
+//! The smallest plan so far, and the search for a smaller one among candidates: delta debugging
+//! with several runs at a time.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -57,8 +57,9 @@ impl<'a> Search<'a> {
             .map_or(0, |broken| broken.at_ns / 1_000)
     }
 
-    /// Takes the first of `candidates` that fails in the same way as the smallest plan, and returns its index.
-    /// Since a failure may depend on chance, each is tried with its own seed and a few small ones, `seeds` in all.
+    /// Takes the first of `candidates` that fails in the same way as the smallest plan, and returns
+    /// its index. Since a failure may depend on chance, each is tried with its own seed and a few
+    /// small ones, `seeds` in all.
     pub(super) fn attempt(
         &mut self,
         candidates: &[Sheet],
@@ -104,7 +105,8 @@ impl<'a> Search<'a> {
         Ok(Some(index))
     }
 
-    /// Removes as many of `items` as possible: all, then halves, then quarters, down to single ones.
+    /// Removes as many of `items` as possible: all, then halves, then quarters, down to single
+    /// ones.
     pub(super) fn minimise<I: Clone>(
         &mut self,
         items: Vec<I>,

@@ -1,5 +1,6 @@
-//! A plan as lines of arguments, so that parts can be removed without knowing their meaning. A missing argument has
-//! its default value, so fewer lines and arguments are a simpler plan. The result may not be a valid plan.
+//! A plan as lines of arguments, so that parts can be removed without knowing their meaning. A
+//! missing argument has its default value, so fewer lines and arguments are a simpler plan. The
+//! result may not be a valid plan.
 
 use std::fmt::Write;
 

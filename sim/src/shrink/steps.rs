@@ -1,5 +1,5 @@
-//! The steps of shrinking in their order: what happens after the failure, fault families, faults, clients and their
-//! operations, partitions, settings, and simpler numbers.
+//! The steps of shrinking in their order: what happens after the failure, fault families, faults,
+//! clients and their operations, partitions, settings, and simpler numbers.
 
 use std::collections::BTreeSet;
 use std::io;

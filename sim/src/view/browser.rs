@@ -1,5 +1,5 @@
-//! Runs a browser without a window, if the machine has one, for pictures and tests of the page. Nothing else needs
-//! it.
+//! Runs a browser without a window, if the machine has one, for pictures and tests of the page.
+//! Nothing else needs it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,8 @@ pub fn browser() -> Option<PathBuf> {
         .find(|file| file.is_file())
 }
 
-/// The elements of the page at `file` as text, after its scripts ran with `fragment` in the address.
+/// The elements of the page at `file` as text, after its scripts ran with `fragment` in the
+/// address.
 pub fn dump(browser: &Path, file: &Path, fragment: &str) -> io::Result<String> {
     let output = run(browser, file, fragment, &["--dump-dom"])?;
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())

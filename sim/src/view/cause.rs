@@ -1,5 +1,5 @@
-//! Finds why something happened: the chain from an event back to its causes, across tasks, connections and disks. A
-//! cause always comes before its effect.
+//! Finds why something happened: the chain from an event back to its causes, across tasks,
+//! connections and disks. A cause always comes before its effect.
 
 use super::{Layer, Moment, View};
 
@@ -26,7 +26,8 @@ impl<'v> Focus<'v> {
 }
 
 impl View {
-    /// The moments that led to moment `index`, newest first, including itself. Tasks and timers are left out.
+    /// The moments that led to moment `index`, newest first, including itself. Tasks and timers are
+    /// left out.
     pub fn why(&self, index: usize) -> Vec<usize> {
         let mut chain = Vec::new();
         let mut focus = Focus::default();
@@ -41,7 +42,8 @@ impl View {
                 && is_outcome(moment)
                 && chain.iter().any(|reported| !self.is_story(*reported))
             {
-                // earlier replies to the client are no cause, since it sends its next request in any case
+                // earlier replies to the client are no cause, since it sends its next request in
+                // any case
                 break;
             }
 
@@ -93,8 +95,8 @@ impl View {
         Some(self.last_review(cause, index))
     }
 
-    /// A waiting request is woken by the first review of a partition, but sees the state of the last review before
-    /// it runs. Returns that one if `cause` is a review.
+    /// A waiting request is woken by the first review of a partition, but sees the state of the
+    /// last review before it runs. Returns that one if `cause` is a review.
     fn last_review(&self, cause: usize, effect: usize) -> usize {
         let woke = &self.moments[cause];
         let later = |moment: &Moment| {

@@ -1,5 +1,5 @@
-//! Decodes the bytes of connections into requests and replies, and finds where each frame was sent and received.
-//! Bytes that cannot be decoded are ignored.
+//! Decodes the bytes of connections into requests and replies, and finds where each frame was sent
+//! and received. Bytes that cannot be decoded are ignored.
 
 use std::collections::BTreeMap;
 

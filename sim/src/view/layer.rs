@@ -1,4 +1,5 @@
-//! The layers of events. A kind that is not listed here belongs to the engine: tasks, timers, random numbers.
+//! The layers of events. A kind that is not listed here belongs to the engine: tasks, timers,
+//! random numbers.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,7 +7,8 @@ use std::str::FromStr;
 /// The layer of a moment.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Layer {
-    /// Client operations and results, faults, starts and ends of nodes, leaders, progress of partitions.
+    /// Client operations and results, faults, starts and ends of nodes, leaders, progress of
+    /// partitions.
     Story,
     /// Requests and replies, connections.
     Wire,

@@ -1,6 +1,6 @@
-//! Shows a run after its end. Events become moments (`read.rs`) with layers, subjects and causes, and are shown as
-//! lines (`text.rs`), step by step (`step.rs`) or as a page (`page.rs`). Everything is computed from the recorded
-//! list of events.
+//! Shows a run after its end. Events become moments (`read.rs`) with layers, subjects and causes,
+//! and are shown as lines (`text.rs`), step by step (`step.rs`) or as a page (`page.rs`).
+//! Everything is computed from the recorded list of events.
 
 mod browser;
 mod cause;
@@ -39,8 +39,8 @@ pub struct Moment {
     pub detail: String,
     /// Its layer.
     pub layer: Layer,
-    /// The moments that led to it. The first is the task's moment before or what woke it; others are what it
-    /// handles, such as the writes that a sync makes durable.
+    /// The moments that led to it. The first is the task's moment before or what woke it; others
+    /// are what it handles, such as the writes that a sync makes durable.
     pub causes: Vec<usize>,
     /// The first and last offset that it is about, if any.
     pub offsets: Option<(i64, i64)>,

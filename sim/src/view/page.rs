@@ -1,5 +1,5 @@
-//! A run as a single HTML page that loads nothing else. The page only draws: events, causes and layers are computed
-//! before.
+//! A run as a single HTML page that loads nothing else. The page only draws: events, causes and
+//! layers are computed before.
 
 use std::collections::BTreeMap;
 
@@ -125,7 +125,8 @@ fn data(view: &View, about: &About) -> Value {
     })
 }
 
-/// For each moment the index of the shown moment that it is, or that led to it; `None` if there is none.
+/// For each moment the index of the shown moment that it is, or that led to it; `None` if there is
+/// none.
 fn nearest_told(view: &View, kept: &[usize]) -> Vec<Option<usize>> {
     let mut nearest: Vec<Option<usize>> = Vec::with_capacity(view.moments.len());
     let mut numbers = (0..).zip(kept).peekable();

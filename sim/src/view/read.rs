@@ -1,5 +1,6 @@
-//! Converts recorded events to moments: operations get their own kinds, bytes become requests and replies, writes
-//! become batches, and a sync refers to the writes that it makes durable. Moment `n` is always event `n`.
+//! Converts recorded events to moments: operations get their own kinds, bytes become requests and
+//! replies, writes become batches, and a sync refers to the writes that it makes durable. Moment
+//! `n` is always event `n`.
 
 use std::collections::BTreeMap;
 

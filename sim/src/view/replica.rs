@@ -1,5 +1,5 @@
-//! The events and actions of a partition's replication core, read from what its broker logs at level `trace`. A
-//! line that cannot be parsed stays a log message.
+//! The events and actions of a partition's replication core, read from what its broker logs at
+//! level `trace`. A line that cannot be parsed stays a log message.
 
 use milena_world::{Data, Event};
 

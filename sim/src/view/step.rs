@@ -7,7 +7,8 @@ use super::{Filter, View, line};
 const HELP: &str = "n next, p previous (Enter repeats), NUMBER go to that step, w why (the chain of causes), \
                     /TEXT search on, a all around, q quit";
 
-/// Reads commands from `input` and shows the moments of `view` that match `filter`, until `q` or the end of input.
+/// Reads commands from `input` and shows the moments of `view` that match `filter`, until `q` or
+/// the end of input.
 pub fn step(
     view: &View,
     filter: &Filter,

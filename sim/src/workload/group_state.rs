@@ -1,4 +1,5 @@
-//! The state of groups from two sources: their coordinators, and the records of `__consumer_offsets`.
+//! The state of groups from two sources: their coordinators, and the records of
+//! `__consumer_offsets`.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! A member of a consumer group: an application with `milena-client`'s consumer on a machine of its own, so that it can
-//! crash or be cut off alone. It commits records after it has processed them.
+//! A member of a consumer group: an application with `milena-client`'s consumer on a machine of its
+//! own, so that it can crash or be cut off alone. It commits records after it has processed them.
 
 use std::time::Duration;
 
@@ -27,7 +27,8 @@ const AFTER_ERROR: Duration = Duration::from_millis(50);
 const REQUEST: Duration = Duration::from_secs(2);
 /// How much longer than the rebalance timeout a consumer waits for the answer to JoinGroup.
 const JOIN_GRACE: Duration = Duration::from_secs(5);
-/// How long a process runs on after it has dropped its consumer, which leaves the group in the background.
+/// How long a process runs on after it has dropped its consumer, which leaves the group in the
+/// background.
 const AFTER_DROP: Duration = Duration::from_secs(1);
 /// How long closing a consumer may take.
 const CLOSE: Duration = Duration::from_secs(10);
@@ -146,7 +147,8 @@ impl MemberPlan {
     }
 }
 
-/// Starts the process of a member, and ends it if the plan says so. After the repair members neither come nor go.
+/// Starts the process of a member, and ends it if the plan says so. After the repair members
+/// neither come nor go.
 pub(crate) async fn live(context: RunContext, plan: MemberPlan) {
     let world = context.cluster.world.clone();
     let machine = world.node(&plan.machine());
@@ -210,8 +212,9 @@ struct Member {
     random: Stream,
     /// Since when it waits for its partitions.
     rebalances_since: Option<Duration>,
-    /// The generation of its last assignment. A cooperative member goes on reading in the next one, which is not stored
-    /// before its assignment is, so a new coordinator may use that number again.
+    /// The generation of its last assignment. A cooperative member goes on reading in the next one,
+    /// which is not stored before its assignment is, so a new coordinator may use that number
+    /// again.
     assigned_in: Option<i32>,
 }
 
@@ -337,7 +340,8 @@ impl Member {
 
         let generation = match self.plan.protocol {
             GroupProtocol::Classic => current.and(self.assigned_in),
-            // an epoch is stored before its member hears of it, and may show a moment after its assignment
+            // an epoch is stored before its member hears of it, and may show a moment after its
+            // assignment
             _ => current,
         };
         let Some(tp) = plan_partition(&batch.partition) else {
@@ -409,7 +413,8 @@ impl Member {
         let sent = self.context.cluster.world.now();
         let result = consumer.commit().await;
 
-        // a refused commit waits for the consumer's JoinGroup, which a silent coordinator may have lost
+        // a refused commit waits for the consumer's JoinGroup, which a silent coordinator may have
+        // lost
         let is_removed = matches!(result, Err(ConsumerError::MembershipLost { .. }));
         let join = self.plan.session * SESSIONS_BUSY + JOIN_GRACE;
         let timeout = if is_removed && self.plan.is_classic() {
@@ -438,7 +443,8 @@ impl Member {
         Next::GoesOn
     }
 
-    /// There was no record for a while: reports the positions, which are after the last record if it was deleted.
+    /// There was no record for a while: reports the positions, which are after the last record if
+    /// it was deleted.
     async fn idle(&mut self, consumer: &mut Consumer) -> Next {
         if !self.context.cluster.is_healed() {
             return Next::GoesOn;

@@ -1,5 +1,6 @@
-//! The workload: real clients over simulated connections. The value of every record says which producer sent it and
-//! where to, and every result is reported to the judge. Oracles decide what is right.
+//! The workload: real clients over simulated connections. The value of every record says which
+//! producer sent it and where to, and every result is reported to the judge. Oracles decide what is
+//! right.
 
 mod context;
 mod group_state;

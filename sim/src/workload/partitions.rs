@@ -1,4 +1,5 @@
-//! After the repair: sends a new record to every partition, reads everything, and reports the files to the judge.
+//! After the repair: sends a new record to every partition, reads everything, and reports the files
+//! to the judge.
 
 use milena_client::{Client, ClientError, FetchOptions, OffsetSpec, Producer};
 use milena_runtime::Runtime;
@@ -14,8 +15,8 @@ use crate::plan::{Codec, Mode, Plan, PlanPartition};
 /// How many bytes the last read asks for at once.
 const FETCH_BYTES: i32 = 100_000;
 
-/// Sends a new record to each of `partitions`. They have the numbers of producers after the plan's last, a new one for
-/// each `round`.
+/// Sends a new record to each of `partitions`. They have the numbers of producers after the plan's
+/// last, a new one for each `round`.
 pub(crate) async fn probe(
     context: RunContext,
     runtime: Runtime,
@@ -137,7 +138,8 @@ pub(crate) fn replicas(
         context.progress.deleted(tp)
     };
 
-    // each replica deletes its old segments at its own time, and corrupted records in them are not repaired
+    // each replica deletes its old segments at its own time, and corrupted records in them are not
+    // repaired
     let begins = here()
         .filter_map(|member| begins(&member.disk_of(tp), tp))
         .max()

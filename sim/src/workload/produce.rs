@@ -1,5 +1,5 @@
-//! A producer of the plan: sends its records one after the other to random partitions, with pauses. Each result is
-//! reported to the judge at the moment when the client learns it.
+//! A producer of the plan: sends its records one after the other to random partitions, with pauses.
+//! Each result is reported to the judge at the moment when the client learns it.
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
-//! A consumer of the plan: follows the ends of a topic's partitions, starts again at random offsets, or asks for
-//! offsets. It ends with the run and, if it follows, once it has reached the ends.
+//! A consumer of the plan: follows the ends of a topic's partitions, starts again at random
+//! offsets, or asks for offsets. It ends with the run and, if it follows, once it has reached the
+//! ends.
 
 use std::time::Duration;
 
@@ -168,7 +169,8 @@ impl Reading {
         }
     }
 
-    /// If the next records were deleted, continues at the first remaining one (`auto.offset.reset`).
+    /// If the next records were deleted, continues at the first remaining one
+    /// (`auto.offset.reset`).
     async fn begin_anew(
         &self,
         tp: PlanPartition,
@@ -302,7 +304,8 @@ pub(super) async fn latest(
     Ok(found.offset)
 }
 
-/// Asks for the earliest offset of a log that is not empty, and reports its leader epoch to the judge.
+/// Asks for the earliest offset of a log that is not empty, and reports its leader epoch to the
+/// judge.
 pub(crate) async fn epoch_of_first(
     context: &RunContext,
     client: &Client,
@@ -327,8 +330,8 @@ pub(crate) async fn epoch_of_first(
     Ok(())
 }
 
-/// Fetches from an offset on and reports the result to the judge. `reader` is the plan's consumer, if it follows
-/// the log.
+/// Fetches from an offset on and reports the result to the judge. `reader` is the plan's consumer,
+/// if it follows the log.
 pub(super) async fn fetch(
     context: &RunContext,
     node: &Node,

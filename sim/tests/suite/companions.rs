@@ -1,4 +1,5 @@
-//! The Schema Registry, Streams, Connect and security on failing brokers: some seeds of each, and one of them twice.
+//! The Schema Registry, Streams, Connect and security on failing brokers: some seeds of each, and
+//! one of them twice.
 
 use milena_sim::companion::{connect, registry, security, streams};
 use milena_world::double_run;

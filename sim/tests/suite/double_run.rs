@@ -1,5 +1,5 @@
-//! Runs whole clusters under faults twice: runs of one seed are equal, on new threads of one process and in other
-//! processes. Without this no result of a seed can be trusted.
+//! Runs whole clusters under faults twice: runs of one seed are equal, on new threads of one
+//! process and in other processes. Without this no result of a seed can be trusted.
 
 use std::process::Command;
 

@@ -1,4 +1,5 @@
-//! Runs every plan in `scenarios/found`: plans that once failed. The first line of each says how. Also measures a stall.
+//! Runs every plan in `scenarios/found`: plans that once failed. The first line of each says how.
+//! Also measures a stall.
 
 use std::fs;
 use std::path::Path;

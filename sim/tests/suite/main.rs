@@ -1,4 +1,5 @@
-//! The tests of the simulator that `cargo test` runs. They are one program, since each would link the whole product.
+//! The tests of the simulator that `cargo test` runs. They are one program, since each would link
+//! the whole product.
 
 mod companions;
 mod control_plane;

@@ -1,4 +1,5 @@
-//! Runs a small replicated service in the world: a seed gives the same run, within a process and across processes.
+//! Runs a small replicated service in the world: a seed gives the same run, within a process and
+//! across processes.
 
 use std::time::Duration;
 

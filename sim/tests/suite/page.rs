@@ -1,5 +1,5 @@
-//! Tests the page of a run in a real browser without a window: it loads, searches, and shows the same causes of an
-//! event as the simulator. Skipped if there is no Chromium in the path.
+//! Tests the page of a run in a real browser without a window: it loads, searches, and shows the
+//! same causes of an event as the simulator. Skipped if there is no Chromium in the path.
 
 use milena_sim::draw::draw;
 use milena_sim::run::{How, execute};

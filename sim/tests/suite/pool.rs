@@ -1,5 +1,5 @@
-//! Workers that hang, die or run out of memory are reported as failures with a plan, and other runs go on. The
-//! workers here are scripts that do just that.
+//! Workers that hang, die or run out of memory are reported as failures with a plan, and other runs
+//! go on. The workers here are scripts that do just that.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -7,8 +7,8 @@ use std::time::Duration;
 use milena_sim::campaign::{Pool, Report, Request};
 use milena_sim::draw::draw;
 
-/// The scripts are files of the repository: a file that this process writes may still be open for writing in a
-/// child process of another test.
+/// The scripts are files of the repository: a file that this process writes may still be open for
+/// writing in a child process of another test.
 fn worker(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/workers")

@@ -1,5 +1,5 @@
-//! Every scenario has the output that its file expects, always the same, and `docs/tour.md` is made of the current
-//! scenarios.
+//! Every scenario has the output that its file expects, always the same, and `docs/tour.md` is made
+//! of the current scenarios.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
-//! Corruption in a closed segment that no client reads is found within a time limit: one interval of scrubbing plus
-//! the time to read the log. Without scrubbing it is not found.
+//! Corruption in a closed segment that no client reads is found within a time limit: one interval
+//! of scrubbing plus the time to read the log. Without scrubbing it is not found.
 
 use milena_sim::plan::Plan;
 use milena_sim::run::{How, execute};
@@ -10,7 +10,8 @@ const ROT_NS: u64 = 10_000_000_000;
 /// The interval is a second, and the log has a few kilobytes.
 const BOUND_NS: u64 = 2_000_000_000;
 
-/// A partition with many closed segments, written before a bit flips in one of its files, and no consumer.
+/// A partition with many closed segments, written before a bit flips in one of its files, and no
+/// consumer.
 fn plan(which: u64, interval_ms: i64) -> Plan {
     let text = format!(
         "milena-plan form=2\n\

@@ -1,5 +1,5 @@
-//! A broker is replaced as soon as its process ends. A broker that lives keeps its leadership: resets, refused
-//! connections and delays that end before its session does not fence it.
+//! A broker is replaced as soon as its process ends. A broker that lives keeps its leadership:
+//! resets, refused connections and delays that end before its session does not fence it.
 
 use std::fmt::Write as _;
 
@@ -73,7 +73,8 @@ fn a_broker_that_refuses_connections_but_sends_heartbeats_is_not_fenced() {
             passed(&outcome, ENDED) + passed(&outcome, FENCED) > 0
         };
 
-        // one of the three is the controller: it receives no heartbeats any more, and another one replaces it
+        // one of the three is the controller: it receives no heartbeats any more, and another one
+        // replaces it
         let fenced: Vec<u64> = (0..3).filter(is_fenced).collect();
         assert!(fenced.len() <= 1, "seed {seed}: {fenced:?}");
     }
@@ -96,11 +97,11 @@ fn a_killed_broker_is_replaced_before_its_session_expires() {
 
 #[test]
 fn a_frozen_controller_is_fenced_like_any_broker() {
-    // one of the first three runs pauses the controller. In the others a candidate with a longer log is followed by
-    // one with a shorter log
+    // one of the first three runs pauses the controller. In the others a candidate with a longer
+    // log is followed by one with a shorter log
     for (seed, node) in [(0, 0), (0, 1), (0, 2), (2, 0), (4, 0), (7, 0)] {
-        // metadata changes until the last moment, so that one of the other nodes has more of them and is the first
-        // or last candidate
+        // metadata changes until the last moment, so that one of the other nodes has more of them
+        // and is the first or last candidate
         let topic = |number: u32| {
             let at = 5_940_000 + number * 2000;
             format!("act at_us={at} client=0 kind=create-topic number={number} partitions=3\n")
@@ -110,8 +111,8 @@ fn a_frozen_controller_is_fenced_like_any_broker() {
             run(seed, &((0..60).map(topic).collect::<String>() + &pause))
         };
 
-        // one of the three is the controller: the next one becomes active after two seconds, and sessions do not
-        // start again
+        // one of the three is the controller: the next one becomes active after two seconds, and
+        // sessions do not start again
         assert!(
             passed(&freeze(3_500_000), FENCED) > 0,
             "seed {seed}: its session is 3 s long"

@@ -1,6 +1,6 @@
-//! A node with several log directories, each on its own disk, of which one fails. Its partitions are out of service
-//! until the node's next start, and all others are served. If it has the metadata log, the node ends with a clear
-//! reason.
+//! A node with several log directories, each on its own disk, of which one fails. Its partitions
+//! are out of service until the node's next start, and all others are served. If it has the
+//! metadata log, the node ends with a clear reason.
 
 use std::collections::BTreeSet;
 
@@ -84,8 +84,8 @@ impl Ran {
             .collect()
     }
 
-    /// The partitions about which clients got results that begin with `word`, from `from_ns` until the repair, and
-    /// the number of these results.
+    /// The partitions about which clients got results that begin with `word`, from `from_ns` until
+    /// the repair, and the number of these results.
     fn reported(&self, word: &str, at: &str, from_ns: u64) -> (BTreeSet<String>, usize) {
         let during_ns = from_ns..self.heal_ns();
         let during = self

@@ -1,5 +1,5 @@
-//! The two clocks of a machine. The wall clock has an offset and may jump; both have a drift that counts from when
-//! it was set. The monotonic clock never goes back.
+//! The two clocks of a machine. The wall clock has an offset and may jump; both have a drift that
+//! counts from when it was set. The monotonic clock never goes back.
 
 /// The start of every machine's wall clock before its offset: 2026-01-01T00:00:00Z.
 pub const EPOCH_MS: i64 = 1_767_225_600_000;
@@ -22,8 +22,8 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    /// Clocks of a machine that starts at `world_ns`, its monotonic clock at `local_ns` and its wall clock
-    /// `offset_ms` off.
+    /// Clocks of a machine that starts at `world_ns`, its monotonic clock at `local_ns` and its
+    /// wall clock `offset_ms` off.
     pub(crate) fn start(world_ns: u64, local_ns: u64, offset_ms: i64) -> Clocks {
         let wall_ms = EPOCH_MS + offset_ms + (world_ns / 1_000_000) as i64;
         let wall_ahead_ms = wall_ms - (local_ns / 1_000_000) as i64;

@@ -1,5 +1,5 @@
-//! A machine with one disk, for tests of code that must survive crashes. It lives in a shuffled world
-//! ([`World::shuffled`]), and starts a new process when the test uses it after a crash.
+//! A machine with one disk, for tests of code that must survive crashes. It lives in a shuffled
+//! world ([`World::shuffled`]), and starts a new process when the test uses it after a crash.
 
 use std::sync::Arc;
 
@@ -59,7 +59,8 @@ impl CrashDisk {
         Port::runtime(&self.world, self.node.index(), self.process())
     }
 
-    /// The disk as the current process sees it. It takes no lock, so a test may mount it any number of times.
+    /// The disk as the current process sees it. It takes no lock, so a test may mount it any number
+    /// of times.
     pub fn mount(&self) -> Arc<dyn Disk> {
         let port = Port {
             world: self.world.clone(),
@@ -79,13 +80,14 @@ impl CrashDisk {
         self.node.kill();
     }
 
-    /// Cuts the power. Each unsynced write is kept, lost or torn, and each directory has a journal or none.
+    /// Cuts the power. Each unsynced write is kept, lost or torn, and each directory has a journal
+    /// or none.
     pub fn power_loss(&self) {
         self.cut_power(Loss::Torn, NameOrder::Any);
     }
 
-    /// Like `power_loss`, but keeps those unsynced changes of names whose bit is set in `survivors`, the oldest
-    /// in the lowest bit.
+    /// Like `power_loss`, but keeps those unsynced changes of names whose bit is set in
+    /// `survivors`, the oldest in the lowest bit.
     pub fn power_loss_keeping(&self, survivors: u64) {
         self.cut_power(Loss::Torn, NameOrder::Chosen(survivors));
     }
@@ -101,18 +103,21 @@ impl CrashDisk {
             .inject(DiskFault::rate(DiskOp::Read, DiskEffect::Short, Ratio::ONE));
     }
 
-    /// After `count` more operations, one fails with EIO. A write is partly done. A sync, which counts once for
-    /// each file, drops all unsynced data of the file, but that data stays readable.
+    /// After `count` more operations, one fails with EIO. A write is partly done. A sync, which
+    /// counts once for each file, drops all unsynced data of the file, but that data stays
+    /// readable.
     pub fn fail_in(&self, count: u64) {
         self.script(|script| script.fail_in = Some(count));
     }
 
-    /// After `count` more writes or new files the disk is full, until `heal`. A write is partly done.
+    /// After `count` more writes or new files the disk is full, until `heal`. A write is partly
+    /// done.
     pub fn full_in(&self, count: u64) {
         self.script(|script| script.full_in = Some(count));
     }
 
-    /// Cancels the planned failure and the full disk. Returns how many operations failed because of them.
+    /// Cancels the planned failure and the full disk. Returns how many operations failed because of
+    /// them.
     pub fn heal(&self) -> u64 {
         self.script(|script| {
             script.fail_in = None;
@@ -150,7 +155,8 @@ impl CrashDisk {
         });
     }
 
-    /// Creates or overwrites a file, durably. Unlike [`DiskControl::write_durable`], it syncs no other name.
+    /// Creates or overwrites a file, durably. Unlike [`DiskControl::write_durable`], it syncs no
+    /// other name.
     pub fn plant(&self, path: &str, content: &[u8]) {
         self.change_names_durably(|volume| {
             let ino = volume

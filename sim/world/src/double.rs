@@ -1,5 +1,5 @@
-//! Runs one seed twice in one process, each on a new thread, and compares the runs. If process-wide state affects a
-//! run, they differ.
+//! Runs one seed twice in one process, each on a new thread, and compares the runs. If process-wide
+//! state affects a run, they differ.
 
 use std::fmt;
 use std::future::Future;
@@ -10,7 +10,8 @@ use crate::run::{RunResult, run_with};
 use crate::trace::{Difference, first_difference};
 use crate::world::World;
 
-/// How often a difference is searched again with recorded events, since it may not appear each time.
+/// How often a difference is searched again with recorded events, since it may not appear each
+/// time.
 const SEARCHES_MAX: usize = 4;
 
 /// Two runs of one seed that differ.
@@ -43,7 +44,8 @@ impl fmt::Display for Divergence {
 
 impl std::error::Error for Divergence {}
 
-/// Runs `driver` twice with `seed`. Both runs must be equal in hash, counts, marks, statistics and result.
+/// Runs `driver` twice with `seed`. Both runs must be equal in hash, counts, marks, statistics and
+/// result.
 pub fn double_run<T, F, Fut>(
     seed: u64,
     limit: Duration,

@@ -1,5 +1,5 @@
-//! Random streams, each derived by name from the run's seed, so that an additional draw in one does not change the
-//! others. No other randomness may be used, and no floating point.
+//! Random streams, each derived by name from the run's seed, so that an additional draw in one does
+//! not change the others. No other randomness may be used, and no floating point.
 
 use milena_machine::{Choose, SplitMix64};
 use rand::distr::Distribution;
@@ -111,8 +111,8 @@ impl Distribution<bool> for Ratio {
     }
 }
 
-/// A stream of random numbers. Its generator is one of those whose numbers `rand` promises to keep, and it offers
-/// only the choices of [`Choose`], so that saved seeds keep their runs.
+/// A stream of random numbers. Its generator is one of those whose numbers `rand` promises to keep,
+/// and it offers only the choices of [`Choose`], so that saved seeds keep their runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stream(Xoshiro256PlusPlus);
 

@@ -85,8 +85,8 @@ pub(crate) fn last_panic() -> String {
         .unwrap_or_default()
 }
 
-/// Hides the panics of this thread from the terminal, since they are results of its run. Panics of other threads
-/// are printed as before.
+/// Hides the panics of this thread from the terminal, since they are results of its run. Panics of
+/// other threads are printed as before.
 pub(crate) fn capture_panics() {
     PANIC.with(|last| *last.borrow_mut() = Some(String::new()));
 

@@ -1,4 +1,5 @@
-//! Implements the macros of `milena_probe` during a run, and lets faults wait for marks and stop sites.
+//! Implements the macros of `milena_probe` during a run, and lets faults wait for marks and stop
+//! sites.
 
 use std::rc::Rc;
 
@@ -15,7 +16,8 @@ use crate::world::World;
 const EXPENSIVE: Ratio = Ratio::new(1, 20);
 
 impl World {
-    /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes on.
+    /// Waits until a node reaches the mark `name`, and returns that node before virtual time goes
+    /// on.
     pub async fn next_mark(&self, name: &'static str) -> Node {
         let (waiter, reached) = oneshot::channel();
         self.lock().marks.waiting.push((name, waiter));
@@ -27,8 +29,8 @@ impl World {
         )
     }
 
-    /// Tells those that wait for the mark `name` that `node` has reached it. For events that are seen from outside
-    /// the node, such as a frame on the network.
+    /// Tells those that wait for the mark `name` that `node` has reached it. For events that are
+    /// seen from outside the node, such as a frame on the network.
     pub fn announce_mark(&self, name: &str, node: &Node) {
         self.lock().marks.reached(name, node.index());
     }

@@ -1,13 +1,13 @@
-//! The simulated world behind `milena_runtime`: a whole cluster runs on one thread, and one seed decides its
-//! schedule and faults.
+//! The simulated world behind `milena_runtime`: a whole cluster runs on one thread, and one seed
+//! decides its schedule and faults.
 //!
-//! A run is `run(seed, limit, |world| async { .. })`. The future adds nodes, starts production code on them through
-//! a [`milena_runtime::Runtime`], and injects faults. Every event is hashed; [`double_run`] checks that a seed
-//! always gives the same run. Nothing here may read a real clock, a real disk or process-wide state. Only
-//! `executor/` names madsim and starts threads.
+//! A run is `run(seed, limit, |world| async { .. })`. The future adds nodes, starts production code
+//! on them through a [`milena_runtime::Runtime`], and injects faults. Every event is hashed;
+//! [`double_run`] checks that a seed always gives the same run. Nothing here may read a real clock,
+//! a real disk or process-wide state. Only `executor/` names madsim and starts threads.
 //!
-//! A test that asserts exact times or counts drives a [`SteppedWorld`] instead. One that crashes a machine at every
-//! step uses a [`CrashDisk`].
+//! A test that asserts exact times or counts drives a [`SteppedWorld`] instead. One that crashes a
+//! machine at every step uses a [`CrashDisk`].
 //!
 //! A power loss keeps only what was synced:
 //!

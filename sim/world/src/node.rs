@@ -1,6 +1,6 @@
-//! A node: a machine with power, clocks and disks, and at most one process. If the process is killed, the kernel
-//! closes its connections and keeps the page cache. If the power fails, only synced data is left and peers hear
-//! nothing.
+//! A node: a machine with power, clocks and disks, and at most one process. If the process is
+//! killed, the kernel closes its connections and keeps the page cache. If the power fails, only
+//! synced data is left and peers hear nothing.
 
 use std::fmt;
 use std::future::Future;
@@ -35,7 +35,8 @@ fn destroy(tasks: Vec<Arc<Slot>>) {
 }
 
 impl World {
-    /// The node called `name`, which is also its host name. It is created without a process if it does not exist.
+    /// The node called `name`, which is also its host name. It is created without a process if it
+    /// does not exist.
     pub fn node(&self, name: &str) -> Node {
         let mut state = self.lock();
         let index = match state.nodes.iter().position(|node| &*node.name == name) {
@@ -117,7 +118,8 @@ impl Node {
         self.world.lock().nodes[self.index].up
     }
 
-    /// Whether it answers nothing, not even with a refusal: its process is paused, or it has no power.
+    /// Whether it answers nothing, not even with a refusal: its process is paused, or it has no
+    /// power.
     pub fn is_silent(&self) -> bool {
         let node = &self.world.lock().nodes[self.index];
         node.paused || !node.powered
@@ -150,7 +152,8 @@ impl Node {
         task::spawn(&self.world, self.index, incarnation, "main", Box::pin(main));
     }
 
-    /// Starts a process without tasks, turns the machine on if needed, and returns the number of the process.
+    /// Starts a process without tasks, turns the machine on if needed, and returns the number of
+    /// the process.
     pub(crate) fn start_process(&self) -> u64 {
         let mut state = self.world.lock();
         let now = now_ns();
@@ -190,14 +193,14 @@ impl Node {
         self.boot(start.expect("a node is booted once before it is restarted"));
     }
 
-    /// Starts a process without a main task, which runs until it is killed. Tests and clients add tasks by
-    /// [`Node::run`].
+    /// Starts a process without a main task, which runs until it is killed. Tests and clients add
+    /// tasks by [`Node::run`].
     pub fn boot_idle(&self) {
         self.boot(start(|_| std::future::pending()));
     }
 
-    /// SIGKILL: the kernel closes the process's connections and keeps the page cache. Does nothing if no process
-    /// runs.
+    /// SIGKILL: the kernel closes the process's connections and keeps the page cache. Does nothing
+    /// if no process runs.
     pub fn kill(&self) {
         let mut state = self.world.lock();
         if !state.nodes[self.index].up {
@@ -213,8 +216,8 @@ impl Node {
         woken.into_iter().for_each(Waker::wake);
     }
 
-    /// The machine loses power: unsynced data may be lost or torn, and peers hear nothing. Does nothing without
-    /// power.
+    /// The machine loses power: unsynced data may be lost or torn, and peers hear nothing. Does
+    /// nothing without power.
     pub fn power_loss(&self) {
         let mut state = self.world.lock();
         if !state.nodes[self.index].powered {
@@ -298,7 +301,8 @@ impl Node {
         runtime.spawn(Lane::Data, name, future)
     }
 
-    /// Runs `work` as a task of the process and returns its result; `None` if the process dies before.
+    /// Runs `work` as a task of the process and returns its result; `None` if the process dies
+    /// before.
     ///
     /// # Panics
     /// If no process runs.

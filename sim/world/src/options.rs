@@ -22,7 +22,8 @@ pub struct Options {
     pub buggify: bool,
     /// How often a task yields before it enters shared state.
     pub interleave: Ratio,
-    /// The longest time for which such a task is sometimes preempted instead, so that disks and the network go on.
+    /// The longest time for which such a task is sometimes preempted instead, so that disks and the
+    /// network go on.
     pub preempt: Duration,
     /// How many unread bytes a connection holds in each direction.
     pub window_bytes: u32,

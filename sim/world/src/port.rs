@@ -1,5 +1,5 @@
-//! Implements the runtime's clock, tasks, randomness and interleaving for one process of a node. Disk and network
-//! have folders of their own. Once the process is dead, its port has no effect.
+//! Implements the runtime's clock, tasks, randomness and interleaving for one process of a node.
+//! Disk and network have folders of their own. Once the process is dead, its port has no effect.
 
 use std::sync::Arc;
 use std::task::Poll;

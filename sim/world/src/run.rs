@@ -1,5 +1,5 @@
-//! One run: a seed, a driver and a limit give a result. Panics, deadlocks and exceeded limits inside are part of
-//! the result.
+//! One run: a seed, a driver and a limit give a result. Panics, deadlocks and exceeded limits
+//! inside are part of the result.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -65,8 +65,8 @@ impl<T> RunResult<T> {
     }
 }
 
-/// Runs `driver` in a new world with `seed`, for at most `limit` of virtual time, on a new thread. Must not be
-/// called inside a run.
+/// Runs `driver` in a new world with `seed`, for at most `limit` of virtual time, on a new thread.
+/// Must not be called inside a run.
 pub fn run<T, F, Fut>(seed: u64, limit: Duration, driver: F) -> RunResult<T>
 where
     T: Send + 'static,

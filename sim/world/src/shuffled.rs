@@ -1,7 +1,9 @@
-//! Worlds that a plain test function drives, and in which a seed decides the order of tasks and all delays.
+//! Worlds that a plain test function drives, and in which a seed decides the order of tasks and all
+//! delays.
 //!
-//! Time passes and tasks run only within [`block_on`], so the test can look at the state or crash a machine after
-//! every step. A [`crate::SteppedWorld`] uses the same executor without chance. No `buggify!` site fires.
+//! Time passes and tasks run only within [`block_on`], so the test can look at the state or crash a
+//! machine after every step. A [`crate::SteppedWorld`] uses the same executor without chance. No
+//! `buggify!` site fires.
 
 use std::cell::RefCell;
 use std::future::{Future, poll_fn};
@@ -59,8 +61,8 @@ impl World {
         world
     }
 
-    /// Like [`block_on`], but kills all processes when `future` ends, or after `polls` polls of it and of the
-    /// tasks. Then the result is `None`.
+    /// Like [`block_on`], but kills all processes when `future` ends, or after `polls` polls of it
+    /// and of the tasks. Then the result is `None`.
     pub fn kill_within<T>(&self, polls: u64, future: impl Future<Output = T>) -> Option<T> {
         let mut state = self.lock();
         let last_poll = state.trace.polls() + polls;

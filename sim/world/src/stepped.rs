@@ -16,15 +16,17 @@ use crate::world::World;
 /// How many unread bytes a connection holds in each direction, unless the test changes that.
 const WINDOW_BYTES: u32 = 1 << 20;
 
-/// A world for tests that assert exact times, orders and counts. Its nodes, disks and network are those of a
-/// [`run`](crate::run()), but nothing happens between the calls of the test, and chance does not decide what does:
+/// A world for tests that assert exact times, orders and counts. Its nodes, disks and network are
+/// those of a [`run`](crate::run()), but nothing happens between the calls of the test, and chance
+/// does not decide what does:
 ///
 /// - tasks run in the order in which they were woken, and take no time;
-/// - links and blocking jobs take no time either, and reads and writes move as many bytes as they can;
+/// - links and blocking jobs take no time either, and reads and writes move as many bytes as they
+///   can;
 /// - no task yields before it enters shared state, and no `buggify!` site fires.
 ///
-/// It starts with one node, whose host name is `node`. It must be driven by the thread that created it, and ends
-/// with its last clone. A panic in a task fails the test.
+/// It starts with one node, whose host name is `node`. It must be driven by the thread that created
+/// it, and ends with its last clone. A panic in a task fails the test.
 ///
 /// ```
 /// use std::time::Duration;
@@ -113,7 +115,8 @@ impl SteppedWorld {
         self.check();
     }
 
-    /// Lets `span` pass while the node is paused. Its tasks then see all that happened meanwhile at once.
+    /// Lets `span` pass while the node is paused. Its tasks then see all that happened meanwhile at
+    /// once.
     #[track_caller]
     pub fn jump(&self, span: Duration) {
         self.node.pause();

@@ -1,5 +1,5 @@
-//! Tasks of nodes. Each future is wrapped, so that every poll is in the trace, tasks of dead or paused nodes do not
-//! run, and a panic fails the run.
+//! Tasks of nodes. Each future is wrapped, so that every poll is in the trace, tasks of dead or
+//! paused nodes do not run, and a panic fails the run.
 
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -74,7 +74,8 @@ impl Polled {
         Turn::Run
     }
 
-    /// The waker for the future: the executor's, or one in front of it that remembers what woke the task.
+    /// The waker for the future: the executor's, or one in front of it that remembers what woke the
+    /// task.
     fn waker(&mut self, inner: &Waker) -> Waker {
         if !self.recorded {
             return inner.clone();
@@ -184,7 +185,8 @@ pub(crate) fn fail_panicked(world: &World, node: usize, task: &'static str) {
     });
 }
 
-/// Starts `future` as a task of process `incarnation` of `node`. It never runs if that process is dead.
+/// Starts `future` as a task of process `incarnation` of `node`. It never runs if that process is
+/// dead.
 pub(crate) fn spawn(
     world: &World,
     node: usize,

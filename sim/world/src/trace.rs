@@ -1,7 +1,7 @@
-//! The events of a run as a rolling hash and, on request, as a list in which each event has its cause. Two runs of
-//! one seed must have the same events, and the first difference shows where other state got in. Process-wide state
-//! (addresses, thread ids, real time) must never be noted, and what is recorded for readers must not change the
-//! hash.
+//! The events of a run as a rolling hash and, on request, as a list in which each event has its
+//! cause. Two runs of one seed must have the same events, and the first difference shows where
+//! other state got in. Process-wide state (addresses, thread ids, real time) must never be noted,
+//! and what is recorded for readers must not change the hash.
 
 use std::cell::Cell;
 use std::fmt::{self, Display};
@@ -17,8 +17,8 @@ pub const EVENTS_MAX: usize = 5_000_000;
 /// An event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Event {
-    /// How many events were before this one. An annotation, which is not part of the hash, has the step of the
-    /// event before it.
+    /// How many events were before this one. An annotation, which is not part of the hash, has the
+    /// step of the event before it.
     pub step: u64,
     /// Nanoseconds of virtual time since the run began.
     pub at_ns: u64,
@@ -32,8 +32,8 @@ pub struct Event {
     pub hash: u64,
     /// The number of the task that ran; 0 is the driver.
     pub task: u64,
-    /// The index of the event that led to it: the task's event before, or, if the task was woken, the event that
-    /// woke it.
+    /// The index of the event that led to it: the task's event before, or, if the task was woken,
+    /// the event that woke it.
     pub cause: Option<u64>,
     /// What readers may need beside the text.
     pub data: Data,

@@ -1,5 +1,6 @@
-//! The handle on the world, with its time, its trace and its random streams. The lock around the state is
-//! never held while a future or connection is polled or dropped, because their `Drop` takes it.
+//! The handle on the world, with its time, its trace and its random streams. The lock around the
+//! state is never held while a future or connection is polled or dropped, because their `Drop`
+//! takes it.
 
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -70,7 +71,8 @@ impl World {
             .note(DRIVER, kind, &[digest_of(&detail)], || detail.to_string());
     }
 
-    /// Adds an annotation to the list of events, on the node whose task runs. It is not part of the hash.
+    /// Adds an annotation to the list of events, on the node whose task runs. It is not part of the
+    /// hash.
     pub fn annotate(&self, kind: &'static str, reported: impl FnOnce() -> (String, Data)) {
         let state = &mut *self.lock();
         if !state.over {

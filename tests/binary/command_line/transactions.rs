@@ -67,7 +67,8 @@ fn read(session: &Session, topic: &str, more: &[&str]) -> String {
     )
 }
 
-/// Copies some records to `output` in one transaction, in capital letters, and returns their number.
+/// Copies some records to `output` in one transaction, in capital letters, and returns their
+/// number.
 async fn capitalize(
     consumer: &mut Consumer,
     producer: &mut TransactionalProducer,

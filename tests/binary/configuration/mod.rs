@@ -1,4 +1,5 @@
-//! Tests of the configuration from files and environments as they are used with Kafka, with the real binary.
+//! Tests of the configuration from files and environments as they are used with Kafka, with the
+//! real binary.
 
 mod spoilt;
 mod variables;

@@ -1,8 +1,10 @@
-//! Spoils each security key in turn, in each source: the node refuses to start, or is as protected as with the
-//! right setting. The keys come from the tables, so a new one is tested without a change here.
+//! Spoils each security key in turn, in each source: the node refuses to start, or is as protected
+//! as with the right setting. The keys come from the tables, so a new one is tested without a
+//! change here.
 //!
-//! Most spoilt settings are judged by the typed configuration. If that is accepted and differs from the right one,
-//! the real binary must refuse to start, since it also checks stores, JAAS entries and key sets.
+//! Most spoilt settings are judged by the typed configuration. If that is accepted and differs from
+//! the right one, the real binary must refuse to start, since it also checks stores, JAAS entries
+//! and key sets.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -58,7 +60,8 @@ const JAAS: &str =
 const KEY_SET: &str = r#"{"keys":[{"kty":"EC","crv":"P-256","kid":"1","use":"sig",
     "x":"MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4","y":"4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM"}]}"#;
 
-/// The right values of texts with a syntax or a file behind them. No spoilt form of these may start.
+/// The right values of texts with a syntax or a file behind them. No spoilt form of these may
+/// start.
 const CHECKED_TEXTS: [(&str, &str); 23] = [
     (
         "authorizer.class.name",
@@ -121,8 +124,8 @@ const CHECKED_TEXTS: [(&str, &str); 23] = [
     ("ssl.truststore.location", "other-ca.crt"),
 ];
 
-/// The right value of all other texts, such as passwords, issuers and names. The node cannot know that one of
-/// these is wrong, but it must use it: then it shuts out more clients, not fewer.
+/// The right value of all other texts, such as passwords, issuers and names. The node cannot know
+/// that one of these is wrong, but it must use it: then it shuts out more clients, not fewer.
 const FREE_TEXT: &str = "User:some-text";
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -176,7 +179,8 @@ struct Protection {
 }
 
 impl Protection {
-    /// SASL's settings stay text. The case of a boolean or a mechanism means nothing, nor do quotes around a JAAS entry.
+    /// SASL's settings stay text. The case of a boolean or a mechanism means nothing, nor do quotes
+    /// around a JAAS entry.
     fn of(config: ServerConfig) -> Protection {
         let mut security = config.security;
         let of_listeners = security
@@ -371,7 +375,8 @@ fn scope(key: &str) -> Option<&'static str> {
     }
 }
 
-/// The node's file without `key`, and with what that needs beside it. `key` may have the prefix of a listener.
+/// The node's file without `key`, and with what that needs beside it. `key` may have the prefix of
+/// a listener.
 fn file_beside(key: &str) -> String {
     let mut settings: BTreeMap<String, &str> =
         NODE.map(|(key, value)| (key.to_owned(), value)).into();
@@ -500,8 +505,8 @@ fn write_files(folder: &Path) {
     }
 }
 
-/// Spoils `key`, under the prefix of `scope`, in all ways. Returns the settings with which the node starts although it
-/// is less protected.
+/// Spoils `key`, under the prefix of `scope`, in all ways. Returns the settings with which the node
+/// starts although it is less protected.
 fn holes(key: &Key, scope: Option<&str>, folder: &Path, random: &mut Random) -> Vec<String> {
     let name = scope.map_or(key.name().to_owned(), |scope| {
         format!("listener.name.{scope}.{}", key.name())

@@ -1,4 +1,5 @@
-//! What connectors may reach: never the node's own secrets, and on a secured node without ACLs only a list of paths.
+//! What connectors may reach: never the node's own secrets, and on a secured node without ACLs only
+//! a list of paths.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -326,7 +327,8 @@ fn no_connector_reaches_the_files_and_variables_of_an_image() {
     );
     let (_server, api) = serve(&mut command);
 
-    // This node has no use for the password. Its next start would read the JAAS file, which does not exist yet.
+    // This node has no use for the password. Its next start would read the JAAS file, which does
+    // not exist yet.
     api.assert_refuses(&source("controller-password", "lines"), OWN);
     api.assert_refuses(&sink("mounted/kafka_jaas.conf"), OWN);
     api.assert_refuses(&source("in.txt", "${env:JAVA_TOOL_OPTIONS}"), OWN);

@@ -1,5 +1,6 @@
-//! Connect with the real binary: a file goes to a topic and into another file, through the child of `milena serve`
-//! and `milena connector`. `tests/connect/` has the comparisons with Kafka Connect and Debezium.
+//! Connect with the real binary: a file goes to a topic and into another file, through the child of
+//! `milena serve` and `milena connector`. `tests/connect/` has the comparisons with Kafka Connect
+//! and Debezium.
 
 mod confinement;
 mod validation;

@@ -37,7 +37,8 @@ fn patterns_select_and_rename_topics_as_in_java() {
         .unwrap();
     };
 
-    // Each source writes its own name. Only the route of `kept` leads to a topic that the sink reads.
+    // Each source writes its own name. Only the route of `kept` leads to a topic that the sink
+    // reads.
     for name in ["tmp", "skipped", "kept"] {
         fs::write(path(name), format!("{name}\n")).unwrap();
         let config = json!({

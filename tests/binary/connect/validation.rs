@@ -1,4 +1,5 @@
-//! What a user is told about a configuration: keys without effect, and a database that cannot be reached.
+//! What a user is told about a configuration: keys without effect, and a database that cannot be
+//! reached.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,5 @@
-//! `milena schema`, the serialisers of `milena-client`, and `milena consume --decode`, on one server.
+//! `milena schema`, the serialisers of `milena-client`, and `milena consume --decode`, on one
+//! server.
 
 use milena_client::registry::{
     Deserializer, Format, Registry, RegistryError, SchemaId, SchemaSource, Serializer, Version,

@@ -1,5 +1,5 @@
-//! One secured node from end to end: SASL_SSL with SCRAM and ACLs, through our command line and kcat, and its registry
-//! over https with the same users.
+//! One secured node from end to end: SASL_SSL with SCRAM and ACLs, through our command line and
+//! kcat, and its registry over https with the same users.
 
 mod stores;
 
@@ -58,7 +58,8 @@ fn make_certificates(folder: &Path) {
     fs::write(folder.join("node.pem"), parts.concat()).unwrap();
 }
 
-/// The node's file, and one for each client, as Notepad would save it. Returns the port for clients.
+/// The node's file, and one for each client, as Notepad would save it. Returns the port for
+/// clients.
 fn write_files(folder: &Path) -> u16 {
     let port = free_port();
     let controller = free_port();

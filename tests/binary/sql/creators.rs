@@ -12,7 +12,8 @@ const ORDERS: &str =
 const ROOTS: &str = "CREATE STREAM roots AS SELECT * FROM orders;";
 const ANNS: &str = "CREATE STREAM anns AS SELECT * FROM orders;";
 
-/// A node whose administrator uses the plain listener. `ann` and the super user `root` log in with SCRAM.
+/// A node whose administrator uses the plain listener. `ann` and the super user `root` log in with
+/// SCRAM.
 struct Site {
     server: Server,
     plain: String,
@@ -200,7 +201,8 @@ fn a_standalone_server_stops_the_query_of_a_user_but_not_that_of_a_super_user() 
     assert_eq!(site.copied("anns"), "N ");
 }
 
-/// Without ACLs, a super user and a user of a cluster that is open to everyone get the same answers.
+/// Without ACLs, a super user and a user of a cluster that is open to everyone get the same
+/// answers.
 #[test]
 fn the_query_of_a_super_user_outlasts_the_first_acl() {
     let scratch = Scratch::new("sql-creator-first-acl");

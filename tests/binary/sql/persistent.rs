@@ -71,7 +71,8 @@ impl Node {
         }
     }
 
-    /// Starts a second server with the settings `more`, waits until it takes statements, and returns it with its URL.
+    /// Starts a second server with the settings `more`, waits until it takes statements, and
+    /// returns it with its URL.
     fn add_server(&self, more: &str) -> (Starting, String) {
         let url = format!("http://127.0.0.1:{}", free_port());
         let config = sql_settings(&self.scratch, "second", &format!("listeners={url}\n{more}"));
@@ -162,8 +163,9 @@ const STEPS: usize = 1500;
 const ORDERS_WITH_CUSTOMERS: &str = "SELECT orders.id AS id, c.id AS customer, version FROM orders \
                                      LEFT JOIN customers c ON orders.customer = c.id";
 
-/// Fills topics with three partitions. In each hour one customer changes, and then orders something. An order is paid
-/// half a second later. Returns the row that [`ORDERS_WITH_CUSTOMERS`] must give for each order.
+/// Fills topics with three partitions. In each hour one customer changes, and then orders
+/// something. An order is paid half a second later. Returns the row that [`ORDERS_WITH_CUSTOMERS`]
+/// must give for each order.
 fn fill_shop(node: &Node) -> Vec<String> {
     node.sql(
         "CREATE TABLE customers (id STRING PRIMARY KEY, version INT, shop STRING, ts BIGINT)
@@ -586,7 +588,8 @@ fn without_describe_configs_a_query_skips_only_what_the_broker_has_objected_to()
             .contains("topic events, partition 0, offset 0")
     );
 
-    // No JSON has a schema id, so the record is not at fault. It must still be there when the topic is put right.
+    // No JSON has a schema id, so the record is not at fault. It must still be there when the topic
+    // is put right.
     let is_stopped = |line: &String| line.contains("CSAS_VALIDATED") && line.contains("ERROR");
     wait_for("the error", || {
         node.sql("SHOW QUERIES")

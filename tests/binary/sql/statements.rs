@@ -1,5 +1,5 @@
-//! What scripts and set-ups for ksqlDB expect of a server: `SET`, `ASSERT … TIMEOUT`, a queries file, and the place
-//! of its state. Also the queries on plain topics that need a real broker.
+//! What scripts and set-ups for ksqlDB expect of a server: `SET`, `ASSERT … TIMEOUT`, a queries
+//! file, and the place of its state. Also the queries on plain topics that need a real broker.
 
 use std::fs;
 use std::io::{Read, Write};

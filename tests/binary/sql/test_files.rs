@@ -1,4 +1,5 @@
-//! `milena sql --test` with the files of a project. What its sandbox computes is tested in `src/sql/sql/cases`.
+//! `milena sql --test` with the files of a project. What its sandbox computes is tested in
+//! `src/sql/sql/cases`.
 
 use std::fs;
 

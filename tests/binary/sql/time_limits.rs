@@ -1,4 +1,5 @@
-//! Expressions that would compute for many minutes: their queries end in time, and others are served meanwhile.
+//! Expressions that would compute for many minutes: their queries end in time, and others are
+//! served meanwhile.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -183,7 +184,8 @@ fn queries_that_are_given_up_stop_computing() {
     let sql = SqlNode::with_a_long_record("sql-given-up");
     let endless = format!("SELECT {} FROM t;", repeated(LAMBDA, 500));
 
-    // There are more of them than may compute at once. If they went on, no other query would get its turn.
+    // There are more of them than may compute at once. If they went on, no other query would get
+    // its turn.
     for stream in Vec::from_iter((0..34).map(|_| sql.query(&endless, 3000))) {
         assert!(reply(stream).contains("The query did not end within 3000 ms."));
     }

@@ -1,5 +1,5 @@
-//! Data that earlier releases stored must open whole. Each folder in `tests/data/stored` is named after the commit that
-//! wrote it, and holds archives of nodes, with what clients read from them.
+//! Data that earlier releases stored must open whole. Each folder in `tests/data/stored` is named
+//! after the commit that wrote it, and holds archives of nodes, with what clients read from them.
 
 mod platform;
 

@@ -1,6 +1,7 @@
-//! What a node stores beyond plain records: groups, transactions, users, ACLs, quotas, schemas, a connector with
-//! its offsets, and a query with its state. `platform.tar.zst` is the working directory of a killed node, and
-//! `platform.txt` has a section for each thing that clients saw in it.
+//! What a node stores beyond plain records: groups, transactions, users, ACLs, quotas, schemas, a
+//! connector with its offsets, and a query with its state. `platform.tar.zst` is the working
+//! directory of a killed node, and `platform.txt` has a section for each thing that clients saw in
+//! it.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -69,7 +70,8 @@ fn section<'t>(text: &'t str, title: &str) -> Vec<&'t str> {
     lines
 }
 
-/// The stored node on new ports. Its methods describe what it serves, in the words of `platform.txt`.
+/// The stored node on new ports. Its methods describe what it serves, in the words of
+/// `platform.txt`.
 struct Node {
     server: Server,
     plain: String,

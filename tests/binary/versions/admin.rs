@@ -1,5 +1,5 @@
-//! Tests of the requests that admin tools send to any broker, at every version, with a node that has no
-//! authorizer and no authentication. The answers must be those of such a Kafka.
+//! Tests of the requests that admin tools send to any broker, at every version, with a node that
+//! has no authorizer and no authentication. The answers must be those of such a Kafka.
 
 use milena_rpc::RpcClient;
 use milena_types::ErrorCode;
@@ -231,8 +231,8 @@ async fn refusal(client: &RpcClient, key: ApiKey, version: i16) -> i16 {
     }
 }
 
-/// Replaces the topic's configuration by a single key. The key of the previous version must have its default
-/// value again.
+/// Replaces the topic's configuration by a single key. The key of the previous version must have
+/// its default value again.
 async fn alter_configs(client: &RpcClient, version: i16) {
     const KEYS: [&str; 3] = ["flush.ms", "segment.ms", "file.delete.delay.ms"];
 

@@ -1,5 +1,5 @@
-//! Tests of the APIs that describe and change the cluster, at every version, with a single node. A newly
-//! advertised API without a test fails here.
+//! Tests of the APIs that describe and change the cluster, at every version, with a single node. A
+//! newly advertised API without a test fails here.
 
 use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, Uuid};

@@ -1,5 +1,5 @@
-//! Tests of the APIs for classic and consumer groups, at every version: a member joins, commits and leaves. The answers must be those
-//! of Kafka.
+//! Tests of the APIs for classic and consumer groups, at every version: a member joins, commits and
+//! leaves. The answers must be those of Kafka.
 
 use bytes::Bytes;
 use milena_rpc::RpcClient;
@@ -446,7 +446,8 @@ impl Member<'_> {
             .error_code
     }
 
-    /// Commits offset 5 of a partition that exists, and of one that does not. Returns both error codes.
+    /// Commits offset 5 of a partition that exists, and of one that does not. Returns both error
+    /// codes.
     async fn commit(
         &self,
         generation: i32,

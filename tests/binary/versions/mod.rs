@@ -1,5 +1,5 @@
-//! Tests of every supported API at every advertised version over a real socket: the answers must have no
-//! error and the expected content.
+//! Tests of every supported API at every advertised version over a real socket: the answers must
+//! have no error and the expected content.
 
 mod admin;
 mod cluster;
@@ -648,8 +648,8 @@ fn every_version_of_metadata() {
                 };
                 let mut reply = ask().await;
 
-                // a missing topic that is created because of a request with other topics is not in the first
-                // answer
+                // a missing topic that is created because of a request with other topics is not in
+                // the first answer
                 let began = Instant::now();
                 while missing_is_made
                     && codes(&reply).contains(&ErrorCode::UnknownTopicOrPartition.code())

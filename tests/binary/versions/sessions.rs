@@ -1,4 +1,5 @@
-//! Tests of fetch sessions (KIP-227) as Java's clients use them: requests and answers contain only changes.
+//! Tests of fetch sessions (KIP-227) as Java's clients use them: requests and answers contain only
+//! changes.
 
 use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, TopicId};

@@ -1,4 +1,5 @@
-//! Each version of the APIs for transactions: a producer commits a transaction with the offset of a group.
+//! Each version of the APIs for transactions: a producer commits a transaction with the offset of a
+//! group.
 
 use milena_batch::{BatchBuilder, Compression};
 use milena_rpc::RpcClient;

@@ -1,5 +1,5 @@
-//! A member of a consumer group with Confluent's Rust client, which has only the consumer protocol (KIP-848):
-//! `confluent NAME BOOTSTRAP TOPIC GROUP`. `../history.py` describes what it prints.
+//! A member of a consumer group with Confluent's Rust client, which has only the consumer protocol
+//! (KIP-848): `confluent NAME BOOTSTRAP TOPIC GROUP`. `../history.py` describes what it prints.
 
 use std::error::Error;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! A member of a consumer group with `milena-client`: `group_member NAME BOOTSTRAP TOPIC GROUP`. `../history.py`
-//! describes what it prints.
+//! A member of a consumer group with `milena-client`: `group_member NAME BOOTSTRAP TOPIC GROUP`.
+//! `../history.py` describes what it prints.
 
 #![allow(
     clippy::disallowed_methods,

@@ -1,5 +1,6 @@
 //! An allocator for decoders that allocate as much as an unchecked length in the input says, as
-//! `kafka-protocol` does. Large allocations only reserve address space, so they do not abort the test.
+//! `kafka-protocol` does. Large allocations only reserve address space, so they do not abort the
+//! test.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 

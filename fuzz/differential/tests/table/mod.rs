@@ -30,8 +30,8 @@ pub struct Disagreement {
     pub is_valid: bool,
 }
 
-/// The allowed values of `java`, which says whether Apache Kafka's own classes behave like Milena, like
-/// `kafka-protocol`, or like neither.
+/// The allowed values of `java`, which says whether Apache Kafka's own classes behave like Milena,
+/// like `kafka-protocol`, or like neither.
 const JAVA: [&str; 3] = ["like Milena", "like kafka-protocol", "like neither"];
 
 pub struct Table {
@@ -98,7 +98,8 @@ impl Table {
         }
     }
 
-    /// Fails if a difference has no row, or, if `all` messages were compared, if a row is not needed.
+    /// Fails if a difference has no row, or, if `all` messages were compared, if a row is not
+    /// needed.
     pub fn finish(self, all: bool) {
         for row in &self.rows {
             let Row { seen, seen_valid, what, ours, theirs, why, .. } = row;

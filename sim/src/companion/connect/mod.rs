@@ -1,5 +1,6 @@
-//! Three Connect workers on a cluster with the faults of `control_plane`. The workers are killed, paused and cut off
-//! too, while a user changes, pauses and restarts the connectors. `plugins` has those, and `user` the checks.
+//! Three Connect workers on a cluster with the faults of `control_plane`. The workers are killed,
+//! paused and cut off too, while a user changes, pauses and restarts the connectors. `plugins` has
+//! those, and `user` the checks.
 
 mod plugins;
 mod user;

@@ -32,8 +32,8 @@ pub(super) fn all() -> Vec<Plugin> {
     ]
 }
 
-/// Writes 0, 1, 2… for each of its streams to the topic with the connector's name. A stream moves to another task
-/// when the number of tasks changes.
+/// Writes 0, 1, 2… for each of its streams to the topic with the connector's name. A stream moves
+/// to another task when the number of tasks changes.
 struct Counter {
     context: Context,
     next: BTreeMap<usize, i64>,

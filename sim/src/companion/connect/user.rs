@@ -160,7 +160,8 @@ impl User {
             .then(|| serde_json::from_slice(answer.body()).unwrap_or_default())
     }
 
-    /// Without faults, the tasks are spread evenly, every stream grows, and the sink gets all numbers.
+    /// Without faults, the tasks are spread evenly, every stream grows, and the sink gets all
+    /// numbers.
     pub(super) async fn check(self) {
         let until = self.world.now() + TIMEOUT;
         let config = ClientConfig {
@@ -215,7 +216,8 @@ impl User {
         self.world.fail("connect-live", missing);
     }
 
-    /// Checks that no stream has a gap, and that only `plain` repeats numbers. Also returns how many.
+    /// Checks that no stream has a gap, and that only `plain` repeats numbers. Also returns how
+    /// many.
     async fn read(&self, client: &Client) -> Result<(Lengths, u64), ClientError> {
         let options = FetchOptions {
             isolation: Isolation::ReadCommitted,

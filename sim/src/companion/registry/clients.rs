@@ -48,7 +48,8 @@ impl User {
                 self.history
                     .with_now(|history| match found["schema"].as_str() {
                         Some(schema) => history.shown(id, schema),
-                        // an instance may read from a leader that does not know yet that it was replaced
+                        // an instance may read from a leader that does not know yet that it was
+                        // replaced
                         None => history.count("stale reads"),
                     });
             }
@@ -106,7 +107,8 @@ impl User {
         }
     }
 
-    /// The body of a response from one of the instances `at`; `None` if there is none, or a server error.
+    /// The body of a response from one of the instances `at`; `None` if there is none, or a server
+    /// error.
     async fn send(
         &self,
         at: &[&str],

@@ -57,8 +57,8 @@ impl History {
         }
     }
 
-    /// No id is handed out before the topic is read to its end: the id of a new schema is above `floor`, the
-    /// highest one that was shown before the schema was first sent.
+    /// No id is handed out before the topic is read to its end: the id of a new schema is above
+    /// `floor`, the highest one that was shown before the schema was first sent.
     pub(super) fn registered(&mut self, version: &Version, floor: i32, is_kept: bool) {
         if version.id <= floor {
             self.world.fail(

@@ -1,5 +1,6 @@
-//! Two instances of the Schema Registry on a cluster with the faults of `control_plane`. The instances are
-//! killed, paused and cut off too, and their topic is compacted. Clients use HTTP; `history` has the checks.
+//! Two instances of the Schema Registry on a cluster with the faults of `control_plane`. The
+//! instances are killed, paused and cut off too, and their topic is compacted. Clients use HTTP;
+//! `history` has the checks.
 
 mod clients;
 mod history;

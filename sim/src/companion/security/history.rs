@@ -1,4 +1,5 @@
-//! The answers that clients got, each with the metadata offsets at which it may have been decided, and their check.
+//! The answers that clients got, each with the metadata offsets at which it may have been decided,
+//! and their check.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -63,8 +64,8 @@ impl History {
             .collect()
     }
 
-    /// Fails the run unless some state of the metadata between its offsets explains each answer. `log` has the
-    /// records from offset 0 on.
+    /// Fails the run unless some state of the metadata between its offsets explains each answer.
+    /// `log` has the records from offset 0 on.
     pub(super) fn judge(
         &mut self,
         world: &World,

@@ -19,7 +19,8 @@ pub(super) fn fixed_password(user: &str) -> String {
     format!("{user}secret")
 }
 
-/// The logins of one user. Each is kept, so that a password is hashed as seldom as by a real client.
+/// The logins of one user. Each is kept, so that a password is hashed as seldom as by a real
+/// client.
 pub(super) struct Logins {
     runtime: Runtime,
     user: &'static str,

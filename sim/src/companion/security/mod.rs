@@ -1,6 +1,7 @@
-//! A cluster with SASL and the authorizer on every listener, under the faults of `control_plane`. An operator changes
-//! users, ACLs and quotas while clients work. `model` says what the metadata log permits at each offset, and `history`
-//! holds the brokers' answers against it. There is no TLS, because its randomness follows no seed.
+//! A cluster with SASL and the authorizer on every listener, under the faults of `control_plane`.
+//! An operator changes users, ACLs and quotas while clients work. `model` says what the metadata
+//! log permits at each offset, and `history` holds the brokers' answers against it. There is no
+//! TLS, because its randomness follows no seed.
 
 mod history;
 mod login;

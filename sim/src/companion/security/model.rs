@@ -1,4 +1,5 @@
-//! What the records of the metadata log permit. It is written plainly, and shares no code with the brokers.
+//! What the records of the metadata log permit. It is written plainly, and shares no code with the
+//! brokers.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The operator: changes ACLs, passwords and quotas through any broker. The checks read the effects from the metadata
-//! log, so it does not matter whether a change is answered.
+//! The operator: changes ACLs, passwords and quotas through any broker. The checks read the effects
+//! from the metadata log, so it does not matter whether a change is answered.
 
 use std::time::Duration;
 

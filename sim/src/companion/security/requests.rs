@@ -1,5 +1,5 @@
-//! The requests of users, on one connection. They name topics by name, and all partitions at once, so that any broker
-//! can serve some of them.
+//! The requests of users, on one connection. They name topics by name, and all partitions at once,
+//! so that any broker can serve some of them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -225,7 +225,8 @@ impl Requests {
         Ok(Outcome::new(codes, 0, response.throttle_time_ms))
     }
 
-    /// Sets a key without effect. A new `value` makes the controller write a record, so a deposed one cannot answer.
+    /// Sets a key without effect. A new `value` makes the controller write a record, so a deposed
+    /// one cannot answer.
     pub(super) async fn configure(
         &self,
         topic: &'static str,

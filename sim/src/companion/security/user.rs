@@ -1,4 +1,5 @@
-//! A user that logs in at any broker, also with old passwords, tries all kinds of work, and reports the answers.
+//! A user that logs in at any broker, also with old passwords, tries all kinds of work, and reports
+//! the answers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

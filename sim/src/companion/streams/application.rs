@@ -1,7 +1,9 @@
-//! The simulated application, its input, and the checks of its output. The test driver says what the output must be.
+//! The simulated application, its input, and the checks of its output. The test driver says what
+//! the output must be.
 //!
-//! Each input record has a number of its own. The application counts records by key. Behind a repartition topic,
-//! it copies the numbers and sums them by their remainder. So a record that is lost or processed twice changes a result.
+//! Each input record has a number of its own. The application counts records by key. Behind a
+//! repartition topic, it copies the numbers and sums them by their remainder. So a record that is
+//! lost or processed twice changes a result.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -96,7 +98,8 @@ impl User {
         producer.close().await;
     }
 
-    /// Sends a record for each key, and waits for the complete output. Returns the number of input records.
+    /// Sends a record for each key, and waits for the complete output. Returns the number of input
+    /// records.
     pub(super) async fn send_last_and_check(self) -> u64 {
         let producer = Producer::new(&self.client, ProducerConfig::default());
         for key in 0..KEYS {
@@ -119,7 +122,8 @@ impl User {
         }
     }
 
-    /// Fails the run if the output is wrong. Returns what is still missing, or else the number of input records.
+    /// Fails the run if the output is wrong. Returns what is still missing, or else the number of
+    /// input records.
     async fn compare(&self) -> Result<u64, String> {
         let is_exactly_once = self.guarantee == Guarantee::ExactlyOnce;
         let mut outputs = Vec::new();
@@ -171,7 +175,8 @@ impl User {
                     self.world.fail("streams-exactly-once", seen());
                 }
 
-                // caches leave out updates of aggregates, and the steps of a sum depend on the order of its input
+                // caches leave out updates of aggregates, and the steps of a sum depend on the
+                // order of its input
                 let needed = if topic == COPIES {
                     &expected[..]
                 } else {

@@ -1,6 +1,7 @@
-//! Instances of a Streams application on a cluster with the faults of `control_plane`. The instances are killed,
-//! lose power or their disk, are paused and cut off. Their memory is so small that the state goes to the disk, and
-//! their changelogs are compacted. `application` has the topology and the checks of its output.
+//! Instances of a Streams application on a cluster with the faults of `control_plane`. The
+//! instances are killed, lose power or their disk, are paused and cut off. Their memory is so small
+//! that the state goes to the disk, and their changelogs are compacted. `application` has the
+//! topology and the checks of its output.
 
 mod application;
 
@@ -98,7 +99,8 @@ pub async fn run_phases(world: World) -> Counts {
 
     nodes.heal();
 
-    // some sites delay every few writes by half a second, and a transaction that is always late never commits
+    // some sites delay every few writes by half a second, and a transaction that is always late
+    // never commits
     world.stop_buggify();
     for task in tasks {
         task.join().await;

@@ -20,7 +20,8 @@ pub(crate) const FAMILY: Family = Family {
                 _ => OP_NAMES[schedule.random.below(OP_NAMES.len() as u64) as usize],
             };
 
-            // sometimes nothing works any more, like a file system that shut down after its first error
+            // sometimes nothing works any more, like a file system that shut down after its first
+            // error
             match schedule.random.below(8) {
                 0 => schedule.add(at, "dead-disk", Args::new()),
                 _ => schedule.add(

@@ -1,5 +1,5 @@
-//! Some syncs succeed without doing anything, and the power fails later. Milena does not promise to survive that,
-//! but the remaining data must be correct.
+//! Some syncs succeed without doing anything, and the power fails later. Milena does not promise to
+//! survive that, but the remaining data must be correct.
 
 use milena_world::{DiskEffect, DiskFault, DiskOp, Ratio};
 

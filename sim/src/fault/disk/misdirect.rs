@@ -1,8 +1,8 @@
-//! A write goes to another place on the disk, while the page cache has it where it belongs. Old data is overwritten
-//! and the new data is missing, which shows only after the pages are evicted or the machine restarts. One replica
-//! cannot survive that, but it must detect it. The exception is a whole batch that replaces one with the same
-//! offset and length in another partition's log, because Kafka's format does not say which partition a batch
-//! belongs to.
+//! A write goes to another place on the disk, while the page cache has it where it belongs. Old
+//! data is overwritten and the new data is missing, which shows only after the pages are evicted or
+//! the machine restarts. One replica cannot survive that, but it must detect it. The exception is a
+//! whole batch that replaces one with the same offset and length in another partition's log,
+//! because Kafka's format does not say which partition a batch belongs to.
 
 use milena_world::{DiskEffect, DiskFault, DiskOp, When};
 

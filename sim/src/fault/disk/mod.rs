@@ -1,4 +1,5 @@
-//! Faults of disks. This file has what their families share: operations by name, and adding faults to the node's disk.
+//! Faults of disks. This file has what their families share: operations by name, and adding faults
+//! to the node's disk.
 
 pub(super) mod disk_error;
 pub(super) mod failed_sync;

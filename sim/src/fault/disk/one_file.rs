@@ -1,5 +1,5 @@
-//! Operations on one file fail, and all others work: EIO from a bad sector, or ENOSPC from a quota. Only what
-//! depends on that file may be out of service.
+//! Operations on one file fail, and all others work: EIO from a bad sector, or ENOSPC from a quota.
+//! Only what depends on that file may be out of service.
 
 use milena_world::{DiskEffect, DiskFault, FileKind, When};
 

@@ -1,5 +1,5 @@
-//! A machine is off, and has an empty disk when it is on again. A single node loses everything, but must not show
-//! anything false.
+//! A machine is off, and has an empty disk when it is on again. A single node loses everything, but
+//! must not show anything false.
 
 use crate::fault::{Chance, Family, Kind};
 use crate::plan::{Args, DataLoss};

@@ -1,10 +1,10 @@
-//! A bit flips in a file of records. One replica cannot survive that: acknowledged records may be lost if the
-//! damage looks like a torn tail. But reads must never return wrong data, and records below the recovery point must
-//! never be truncated silently.
+//! A bit flips in a file of records. One replica cannot survive that: acknowledged records may be
+//! lost if the damage looks like a torn tail. But reads must never return wrong data, and records
+//! below the recovery point must never be truncated silently.
 //!
-//! Two cases cannot be detected: a base offset, which no checksum covers, that changes to another one within a gap
-//! that compaction left before it; and one that changes between a fetch's check of the headers and the sending of
-//! the bytes.
+//! Two cases cannot be detected: a base offset, which no checksum covers, that changes to another
+//! one within a gap that compaction left before it; and one that changes between a fetch's check of
+//! the headers and the sending of the bytes.
 
 use crate::fault::{Chance, Family, Kind};
 use crate::observation::{Observation, Rot};

@@ -1,6 +1,6 @@
-//! A bit flips among records below the durable recovery point, and the node restarts later. One replica cannot
-//! survive that, but reads must never return wrong data, and records below the recovery point must never be
-//! truncated silently.
+//! A bit flips among records below the durable recovery point, and the node restarts later. One
+//! replica cannot survive that, but reads must never return wrong data, and records below the
+//! recovery point must never be truncated silently.
 
 use std::time::Duration;
 

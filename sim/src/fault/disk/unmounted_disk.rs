@@ -1,5 +1,5 @@
-//! A node starts while one of its disks is not mounted, so that an empty directory is in its place. At the next
-//! start the disk is back with all its data.
+//! A node starts while one of its disks is not mounted, so that an empty directory is in its place.
+//! At the next start the disk is back with all its data.
 
 use crate::fault::{Chance, Family, Kind};
 use crate::plan::{Args, DataLoss};

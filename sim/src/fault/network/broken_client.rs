@@ -1,5 +1,6 @@
-//! A client machine breaks and is never repaired: it is dead, has no power, is cut off in one direction, or has a
-//! very slow link. Everything else must go on. Faults that always end never find code that waits for such a client.
+//! A client machine breaks and is never repaired: it is dead, has no power, is cut off in one
+//! direction, or has a very slow link. Everything else must go on. Faults that always end never
+//! find code that waits for such a client.
 
 use crate::fault::{Chance, Family, Kind};
 use crate::plan::{Args, DataLoss};

@@ -1,5 +1,6 @@
-//! One connection of a client is delayed, and its others are not: its data arrives after what was sent later on
-//! other connections. A request that the client has given up and retried arrives a second time.
+//! One connection of a client is delayed, and its others are not: its data arrives after what was
+//! sent later on other connections. A request that the client has given up and retried arrives a
+//! second time.
 
 use crate::fault::{Chance, Family, Kind};
 use crate::plan::{Args, DataLoss};

@@ -1,5 +1,5 @@
-//! An AlterPartition request arrives twice or late. Its connection is reset, so that the leader sends it again, and the
-//! first copy arrives afterwards, as from a proxy that had buffered it.
+//! An AlterPartition request arrives twice or late. Its connection is reset, so that the leader
+//! sends it again, and the first copy arrives afterwards, as from a proxy that had buffered it.
 
 use std::time::Duration;
 

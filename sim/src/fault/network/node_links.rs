@@ -1,5 +1,6 @@
-//! Network faults between nodes: nothing passes, in one direction or both, everything is slow, or connections are
-//! reset. A node that the others do not hear goes on and may believe that it still leads.
+//! Network faults between nodes: nothing passes, in one direction or both, everything is slow, or
+//! connections are reset. A node that the others do not hear goes on and may believe that it still
+//! leads.
 
 use milena_world::{Node, Ratio};
 

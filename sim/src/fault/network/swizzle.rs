@@ -1,5 +1,5 @@
-//! Clients are cut off one after the other and reconnected in another order, so that each sees another part of what
-//! happens.
+//! Clients are cut off one after the other and reconnected in another order, so that each sees
+//! another part of what happens.
 
 use super::cut;
 use crate::fault::{Chance, Family, FaultSchedule, Kind};

@@ -1,6 +1,7 @@
-//! A sync of records hangs, and the power fails before it ends. Other operations in the meantime, such as a roll, a
-//! compaction or a checkpoint, may be durable while the records are not. The time windows of such operations are
-//! narrow, so the power fails at one of them and not at a random time.
+//! A sync of records hangs, and the power fails before it ends. Other operations in the meantime,
+//! such as a roll, a compaction or a checkpoint, may be durable while the records are not. The time
+//! windows of such operations are narrow, so the power fails at one of them and not at a random
+//! time.
 
 use std::time::Duration;
 
@@ -58,8 +59,8 @@ pub(crate) const FAMILY: Family = Family {
         kind("hang-power", |cluster, args| {
             Box::pin(strike(cluster, args, "t".to_owned()))
         }),
-        // a compaction that takes uncommitted records for committed is only found if the sync of the compacted
-        // topic hangs
+        // a compaction that takes uncommitted records for committed is only found if the sync of
+        // the compacted topic hangs
         kind("hang-keyed-power", |cluster, args| {
             let has_keyed = retention_ms(cluster.plan()).is_some();
             Box::pin(strike(

@@ -1,5 +1,5 @@
-//! A node loses power and stays down until the other nodes have accepted records without it. Every record that they
-//! acknowledged together must still be there, whenever the node went down.
+//! A node loses power and stays down until the other nodes have accepted records without it. Every
+//! record that they acknowledged together must still be there, whenever the node went down.
 
 use crate::fault::{Chance, Family, Kind};
 use crate::plan::{Args, DataLoss, Plan};
@@ -29,8 +29,8 @@ pub(crate) const FAMILY: Family = Family {
 };
 
 impl Plan {
-    /// Whether a controller stays down until the others have shown that they go on. None of them may leave the
-    /// quorum in the meantime.
+    /// Whether a controller stays down until the others have shown that they go on. None of them
+    /// may leave the quorum in the meantime.
     pub(crate) fn misses_a_voter(&self) -> bool {
         self.faults.iter().any(|fault| fault.kind == NAME)
     }

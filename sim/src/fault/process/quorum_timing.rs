@@ -1,5 +1,6 @@
-//! Faults that strike a node right after a step of the metadata quorum: a vote, a change of voters, or a truncation of its
-//! log. The time until such a step is durable or replicated is too short to be hit by chance.
+//! Faults that strike a node right after a step of the metadata quorum: a vote, a change of voters,
+//! or a truncation of its log. The time until such a step is durable or replicated is too short to
+//! be hit by chance.
 
 use std::time::Duration;
 
@@ -38,7 +39,8 @@ pub(crate) const FAMILY: Family = Family {
             };
             let how = HOW[schedule.random.below(HOW.len() as u64) as usize];
 
-            // a cut lasts until the others have elected a leader, and often until the old one must have resigned
+            // a cut lasts until the others have elected a leader, and often until the old one must
+            // have resigned
             let us = if how.starts_with("cut") {
                 schedule.random.between(2_000_000, 9_000_000)
             } else {

@@ -1,5 +1,5 @@
-//! A clean stop while a sync of records takes long. The power fails during the stop or soon after, which tests what
-//! the stop has marked as synced.
+//! A clean stop while a sync of records takes long. The power fails during the stop or soon after,
+//! which tests what the stop has marked as synced.
 
 use std::time::Duration;
 

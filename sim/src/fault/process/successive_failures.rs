@@ -1,6 +1,6 @@
-//! Nodes fail one after the other, each soon after the one before, which comes back in the meantime. So a leader
-//! that was just elected is lost before it has written anything, or with records that no other node has (KIP-279,
-//! KAFKA-7128, KAFKA-7415, KAFKA-12619).
+//! Nodes fail one after the other, each soon after the one before, which comes back in the
+//! meantime. So a leader that was just elected is lost before it has written anything, or with
+//! records that no other node has (KIP-279, KAFKA-7128, KAFKA-7415, KAFKA-12619).
 
 use milena_world::Node;
 
@@ -54,7 +54,8 @@ pub(crate) const FAMILY: Family = Family {
     }],
 };
 
-/// The time between two failures may have any magnitude, since the duration of an election is unknown here.
+/// The time between two failures may have any magnitude, since the duration of an election is
+/// unknown here.
 fn draw(schedule: &mut FaultSchedule<'_>) {
     let mut at = schedule.moment();
     let mut node = schedule.node();

@@ -1,6 +1,6 @@
-//! Checks the history of a run, as clients saw it, for every anomaly that Jepsen's checker for Kafka knows (E6).
-//! Each producer and each consumer is a process, and each send or poll a transaction of one step. The history is
-//! checked once, at the end.
+//! Checks the history of a run, as clients saw it, for every anomaly that Jepsen's checker for
+//! Kafka knows (E6). Each producer and each consumer is a process, and each send or poll a
+//! transaction of one step. The history is checked once, at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,8 @@ const READERS: u16 = 10_000;
 pub(super) struct Anomalies {
     history: History,
     trimmed: Trimmed,
-    /// Producers whose records keep the order of sending: with one request in flight, or idempotent.
+    /// Producers whose records keep the order of sending: with one request in flight, or
+    /// idempotent.
     ordered: BTreeSet<u16>,
     /// Where and when records were acknowledged. Their numbers give the order of sending.
     acked: BTreeMap<RecordId, (PlanPartition, Option<Offset>, u64)>,

@@ -1,7 +1,8 @@
-//! Cycles of transactions (Elle): each reads what another wrote, or writes where another has read, in a circle.
-//! Write-write edges are left out, because Kafka does not isolate writes: two transactions may be interleaved in
-//! two logs. A cycle of reads only (G1c) violates atomicity. A cycle with a read that came too early (G-single, G2)
-//! means that a transaction was visible in one partition and not in another.
+//! Cycles of transactions (Elle): each reads what another wrote, or writes where another has read,
+//! in a circle. Write-write edges are left out, because Kafka does not isolate writes: two
+//! transactions may be interleaved in two logs. A cycle of reads only (G1c) violates atomicity. A
+//! cycle with a read that came too early (G-single, G2) means that a transaction was visible in one
+//! partition and not in another.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,7 +83,8 @@ fn graph(history: &History, logs: &Logs) -> Graph {
         }
 
         for (tp, end) in ends {
-            // a retry may have written a second copy after the one that was read, which does not count as missed
+            // a retry may have written a second copy after the one that was read, which does not
+            // count as missed
             let later = logs
                 .0
                 .get(&tp)

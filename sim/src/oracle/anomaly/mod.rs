@@ -1,7 +1,8 @@
-//! Anomalies of a whole history, as Jepsen's checker for Kafka defines them (E6): errors between operations that
-//! look correct one by one. A history is a list of transactions in order for each process; a plain send or poll is
-//! a transaction of one step. Pure: a history comes from a run or a test. Simulated clients have no transactions
-//! yet, so these anomalies are only tested with constructed histories.
+//! Anomalies of a whole history, as Jepsen's checker for Kafka defines them (E6): errors between
+//! operations that look correct one by one. A history is a list of transactions in order for each
+//! process; a plain send or poll is a transaction of one step. Pure: a history comes from a run or
+//! a test. Simulated clients have no transactions yet, so these anomalies are only tested with
+//! constructed histories.
 
 pub(super) mod anomalies;
 mod cycles;
@@ -60,7 +61,8 @@ pub struct History {
     pub all: Vec<Transaction>,
     /// The partitions that were polled to the end.
     pub polled_to_the_end: Vec<PlanPartition>,
-    /// Whether a log may have a value more than once, because a retry without idempotence may repeat it.
+    /// Whether a log may have a value more than once, because a retry without idempotence may
+    /// repeat it.
     pub repeats: bool,
     /// Records of a partition below this offset may have been deleted.
     pub deleted: BTreeMap<PlanPartition, Offset>,

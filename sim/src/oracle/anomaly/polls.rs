@@ -1,4 +1,5 @@
-//! Polls of one process that skip records or go back without a rebalance, between transactions or within one.
+//! Polls of one process that skip records or go back without a rebalance, between transactions or
+//! within one.
 
 use std::collections::BTreeMap;
 

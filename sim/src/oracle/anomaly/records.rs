@@ -1,4 +1,5 @@
-//! Records that are lost, never polled, duplicated or replaced, or visible although they must not be.
+//! Records that are lost, never polled, duplicated or replaced, or visible although they must not
+//! be.
 
 use std::collections::{BTreeMap, BTreeSet};
 

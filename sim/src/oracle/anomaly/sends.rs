@@ -1,5 +1,5 @@
-//! Records of one process in another order than they were sent or, within one transaction, with records of others
-//! between them.
+//! Records of one process in another order than they were sent or, within one transaction, with
+//! records of others between them.
 
 use std::collections::BTreeMap;
 

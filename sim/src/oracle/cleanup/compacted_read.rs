@@ -1,5 +1,5 @@
-//! Records of a compacted topic keep their offsets and the order of sending (L16): compaction only removes records.
-//! A consumer never gets an older value after a newer one.
+//! Records of a compacted topic keep their offsets and the order of sending (L16): compaction only
+//! removes records. A consumer never gets an older value after a newer one.
 
 use std::collections::BTreeMap;
 

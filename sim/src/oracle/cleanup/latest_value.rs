@@ -1,5 +1,6 @@
-//! Compaction keeps the newest record of every key (L16): a complete read returns the newest value that was
-//! acknowledged or read, or a newer one, unless that is a tombstone that has stayed long enough.
+//! Compaction keeps the newest record of every key (L16): a complete read returns the newest value
+//! that was acknowledged or read, or a newer one, unless that is a tombstone that has stayed long
+//! enough.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -83,8 +84,8 @@ impl LatestValue {
         }
     }
 
-    /// The newest record of `key` that was known before `asked` and is below `end`, the end of the log for this
-    /// reader.
+    /// The newest record of `key` that was known before `asked` and is below `end`, the end of the
+    /// log for this reader.
     fn newest(&self, key: u16, (asked, end): (u64, Offset)) -> Option<Known> {
         let is_due = |one: &&Known| {
             one.since <= asked && (!self.leaders.may_be_old(asked) || one.offset < end)

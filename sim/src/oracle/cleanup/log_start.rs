@@ -1,6 +1,6 @@
-//! The log start never goes back, across restarts and power losses (L17). It only rises by request or retention,
-//! and never above the high watermark. As in Kafka, a replica that was down when records were deleted may become
-//! leader before it hears of the deletion.
+//! The log start never goes back, across restarts and power losses (L17). It only rises by request
+//! or retention, and never above the high watermark. As in Kafka, a replica that was down when
+//! records were deleted may become leader before it hears of the deletion.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
-//! Retention deletes no record too early: none that is younger than `retention.ms`, and never so much that less
-//! than `retention.bytes` is left. Records that were deleted by request do not count. The size is checked only in plans
-//! in which no log can lose its end.
+//! Retention deletes no record too early: none that is younger than `retention.ms`, and never so
+//! much that less than `retention.bytes` is left. Records that were deleted by request do not
+//! count. The size is checked only in plans in which no log can lose its end.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,7 +29,8 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
         .iter()
         .any(|fault| fault.kind.starts_with("clock"));
 
-    // records at the end that a crash or a replaced leader lost were still there when retention deleted the first ones
+    // records at the end that a crash or a replaced leader lost were still there when retention
+    // deleted the first ones
     let is_whole = matches!(plan.last, Last::Nothing | Last::Stop)
         && !plan.may_have_two_leaders()
         && plan

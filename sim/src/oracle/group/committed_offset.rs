@@ -1,7 +1,7 @@
-//! OffsetFetch returns the last acknowledged commit, or a newer one without an answer, also after the coordinator has
-//! moved (G6). It observes groups without members, whose commits are sent once, so a commit without an answer may take
-//! effect at any later time, but only once. Answers of a broker that does not know the newest coordinators are not
-//! observed.
+//! OffsetFetch returns the last acknowledged commit, or a newer one without an answer, also after
+//! the coordinator has moved (G6). It observes groups without members, whose commits are sent once,
+//! so a commit without an answer may take effect at any later time, but only once. Answers of a
+//! broker that does not know the newest coordinators are not observed.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The state that a group coordinator serves is what the records of its partition add up to (G11), however often it was
-//! loaded and compacted.
+//! The state that a group coordinator serves is what the records of its partition add up to (G11),
+//! however often it was loaded and compacted.
 
 use crate::observation::{Observation, OfGroup};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};

@@ -1,5 +1,5 @@
-//! A member of a group gets records of its partitions only, each partition in order and without a gap from its
-//! assignment on (G8). Deleted records may be missing.
+//! A member of a group gets records of its partitions only, each partition in order and without a
+//! gap from its assignment on (G8). Deleted records may be missing.
 
 use std::collections::BTreeMap;
 

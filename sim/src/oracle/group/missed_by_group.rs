@@ -1,5 +1,6 @@
-//! Members commit after processing, so a group processes every record at least once (G7): once it has committed the end
-//! of a partition, no record before is left out. What a member got is what the log has.
+//! Members commit after processing, so a group processes every record at least once (G7): once it
+//! has committed the end of a partition, no record before is left out. What a member got is what
+//! the log has.
 
 use std::collections::BTreeMap;
 
@@ -149,7 +150,8 @@ mod tests {
         }
     }
 
-    /// A member processes the first of two records, then `middle` happens, and the group has committed the end.
+    /// A member processes the first of two records, then `middle` happens, and the group has
+    /// committed the end.
     fn history(middle: &[Observation]) -> Vec<Observation> {
         let a = record(1, 0);
         let b = record(1, 1);

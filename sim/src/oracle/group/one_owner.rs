@@ -1,5 +1,5 @@
-//! Within one generation of a consumer group, only one member gets records of a partition (G1). A static member that
-//! restarts is the same member.
+//! Within one generation of a consumer group, only one member gets records of a partition (G1). A
+//! static member that restarts is the same member.
 
 use std::collections::BTreeMap;
 
@@ -27,8 +27,8 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 pub(super) struct OneOwner {
     /// The owner of each partition by group and generation.
     owners: BTreeMap<(u16, i32, PlanPartition), MemberId>,
-    /// Whether groups are deleted with their expired offsets, or change their protocol while they are empty.
-    /// Their generations then start again.
+    /// Whether groups are deleted with their expired offsets, or change their protocol while they
+    /// are empty. Their generations then start again.
     may_restart: bool,
 }
 

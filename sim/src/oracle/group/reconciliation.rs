@@ -1,7 +1,8 @@
-//! The members of a consumer group (KIP-848) never own a partition together, their epochs only rise, and the
-//! coordinator's description of the group is consistent (G1 to G5).
+//! The members of a consumer group (KIP-848) never own a partition together, their epochs only
+//! rise, and the coordinator's description of the group is consistent (G1 to G5).
 //!
-//! A member that was removed does not know it at once. So two owners count only if both get a later heartbeat through.
+//! A member that was removed does not know it at once. So two owners count only if both get a later
+//! heartbeat through.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,12 +38,14 @@ struct Member {
     owned: BTreeSet<i32>,
     /// When its last successful heartbeat was sent.
     asked: u64,
-    /// The epochs and partitions in heartbeats that may still arrive. The protocol cannot tell them from new ones.
+    /// The epochs and partitions in heartbeats that may still arrive. The protocol cannot tell them
+    /// from new ones.
     under_way: Vec<(i32, BTreeSet<i32>)>,
 }
 
 impl Member {
-    /// Whether no heartbeat can make the coordinator believe that the member does not own `partition`.
+    /// Whether no heartbeat can make the coordinator believe that the member does not own
+    /// `partition`.
     fn claims(&self, partition: &i32) -> bool {
         self.owned.contains(partition)
             && self

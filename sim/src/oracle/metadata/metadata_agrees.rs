@@ -1,5 +1,5 @@
-//! All nodes read the same metadata log: the same batch at the same offset, after any crash (C4), and a snapshot
-//! equals the batches below its end (C5, C11).
+//! All nodes read the same metadata log: the same batch at the same offset, after any crash (C4),
+//! and a snapshot equals the batches below its end (C5, C11).
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
-//! The metadata is valid after every record: a leader is in the ISR and not fenced, a partition has a leader if one
-//! is possible, ISR and ELR are disjoint sets of replicas, and no fenced broker is in an ISR (L11, L12, C9). Partition
-//! epochs count the changes, and a request that is based on an older one is refused (C10).
+//! The metadata is valid after every record: a leader is in the ISR and not fenced, a partition has
+//! a leader if one is possible, ISR and ELR are disjoint sets of replicas, and no fenced broker is
+//! in an ISR (L11, L12, C9). Partition epochs count the changes, and a request that is based on an
+//! older one is refused (C10).
 
 use crate::observation::{Observation, OfMetadata};
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};

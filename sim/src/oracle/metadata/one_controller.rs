@@ -1,4 +1,5 @@
-//! An epoch of the metadata quorum has one leader: a single process, not even a later one of the same node (C1).
+//! An epoch of the metadata quorum has one leader: a single process, not even a later one of the
+//! same node (C1).
 
 use std::collections::BTreeMap;
 

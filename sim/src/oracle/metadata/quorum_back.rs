@@ -1,4 +1,5 @@
-//! The epoch and the high watermark of the metadata quorum never fall on a node, even after restarts (C2).
+//! The epoch and the high watermark of the metadata quorum never fall on a node, even after
+//! restarts (C2).
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
-//! The metadata log is committed by a majority of the voters in force (C3), and all nodes agree on these voters (C13). A
-//! leader that is no longer a voter does not count (KAFKA-16530), nor do voters whose record was truncated. A leader
-//! without a majority resigns (C14, KAFKA-15489).
+//! The metadata log is committed by a majority of the voters in force (C3), and all nodes agree on
+//! these voters (C13). A leader that is no longer a voter does not count (KAFKA-16530), nor do
+//! voters whose record was truncated. A leader without a majority resigns (C14, KAFKA-15489).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -38,7 +38,8 @@ pub(super) struct QuorumMajority {
     resigns_within: Option<Duration>,
     /// How far each node has acknowledged the log in each epoch.
     fetched: BTreeMap<(NodeId, LeaderEpoch), Offset>,
-    /// For each set of voters and the offset of its record: the highest high watermark at which it was in force.
+    /// For each set of voters and the offset of its record: the highest high watermark at which it
+    /// was in force.
     in_force: BTreeMap<(Offset, Vec<NodeId>), Offset>,
 }
 

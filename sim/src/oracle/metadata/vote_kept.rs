@@ -1,5 +1,6 @@
-//! What a node tells its peers about its epoch and its vote survives a crash (C2): it is on disk before it is said, a later
-//! process never names a lower epoch, and the node never votes twice in an epoch.
+//! What a node tells its peers about its epoch and its vote survives a crash (C2): it is on disk
+//! before it is said, a later process never names a lower epoch, and the node never votes twice in
+//! an epoch.
 
 use std::collections::BTreeMap;
 

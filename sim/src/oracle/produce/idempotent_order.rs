@@ -1,5 +1,5 @@
-//! Records of an idempotent producer are in the order of sending, and their sequences have no gap (I1, KIP-98),
-//! acknowledged or not.
+//! Records of an idempotent producer are in the order of sending, and their sequences have no gap
+//! (I1, KIP-98), acknowledged or not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,10 +43,10 @@ impl IdempotentOrder {
     }
 }
 
-/// In one log the epochs of a producer never fall, and within an epoch each batch follows the one before. The first
-/// batch has sequence 0, unless a record of its producer failed: a log without state for a producer accepts any
-/// sequence (KIP-98), and failed records leave a gap. If the first batches were deleted, the first remaining one
-/// may have any sequence.
+/// In one log the epochs of a producer never fall, and within an epoch each batch follows the one
+/// before. The first batch has sequence 0, unless a record of its producer failed: a log without
+/// state for a producer accepts any sequence (KIP-98), and failed records leave a gap. If the first
+/// batches were deleted, the first remaining one may have any sequence.
 fn sequences(
     tp: PlanPartition,
     batches: &[LogBatch],

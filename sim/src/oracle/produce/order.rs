@@ -1,5 +1,6 @@
-//! Without idempotence but with one request in flight, acknowledged records are in the order of sending (E6
-//! nonmonotonic-send). Retries may repeat records: the first copy counts, unless it may have been deleted.
+//! Without idempotence but with one request in flight, acknowledged records are in the order of
+//! sending (E6 nonmonotonic-send). Retries may repeat records: the first copy counts, unless it may
+//! have been deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,9 +40,10 @@ impl Order {
         }
     }
 
-    /// Whether an earlier copy of `late` may have been deleted below `start`, in front of `early`, which was sent
-    /// later. A producer sends `early` only after `late` was acknowledged, or both in one batch. Either way there
-    /// was a copy at the same distance as that of the acknowledged ones, or closer to the start.
+    /// Whether an earlier copy of `late` may have been deleted below `start`, in front of `early`,
+    /// which was sent later. A producer sends `early` only after `late` was acknowledged, or both
+    /// in one batch. Either way there was a copy at the same distance as that of the acknowledged
+    /// ones, or closer to the start.
     fn may_be_deleted(&self, late: RecordId, early: (RecordId, Offset), start: Offset) -> bool {
         let acknowledged = |record: RecordId| self.acknowledged.get(&record).copied().flatten();
         match (acknowledged(late), acknowledged(early.0)) {
@@ -53,8 +55,8 @@ impl Order {
     }
 }
 
-/// Checks that the first copies of the records selected by `counts` are in the order of sending. `is_excused` says
-/// whether a record after a later one need not be its first copy.
+/// Checks that the first copies of the records selected by `counts` are in the order of sending.
+/// `is_excused` says whether a record after a later one need not be its first copy.
 pub(super) fn first_appearances_in_order(
     tp: PlanPartition,
     records: &[ReadRecord],

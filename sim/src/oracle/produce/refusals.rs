@@ -1,5 +1,5 @@
-//! A batch that Kafka rejects is rejected with Kafka's error code (D5), or with that of a missing topic or a failed
-//! disk. It is never accepted.
+//! A batch that Kafka rejects is rejected with Kafka's error code (D5), or with that of a missing
+//! topic or a failed disk. It is never accepted.
 
 use milena_types::ErrorCode;
 

@@ -1,5 +1,5 @@
-//! Replies on a connection have the order of its requests (D4), whatever their correlation ids are: a client that
-//! pipelines takes each reply for the answer to its oldest request.
+//! Replies on a connection have the order of its requests (D4), whatever their correlation ids are:
+//! a client that pipelines takes each reply for the answer to its oldest request.
 
 use crate::observation::Observation;
 use crate::oracle::{ALWAYS, Oracle, Rule};

@@ -1,5 +1,6 @@
-//! The core: the nodes that must make progress while other nodes or links stay broken. If there is no core, nothing
-//! is required, and a partition with too few replicas in it may stop. Pure, for any number of nodes.
+//! The core: the nodes that must make progress while other nodes or links stay broken. If there is
+//! no core, nothing is required, and a partition with too few replicas in it may stop. Pure, for
+//! any number of nodes.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +20,9 @@ impl Broken {
     }
 }
 
-/// The nodes that must elect a leader and serve: a majority of `voters` that are alive and all reach each other. It
-/// is the largest one, then the one with the lowest numbers. `None` if there is no such majority.
+/// The nodes that must elect a leader and serve: a majority of `voters` that are alive and all
+/// reach each other. It is the largest one, then the one with the lowest numbers. `None` if there
+/// is no such majority.
 pub fn core(voters: &[usize], broken: &Broken) -> Option<BTreeSet<usize>> {
     assert!(
         voters.len() <= 16,
@@ -45,8 +47,8 @@ pub fn core(voters: &[usize], broken: &Broken) -> Option<BTreeSet<usize>> {
     majorities.min_by_key(|set| (voters.len() - set.len(), set.clone()))
 }
 
-/// Whether a partition must accept records with acks=all: enough of its replicas with all committed records are in
-/// the core.
+/// Whether a partition must accept records with acks=all: enough of its replicas with all committed
+/// records are in the core.
 pub fn must_take_records(core: &BTreeSet<usize>, eligible: &[usize], min_isr: usize) -> bool {
     eligible
         .iter()

@@ -1,5 +1,6 @@
-//! Clients do not stall while faults last (D8). Each fault explains a wait for some time (`disruptions.rs`). What is left of
-//! a wait must be short, as long as a core of nodes is up and connected.
+//! Clients do not stall while faults last (D8). Each fault explains a wait for some time
+//! (`disruptions.rs`). What is left of a wait must be short, as long as a core of nodes is up and
+//! connected.
 
 use crate::observation::Observation;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};

@@ -1,12 +1,15 @@
-//! The times in which faults explain that clients wait, and the bound for the rest of a wait. Pure: it never reads a clock.
+//! The times in which faults explain that clients wait, and the bound for the rest of a wait. Pure:
+//! it never reads a clock.
 
 use std::time::Duration;
 
 use crate::observation::{Awaited, Stall};
 
-/// How long any wait may last without a fault: some round trips and syncs, a client's longest backoff, and a follower's.
+/// How long any wait may last without a fault: some round trips and syncs, a client's longest
+/// backoff, and a follower's.
 const LIMIT: Duration = Duration::from_secs(2);
-/// How many requests a client may lose to a silent node, one after the other: the one under way, and one for metadata.
+/// How many requests a client may lose to a silent node, one after the other: the one under way,
+/// and one for metadata.
 const LOST_REQUESTS: u32 = 2;
 /// The time limit of a client for a new connection.
 const CONNECT: Duration = Duration::from_secs(2);
@@ -65,7 +68,8 @@ struct Disruption {
 pub(crate) struct Disruptions(Vec<Disruption>);
 
 impl Disruptions {
-    /// Adds one that begins `now`. Returns its number for [`Disruptions::end`]; without that call it lasts forever.
+    /// Adds one that begins `now`. Returns its number for [`Disruptions::end`]; without that call
+    /// it lasts forever.
     pub(crate) fn begin(&mut self, scope: Scope, now: Duration) -> usize {
         self.0.push(Disruption {
             scope,

@@ -1,6 +1,6 @@
-//! Once all faults are repaired, everything makes progress: nodes serve, pending records get a result, consumers
-//! reach the end, and new records are accepted. The run reports what is stuck. A new record that fails is an error
-//! as well.
+//! Once all faults are repaired, everything makes progress: nodes serve, pending records get a
+//! result, consumers reach the end, and new records are accepted. The run reports what is stuck. A
+//! new record that fails is an error as well.
 
 use std::ops::Range;
 

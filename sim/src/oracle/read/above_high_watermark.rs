@@ -1,4 +1,5 @@
-//! Consumers get no record at or above the high watermark (L7): neither the one in the reply nor the broker's own.
+//! Consumers get no record at or above the high watermark (L7): neither the one in the reply nor
+//! the broker's own.
 
 use crate::observation::Observation;
 use crate::oracle::{ALWAYS, Oracle, Rule};
@@ -47,8 +48,8 @@ impl Oracle for AboveHighWatermark {
         }
 
         match broker {
-            // the reply may have left before a power loss, a replaced disk, or a recovery that took a corrupted
-            // batch for a torn tail
+            // the reply may have left before a power loss, a replaced disk, or a recovery that took
+            // a corrupted batch for a torn tail
             Some(_)
                 if self.plan.may_lose_unsynced(tp.topic)
                     || self.plan.damage() >= Damage::Corrupted =>

@@ -1,6 +1,6 @@
-//! A search by time finds the first readable record that is not older than the requested time, and a search for the
-//! newest record finds the newest (KIP-734). Timestamps may go back along a log, since producers' clocks may be
-//! wrong.
+//! A search by time finds the first readable record that is not older than the requested time, and
+//! a search for the newest record finds the newest (KIP-734). Timestamps may go back along a log,
+//! since producers' clocks may be wrong.
 
 use std::collections::BTreeMap;
 
@@ -67,8 +67,8 @@ impl Known {
         Ok(())
     }
 
-    /// Checks the result of a search that was `asked` for against the records known at that time. Records below
-    /// `gone` may have been deleted.
+    /// Checks the result of a search that was `asked` for against the records known at that time.
+    /// Records below `gone` may have been deleted.
     fn check(
         &mut self,
         asked: u64,

@@ -1,6 +1,7 @@
-//! Reads return only records that were sent, and only from the partition that they were sent to. This holds on any
-//! disk with one exception that no broker can detect: a batch that the disk itself wrote into another partition's
-//! log, at the same offset. Kafka's format does not say which partition a batch belongs to.
+//! Reads return only records that were sent, and only from the partition that they were sent to.
+//! This holds on any disk with one exception that no broker can detect: a batch that the disk
+//! itself wrote into another partition's log, at the same offset. Kafka's format does not say which
+//! partition a batch belongs to.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The end of a partition never goes back for clients (L6, KIP-207): a later request gets at least the same offset.
+//! The end of a partition never goes back for clients (L6, KIP-207): a later request gets at least
+//! the same offset.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +72,8 @@ impl Oracle for LatestBack {
         match seen {
             Observation::Latest { asked, .. } if self.leaders.may_be_old(*asked) => Ok(()),
             Observation::Latest { tp, asked, offset } => self.take_in(*tp, *asked, *offset, tick),
-            // after an election a fetch may return a lower high watermark, but ListOffsets may not (KIP-207)
+            // after an election a fetch may return a lower high watermark, but ListOffsets may not
+            // (KIP-207)
             Observation::Fetched {
                 tp, high_watermark, ..
             } if self.is_cluster => {

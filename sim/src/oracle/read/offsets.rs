@@ -1,4 +1,5 @@
-//! The offsets that a fetch returns are contiguous (L1, E6 int-poll-skip): no record is skipped or repeated.
+//! The offsets that a fetch returns are contiguous (L1, E6 int-poll-skip): no record is skipped or
+//! repeated.
 
 use crate::observation::Observation;
 use crate::oracle::{ALWAYS, Oracle, Rule};

@@ -1,5 +1,5 @@
-//! Reading an offset again returns the same record, byte for byte (L9, E6 inconsistent-offsets), for every client
-//! and after crashes.
+//! Reading an offset again returns the same record, byte for byte (L9, E6 inconsistent-offsets),
+//! for every client and after crashes.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,8 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 
 pub(super) struct RepeatableRead {
     trimmed: Trimmed,
-    /// The digest of each record that was read, by partition and offset, and when it was read first.
+    /// The digest of each record that was read, by partition and offset, and when it was read
+    /// first.
     read: BTreeMap<PlanPartition, BTreeMap<Offset, (u64, u64)>>,
 }
 
@@ -58,8 +59,8 @@ impl RepeatableRead {
         Ok(())
     }
 
-    /// The last offset that was read before `asked`. A read that began then need not return records that others
-    /// read later.
+    /// The last offset that was read before `asked`. A read that began then need not return records
+    /// that others read later.
     fn last_by(&self, tp: PlanPartition, asked: u64) -> Option<Offset> {
         let mut read = self.read.get(&tp)?.iter().rev();
         read.find(|(_, (_, tick))| *tick <= asked)

@@ -1,5 +1,5 @@
-//! Every replica in the ISR or ELR has all committed records (L4), because the leader waits for all replicas in the
-//! ISR (L5). So the next leader lacks nothing (L3).
+//! Every replica in the ISR or ELR has all committed records (L4), because the leader waits for all
+//! replicas in the ISR (L5). So the next leader lacks nothing (L3).
 
 use crate::observation::Observation;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};

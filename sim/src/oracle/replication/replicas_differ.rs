@@ -1,4 +1,5 @@
-//! Replicas have the same batches, byte for byte (L2), once all faults are repaired and replication has caught up.
+//! Replicas have the same batches, byte for byte (L2), once all faults are repaired and replication
+//! has caught up.
 
 use crate::observation::Observation;
 use crate::oracle::{ALWAYS, Oracle, Rule};

@@ -1,5 +1,5 @@
-//! No acknowledged record is lost (L8, E6 lost-write), with acks=all or, on a single node, with acks=1, whatever
-//! crashes.
+//! No acknowledged record is lost (L8, E6 lost-write), with acks=all or, on a single node, with
+//! acks=1, whatever crashes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,8 +39,8 @@ pub(super) struct AcknowledgedLost {
 /// A record that was acknowledged at an offset.
 struct Acknowledged {
     record: RecordId,
-    /// When it was acknowledged first. A read that began before must only return it if it is below the end of the
-    /// log at that time.
+    /// When it was acknowledged first. A read that began before must only return it if it is below
+    /// the end of the log at that time.
     tick: u64,
 }
 
@@ -78,8 +78,8 @@ impl AcknowledgedLost {
         Ok(())
     }
 
-    /// Checks that all records are there that were acknowledged before the read was `asked` for and not deleted.
-    /// The log starts at `start`.
+    /// Checks that all records are there that were acknowledged before the read was `asked` for and
+    /// not deleted. The log starts at `start`.
     fn check_all(
         &self,
         (tp, asked): (PlanPartition, u64),

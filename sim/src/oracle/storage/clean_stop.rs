@@ -1,5 +1,6 @@
-//! After a clean stop the next start does not read the logs but trusts their recovery points. So a stop may only be
-//! marked as clean if each log ends at its recovery point, and not if a log could not be opened (KAFKA-15375).
+//! After a clean stop the next start does not read the logs but trusts their recovery points. So a
+//! stop may only be marked as clean if each log ends at its recovery point, and not if a log could
+//! not be opened (KAFKA-15375).
 
 use crate::observation::Observation;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};

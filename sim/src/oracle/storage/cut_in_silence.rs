@@ -1,7 +1,7 @@
-//! A partition that serves has all its acknowledged records, even if files are corrupted (L8, KAFKA-12200). Records
-//! below the recovery point are never truncated: if they cannot be read, the partition answers with an error and
-//! its files stay as they are. Corruption above the recovery point looks like a torn tail, so records may be lost
-//! there.
+//! A partition that serves has all its acknowledged records, even if files are corrupted (L8,
+//! KAFKA-12200). Records below the recovery point are never truncated: if they cannot be read, the
+//! partition answers with an error and its files stay as they are. Corruption above the recovery
+//! point looks like a torn tail, so records may be lost there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,8 +64,8 @@ impl CutInSilence {
         }
     }
 
-    /// The partition ends at `end`, according to a request that was `asked` for after these records were
-    /// acknowledged.
+    /// The partition ends at `end`, according to a request that was `asked` for after these records
+    /// were acknowledged.
     fn ends_at(&self, tp: PlanPartition, asked: u64, end: Offset) -> Result<(), String> {
         let behind = self
             .acked
@@ -116,8 +116,8 @@ impl Oracle for CutInSilence {
             }
             Observation::Latest { asked, .. } if self.leaders.may_be_old(*asked) => {}
             Observation::Latest { tp, asked, offset } => self.ends_at(*tp, *asked, *offset)?,
-            // a new leader may not know its predecessor's high watermark yet. ListOffsets waits for it (KIP-207), a
-            // fetch does not
+            // a new leader may not know its predecessor's high watermark yet. ListOffsets waits for
+            // it (KIP-207), a fetch does not
             Observation::Fetched { .. } if self.is_cluster => {}
             Observation::Fetched {
                 tp,
@@ -145,8 +145,8 @@ impl Oracle for CutInSilence {
                     .max()
                     .unwrap_or(Offset::ZERO);
 
-                // after retention a partial batch of a failed append may be all that is left, and a follower may
-                // still have old segments while it restarts at its leader's log start
+                // after retention a partial batch of a failed append may be all that is left, and a
+                // follower may still have old segments while it restarts at its leader's log start
                 let has_records = batches.iter().any(|batch| batch.next > batch.base);
                 if (!has_records || self.is_cluster) && self.trimmed.is_retained(*tp) {
                     return Ok(());

@@ -1,5 +1,5 @@
-//! The leader epochs of a log are those of its batches (L14, KIP-101): in the cache of the serving partition, in
-//! the checkpoint file, and in replies to ListOffsets, also after restarts.
+//! The leader epochs of a log are those of its batches (L14, KIP-101): in the cache of the serving
+//! partition, in the checkpoint file, and in replies to ListOffsets, also after restarts.
 
 use std::collections::BTreeMap;
 
@@ -81,8 +81,8 @@ fn check(
             let mut entries: Vec<EpochStart> = entries.iter().filter(behind).copied().collect();
             let is_whole = matches!(known, EpochsKnown::CheckpointStopped(_));
 
-            // the last epoch may have had no batch when the file was written, and a later epoch may have started at
-            // the same offset
+            // the last epoch may have had no batch when the file was written, and a later epoch may
+            // have started at the same offset
             let is_past = |last: &EpochStart| {
                 of_batches
                     .iter()

@@ -1,5 +1,5 @@
-//! In the files of a log (L1) offsets are contiguous, leader epochs never fall, and every batch is valid. Readers
-//! get valid batches too.
+//! In the files of a log (L1) offsets are contiguous, leader epochs never fall, and every batch is
+//! valid. Readers get valid batches too.
 
 use crate::observation::Observation;
 use crate::oracle::{Oracle, Rule, UNLESS_CORRUPTED};

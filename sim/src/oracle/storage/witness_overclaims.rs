@@ -1,5 +1,5 @@
-//! The durable recovery point of a log is never above its durable batches. Recovery trusts it, and would otherwise
-//! treat the log as damaged or lose acknowledged records.
+//! The durable recovery point of a log is never above its durable batches. Recovery trusts it, and
+//! would otherwise treat the log as damaged or lose acknowledged records.
 
 use crate::observation::Observation;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};

@@ -1,11 +1,12 @@
-//! DescribeConfigs shows a topic's last alteration, complete, and never a rejected one, also after crashes. After
-//! an acknowledgement the client sees its alteration or a later one. That is more than Kafka promises: the broker
-//! answers only once it shows the alteration.
+//! DescribeConfigs shows a topic's last alteration, complete, and never a rejected one, also after
+//! crashes. After an acknowledgement the client sees its alteration or a later one. That is more
+//! than Kafka promises: the broker answers only once it shows the alteration.
 //!
-//! Keys that are altered together are one register. An alteration is sent once. If it was acknowledged, it took
-//! effect between sending and acknowledgement; if its result is unknown, it may take effect at any time after it
-//! was sent, and has done so once it is shown. With several brokers, one may not know an alteration that another
-//! shows until the cluster has settled, and a repeated request to the controller may take effect twice.
+//! Keys that are altered together are one register. An alteration is sent once. If it was
+//! acknowledged, it took effect between sending and acknowledgement; if its result is unknown, it
+//! may take effect at any time after it was sent, and has done so once it is shown. With several
+//! brokers, one may not know an alteration that another shows until the cluster has settled, and a
+//! repeated request to the controller may take effect twice.
 
 use std::collections::BTreeMap;
 
@@ -95,8 +96,8 @@ impl Topic {
             .collect()
     }
 
-    /// Whether the alteration done by tick `done` was replaced by one that must be visible to a request at tick
-    /// `asked`, because it was shown or acknowledged before.
+    /// Whether the alteration done by tick `done` was replaced by one that must be visible to a
+    /// request at tick `asked`, because it was shown or acknowledged before.
     fn is_replaced(&self, register: &Keys, done: u64, asked: u64) -> bool {
         let is_known = |later: &Alteration| {
             let was_done = matches!(later.fate, Fate::Done(by) if by <= asked);

@@ -1,5 +1,5 @@
-//! Nothing of a deleted topic appears in a new topic with the same name (L18, KIP-516): no record, offset or
-//! producer state. A deleted topic never comes back.
+//! Nothing of a deleted topic appears in a new topic with the same name (L18, KIP-516): no record,
+//! offset or producer state. A deleted topic never comes back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +31,8 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 }
 
 pub(super) struct Reborn {
-    /// Whether a broker may not know of a deletion yet, or a new leader of its predecessor's high watermark.
+    /// Whether a broker may not know of a deletion yet, or a new leader of its predecessor's high
+    /// watermark.
     brokers: Leaders,
     is_cluster: bool,
     /// The topic ids whose deletion was acknowledged, and when.
@@ -186,7 +187,8 @@ impl Oracle for Reborn {
             } => {
                 self.lives(id, asked, "was read")?;
 
-                // after an election a fetch may return a lower high watermark, but ListOffsets may not (KIP-207)
+                // after an election a fetch may return a lower high watermark, but ListOffsets may
+                // not (KIP-207)
                 self.read(
                     id,
                     asked,

@@ -1,5 +1,5 @@
-//! A consumer with `read_committed` gets a record only if its producer has asked to commit the transaction, and was not
-//! told that the commit failed (X2).
+//! A consumer with `read_committed` gets a record only if its producer has asked to commit the
+//! transaction, and was not told that the commit failed (X2).
 
 use std::collections::{BTreeMap, BTreeSet};
 

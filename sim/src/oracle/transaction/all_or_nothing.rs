@@ -1,5 +1,6 @@
-//! If the commit of a transaction was acknowledged, or one of its records was read, then all its records are there at the
-//! end, and no earlier read skipped one of them (X1). Compaction may remove all but the last committed record of a key.
+//! If the commit of a transaction was acknowledged, or one of its records was read, then all its
+//! records are there at the end, and no earlier read skipped one of them (X1). Compaction may
+//! remove all but the last committed record of a key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,7 +57,8 @@ impl AllOrNothing {
             }
         }
 
-        // each replica compacts its own log, so an earlier leader may have removed what the last one still has
+        // each replica compacts its own log, so an earlier leader may have removed what the last
+        // one still has
         let kept = end
             .records()
             .filter(|(.., record)| !replaced.contains(record));

@@ -1,5 +1,6 @@
-//! No record is doubled: it has one offset, however often it is sent, and every leader knows the sequence of its producer
-//! (I1). Applications that read, process and write have exactly one committed result for each input (X8).
+//! No record is doubled: it has one offset, however often it is sent, and every leader knows the
+//! sequence of its producer (I1). Applications that read, process and write have exactly one
+//! committed result for each input (X8).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
-//! Reads with `read_committed` end at the last stable offset, which is not above the high watermark (L7). ListOffsets never
-//! reports a lower one than any reply before (X3); a fetch may, at a follower or after an election (KIP-207).
+//! Reads with `read_committed` end at the last stable offset, which is not above the high watermark
+//! (L7). ListOffsets never reports a lower one than any reply before (X3); a fetch may, at a
+//! follower or after an election (KIP-207).
 
 use std::collections::BTreeMap;
 

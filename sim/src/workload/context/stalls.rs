@@ -1,4 +1,5 @@
-//! Measures how long clients wait, against the disruptions that faults cause, and reports that to the judge.
+//! Measures how long clients wait, against the disruptions that faults cause, and reports that to
+//! the judge.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -123,8 +124,8 @@ impl RunContext {
         fault.act(&self.cluster).await;
     }
 
-    /// Reports that a client on `machine` has waited for `what` from `from` until now. `timeout` is its time limit for a
-    /// request.
+    /// Reports that a client on `machine` has waited for `what` from `from` until now. `timeout` is
+    /// its time limit for a request.
     pub(crate) fn waited(&self, machine: &Node, what: Awaited, from: Duration, timeout: Duration) {
         let mut state = self.stalls.lock();
         let Some(from) = state.began.map(|began| began.max(from)) else {
@@ -167,8 +168,9 @@ impl RunContext {
         self.judge.observe(machine, &Observation::Waited(stall));
     }
 
-    /// As [`RunContext::waited`], for a record of `producer` that was `sent` and has its result. The time in which earlier
-    /// records were acknowledged does not count, since a queue takes long without any stall.
+    /// As [`RunContext::waited`], for a record of `producer` that was `sent` and has its result.
+    /// The time in which earlier records were acknowledged does not count, since a queue takes long
+    /// without any stall.
     pub(crate) fn record_waited(
         &self,
         (producer, tp): (u16, PlanPartition),

@@ -1,6 +1,6 @@
-//! Operations of clients beside producing and consuming. Each happens once, at a given time on one client machine.
-//! An operation is one file: it draws operations for a seed, performs them, and reports to the judge. Oracles
-//! decide what is right.
+//! Operations of clients beside producing and consuming. Each happens once, at a given time on one
+//! client machine. An operation is one file: it draws operations for a seed, performs them, and
+//! reports to the judge. Oracles decide what is right.
 
 mod connection;
 mod group;
@@ -22,7 +22,8 @@ use crate::plan::{Act, Args, PlanError};
 
 /// A kind of operation.
 pub struct Operation {
-    /// Its name in plans. Its random stream is derived from the name, so renaming changes the operations.
+    /// Its name in plans. Its random stream is derived from the name, so renaming changes the
+    /// operations.
     pub name: &'static str,
     /// What it does, for tables.
     pub what: &'static str,

@@ -1,5 +1,5 @@
-//! An application with `milena-client`'s transactional producer, on a machine of its own. It writes new records, or
-//! processes those of others as a member of a group.
+//! An application with `milena-client`'s transactional producer, on a machine of its own. It writes
+//! new records, or processes those of others as a member of a group.
 
 use std::time::Duration;
 

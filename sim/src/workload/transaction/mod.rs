@@ -1,5 +1,6 @@
-//! What the clients of transactions share. Producers write to `INPUT`, and a group of applications copies that to
-//! `OUTPUT`. All of them write to the compacted `KEYED` too. `draw/transactions.rs` draws them.
+//! What the clients of transactions share. Producers write to `INPUT`, and a group of applications
+//! copies that to `OUTPUT`. All of them write to the compacted `KEYED` too. `draw/transactions.rs`
+//! draws them.
 
 pub(crate) mod application;
 pub(crate) mod wire;

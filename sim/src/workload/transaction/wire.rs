@@ -105,8 +105,8 @@ impl Batch {
         ErrorCode::from_wire(answer.error_code)
     }
 
-    /// Sends it until it is acknowledged, as all earlier batches of its producer are. `None` if it is refused, or
-    /// producers must stop.
+    /// Sends it until it is acknowledged, as all earlier batches of its producer are. `None` if it
+    /// is refused, or producers must stop.
     pub(crate) async fn deliver(&self, actor: &Actor) -> Option<()> {
         // a replaced leader lacks what its successor has acknowledged
         let may_be_old = actor.context.cluster.plan().may_have_two_leaders();

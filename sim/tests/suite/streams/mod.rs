@@ -1,5 +1,5 @@
-//! Runs the scenarios of Streams in the simulator. `on_host.rs`, an example of `milena-streams`, runs them against
-//! real brokers.
+//! Runs the scenarios of Streams in the simulator. `on_host.rs`, an example of `milena-streams`,
+//! runs them against real brokers.
 
 mod scenarios;
 

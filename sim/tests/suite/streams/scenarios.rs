@@ -1,4 +1,5 @@
-//! What an application sees of running instances. These run in the simulator, and against real brokers.
+//! What an application sees of running instances. These run in the simulator, and against real
+//! brokers.
 
 use std::fmt::Debug;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Runs one plan for each row of the table in `docs/disk-faults.md`, and compares the effect with the table.
+//! Runs one plan for each row of the table in `docs/disk-faults.md`, and compares the effect with
+//! the table.
 
 mod transactions;
 
@@ -14,7 +15,8 @@ use milena_world::{
 };
 use transactions::StartFault;
 
-/// When the fault happens, in microseconds. By then there are closed segments, and clients are active.
+/// When the fault happens, in microseconds. By then there are closed segments, and clients are
+/// active.
 const FAULT_US: u64 = 1_500_000;
 /// When a node is killed that is to have the fault at its next start.
 const KILL_US: u64 = FAULT_US - 1_000;
@@ -69,8 +71,9 @@ fn plan(row: &Row) -> Plan {
     );
     let mut line = |line: String| writeln!(text, "{line}").expect("a text grows");
 
-    // Writes to the metadata log and creates a directory immediately; but if the fault affects recovery points,
-    // only after these were written, since a new log also has checkpoints and a directory.
+    // Writes to the metadata log and creates a directory immediately; but if the fault affects
+    // recovery points, only after these were written, since a new log also has checkpoints and a
+    // directory.
     let is_for_points = !row.at_start
         && (row.fault.contains("file=checkpoint")
             || row.fault.contains("file=directory op=sync-dir"));
@@ -93,7 +96,8 @@ fn plan(row: &Row) -> Plan {
 
     let is_misdirected = row.fault.starts_with("misdirect");
 
-    // misdirect an append in the middle of a segment: without the last one, the file would only be shorter
+    // misdirect an append in the middle of a segment: without the last one, the file would only be
+    // shorter
     let at_us = FAULT_US + if is_misdirected { 20_000 } else { 0 };
     line(format!("fault at_us={at_us} kind={}", row.fault));
 
@@ -169,7 +173,8 @@ fn followed(trace: &[Event]) -> &'static str {
         {
             "replaced"
         }
-        // whether a write is pending when a machine dies depends on chance, so its remains do not count
+        // whether a write is pending when a machine dies depends on chance, so its remains do not
+        // count
         () if logged().any(|event| {
             !event
                 .detail
@@ -182,7 +187,8 @@ fn followed(trace: &[Event]) -> &'static str {
     }
 }
 
-/// Runs the plan of a row. Transaction files have their own run, since clients of plans have no transactions yet.
+/// Runs the plan of a row. Transaction files have their own run, since clients of plans have no
+/// transactions yet.
 fn run(row: &Row) -> RunResult {
     if row.fault.contains("file=txn-index") {
         assert!(

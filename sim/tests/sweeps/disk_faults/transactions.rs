@@ -1,6 +1,6 @@
-//! A node with aborted transactions in its logs. Simulated clients do not write them, so they are put into the
-//! directory between two starts, as closed segments and a tail above the recovery point. Each start then uses
-//! existing transaction indexes and creates missing ones.
+//! A node with aborted transactions in its logs. Simulated clients do not write them, so they are
+//! put into the directory between two starts, as closed segments and a tail above the recovery
+//! point. Each start then uses existing transaction indexes and creates missing ones.
 
 use std::time::Duration;
 
@@ -39,8 +39,8 @@ pub enum StartFault {
     Rot(usize),
 }
 
-/// Starts a node, adds transactions, starts it again, adds more, and starts it with a fault of its disk. Then
-/// repairs the disk, starts the node a last time, and reads everything.
+/// Starts a node, adds transactions, starts it again, adds more, and starts it with a fault of its
+/// disk. Then repairs the disk, starts the node a last time, and reads everything.
 pub fn run(fault: StartFault) -> RunResult {
     let options = Options::new(7, LIMIT).recorded();
     run_with(options, move |world| async move {
@@ -148,8 +148,8 @@ fn client(clients: &Node) -> Client {
     Client::new(&clients.runtime().expect("it is up"), bootstrap, config)
 }
 
-/// Writes segments from `base` on, each with an aborted transaction. Indexes are missing, so that opening the log
-/// creates them.
+/// Writes segments from `base` on, each with an aborted transaction. Indexes are missing, so that
+/// opening the log creates them.
 fn write_segments(disk: &DiskControl, base: i64) {
     let known = disk
         .contents(&format!("{DIR}/leader-epoch-checkpoint"))

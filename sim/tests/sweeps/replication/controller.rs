@@ -1,5 +1,5 @@
-//! The controller of these tests: real decisions, in one place that never fails. Each member reads its log at its
-//! own speed, and may be cut off from it.
+//! The controller of these tests: real decisions, in one place that never fails. Each member reads
+//! its log at its own speed, and may be cut off from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -105,7 +105,8 @@ impl TestController {
         }
     }
 
-    /// Becomes active once the first member knows the first offset of its metadata log, which is the same for all.
+    /// Becomes active once the first member knows the first offset of its metadata log, which is
+    /// the same for all.
     pub fn begin(&self, first: Offset) {
         let now = self.now();
         let mut inner = self.lock();

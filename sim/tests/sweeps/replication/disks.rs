@@ -1,6 +1,6 @@
-//! Disk faults during replication: reads that fail or are short, no space, slow and hanging operations, failed
-//! writes and syncs. No acknowledged record is lost, and all replicas become equal. Only failed writes take a
-//! broker out of service.
+//! Disk faults during replication: reads that fail or are short, no space, slow and hanging
+//! operations, failed writes and syncs. No acknowledged record is lost, and all replicas become
+//! equal. Only failed writes take a broker out of service.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! A leader that sends random answers to its followers. No follower may end or go out of service. The partitions
-//! that it leads may lose records; all others are served.
+//! A leader that sends random answers to its followers. No follower may end or go out of service.
+//! The partitions that it leads may lose records; all others are served.
 
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};

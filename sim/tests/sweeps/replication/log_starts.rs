@@ -1,5 +1,6 @@
-//! Logs that start again: after the leader's log started beyond the follower's end, after a topic was deleted, and
-//! with smaller segments than before. Nothing of the old log is left, and followers catch up.
+//! Logs that start again: after the leader's log started beyond the follower's end, after a topic
+//! was deleted, and with smaller segments than before. Nothing of the old log is left, and
+//! followers catch up.
 
 use std::time::Duration;
 
@@ -60,8 +61,8 @@ impl Cluster {
     }
 }
 
-/// Kafka's log would start earlier in this case. Here such a log could not be written any more, because no follower
-/// got into the ISR.
+/// Kafka's log would start earlier in this case. Here such a log could not be written any more,
+/// because no follower got into the ISR.
 #[test]
 fn a_follower_whose_log_starts_after_the_leaders_end_starts_again() {
     seeds(
@@ -122,8 +123,8 @@ fn a_recreated_topic_does_not_use_the_old_high_watermark() {
     });
 }
 
-/// An operator removes a partition's directory, and this member starts first. Kafka would make it leader, and the
-/// others would truncate all their records.
+/// An operator removes a partition's directory, and this member starts first. Kafka would make it
+/// leader, and the others would truncate all their records.
 #[test]
 fn a_member_with_a_missing_log_does_not_lead() {
     seeds(4, &["a log that the metadata lists was missing"], |seed| {

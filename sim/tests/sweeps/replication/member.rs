@@ -1,5 +1,6 @@
-//! A member of the test cluster: a real broker with its disk, and the tests' controller instead of a quorum. Each
-//! member has its own metadata log, which is created again at each start from the controller's decisions.
+//! A member of the test cluster: a real broker with its disk, and the tests' controller instead of
+//! a quorum. Each member has its own metadata log, which is created again at each start from the
+//! controller's decisions.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

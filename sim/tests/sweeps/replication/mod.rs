@@ -1,6 +1,6 @@
-//! Three brokers that replicate to each other, with one controller that never fails, while clients write with
-//! acks=all. Whatever happens to the brokers, no acknowledged record is lost or duplicated, and at the end all
-//! replicas have the same bytes.
+//! Three brokers that replicate to each other, with one controller that never fails, while clients
+//! write with acks=all. Whatever happens to the brokers, no acknowledged record is lost or
+//! duplicated, and at the end all replicas have the same bytes.
 
 use milena_world::{Node, RunResult, Salt, World, run};
 
@@ -375,7 +375,8 @@ fn under_faults(seed: u64, faults: usize) -> RunResult {
     })
 }
 
-/// After the repair: stops the producers, waits until replicas are equal, and checks the acknowledged records.
+/// After the repair: stops the producers, waits until replicas are equal, and checks the
+/// acknowledged records.
 async fn settle_and_check(cluster: &Cluster, left: &Mutex<u64>) {
     cluster.heal();
     while *left.lock().expect("unpoisoned") > 0 {
@@ -414,8 +415,8 @@ fn no_acknowledged_record_is_lost_under_faults() {
     }
 }
 
-/// Member 3 is paused while another process with its id tries to register. Then the others lose power, and member 3
-/// becomes leader: it must have all acknowledged records.
+/// Member 3 is paused while another process with its id tries to register. Then the others lose
+/// power, and member 3 becomes leader: it must have all acknowledged records.
 fn with_a_duplicate_id(seed: u64) -> RunResult {
     run(seed, LIMIT, move |world| async move {
         let cluster = Cluster::start(&world, "").await;
@@ -461,7 +462,8 @@ fn a_broker_with_a_duplicate_id_is_not_registered() {
     }
 }
 
-/// All members lose power, and one comes back first with an empty disk that has the same directory id.
+/// All members lose power, and one comes back first with an empty disk that has the same directory
+/// id.
 fn with_a_log_that_is_gone(seed: u64) -> RunResult {
     run(seed, LIMIT, move |world| async move {
         let cluster = Cluster::start(&world, "").await;
@@ -503,8 +505,9 @@ fn a_broker_that_lost_its_log_does_not_lead() {
     assert!(gone > 0, "no log was gone");
 }
 
-/// All members lose power, and in every other run the controller as well, and one member stays down. One replica in
-/// the ISR is enough, so the others must not be ignored as if that member had gone on alone.
+/// All members lose power, and in every other run the controller as well, and one member stays
+/// down. One replica in the ISR is enough, so the others must not be ignored as if that member had
+/// gone on alone.
 fn without_one_after_a_power_loss(seed: u64) -> RunResult {
     run(seed, LIMIT, move |world| async move {
         let cluster = Cluster::start_with(&world, "", "1").await;

@@ -1,5 +1,6 @@
-//! A streams group while its brokers fail. A coordinator that takes over must judge the topology by the topics
-//! of the cluster, not by what it knew when it began to load the group: else the members lose all tasks.
+//! A streams group while its brokers fail. A coordinator that takes over must judge the topology by
+//! the topics of the cluster, not by what it knew when it began to load the group: else the members
+//! lose all tasks.
 
 use std::collections::BTreeSet;
 
@@ -125,7 +126,8 @@ fn a_streams_group_forms_under_faults_and_keeps_its_tasks_when_all_brokers_resta
                 3
             );
 
-            // while a broker stays down, no later change of the metadata corrects what a coordinator has loaded
+            // while a broker stays down, no later change of the metadata corrects what a
+            // coordinator has loaded
             for member in &cluster.members {
                 member.node.kill();
                 world.sleep(SETTLING / 3).await;

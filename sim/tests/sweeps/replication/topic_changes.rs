@@ -1,5 +1,5 @@
-//! What happens to logs beside crashes: their first records are deleted, their topics get other settings, and their
-//! disks are replaced. All followers get into the ISR again.
+//! What happens to logs beside crashes: their first records are deleted, their topics get other
+//! settings, and their disks are replaced. All followers get into the ISR again.
 
 use std::time::Duration;
 
@@ -375,7 +375,8 @@ fn a_replaced_disk_is_filled_from_a_compacted_log() {
     );
 }
 
-/// Durability settings change while records are written. No power is lost, so no acknowledged record is.
+/// Durability settings change while records are written. No power is lost, so no acknowledged
+/// record is.
 #[test]
 fn topic_settings_change_under_load() {
     let marks = [
@@ -457,8 +458,8 @@ fn a_hanging_disk_does_not_delay_metadata() {
     });
 }
 
-/// A replaced disk is filled at a configured rate, limited at its leaders or at itself (KIP-73). Followers in the
-/// ISR are not limited.
+/// A replaced disk is filled at a configured rate, limited at its leaders or at itself (KIP-73).
+/// Followers in the ISR are not limited.
 #[test]
 fn replication_of_a_replaced_disk_is_throttled() {
     const RATE: u64 = 5_000;
@@ -499,8 +500,8 @@ fn replication_of_a_replaced_disk_is_throttled() {
                     .await;
                 let took = world.now() - replaced;
 
-                // several leaders send at the same time, each with its own rate, and the last answer is counted
-                // after it has arrived
+                // several leaders send at the same time, each with its own rate, and the last
+                // answer is counted after it has arrived
                 assert!(took > takes / 4, "{bytes} bytes came within {took:?}");
             })
         });

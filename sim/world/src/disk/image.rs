@@ -1,5 +1,5 @@
-//! The durable content of a disk: what would be left if the power failed now and everything unsynced were lost. It
-//! never includes the page cache.
+//! The durable content of a disk: what would be left if the power failed now and everything
+//! unsynced were lost. It never includes the page cache.
 
 use super::DiskControl;
 use crate::volume::model::{Ino, Inode, ROOT, Volume};

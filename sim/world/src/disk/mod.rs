@@ -1,5 +1,5 @@
-//! The disks of nodes. `seam.rs` implements the runtime's disk on a volume. This file has the controls for tests and
-//! faults.
+//! The disks of nodes. `seam.rs` implements the runtime's disk on a volume. This file has the
+//! controls for tests and faults.
 
 mod image;
 mod seam;
@@ -19,8 +19,8 @@ use crate::volume::faults::{DiskFault, DiskOp, DiskProfile, DiskStats, Loss};
 use crate::volume::model::Volume;
 use crate::world::World;
 
-/// Controls one disk of a node. The disk exists from the first call on; production code finds it with
-/// `Storage::mount`.
+/// Controls one disk of a node. The disk exists from the first call on; production code finds it
+/// with `Storage::mount`.
 #[derive(Clone)]
 pub struct DiskControl {
     world: World,
@@ -40,7 +40,8 @@ impl State {
         self.nodes[node].volumes.get_mut(path).expect("just made")
     }
 
-    /// The path that a mount of `path` finds: the disk, or the empty directory if the disk is not mounted.
+    /// The path that a mount of `path` finds: the disk, or the empty directory if the disk is not
+    /// mounted.
     fn found_at(&mut self, node: usize, path: &str) -> String {
         let volume = self.volume_made(node, path);
         if !volume.unmounted {
@@ -183,7 +184,8 @@ impl DiskControl {
         self.with("disk-evict", "", |volume, _| volume.evict());
     }
 
-    /// Waits until names in the root became durable by more syncs than `seen`. Returns how many more.
+    /// Waits until names in the root became durable by more syncs than `seen`. Returns how many
+    /// more.
     pub async fn root_synced(&self, seen: u64) -> u64 {
         poll_fn(|cx| {
             let mut state = self.world.lock();
@@ -230,8 +232,8 @@ impl DiskControl {
         self.with("disk-back", "", |volume, _| volume.unmounted = false);
     }
 
-    /// Replaces the disk by an empty one. Handles to the old disk fail with EIO; its faults, speed and capacity are
-    /// gone.
+    /// Replaces the disk by an empty one. Handles to the old disk fail with EIO; its faults, speed
+    /// and capacity are gone.
     pub fn replace(&self) {
         let mut state = self.world.lock();
         let generation = state.serial();
@@ -248,7 +250,8 @@ impl DiskControl {
         waiting.into_iter().for_each(Waker::wake);
     }
 
-    /// Creates a durable file with its directories, for example of a data directory from another release.
+    /// Creates a durable file with its directories, for example of a data directory from another
+    /// release.
     ///
     /// # Panics
     /// When the path names a directory, or goes through a file.

@@ -1,5 +1,5 @@
-//! Implements the runtime's disk. Each operation takes its time, waits while the disk is stalled, and then acts at
-//! one moment, if its process still runs and its disk is still there.
+//! Implements the runtime's disk. Each operation takes its time, waits while the disk is stalled,
+//! and then acts at one moment, if its process still runs and its disk is still there.
 
 use std::any::Any;
 use std::fmt;
@@ -597,7 +597,8 @@ impl Drop for SimFile {
 }
 
 impl SimFile {
-    /// Up to `max` bytes from `offset` on for sendfile(2): from the page cache, with the faults of reads.
+    /// Up to `max` bytes from `offset` on for sendfile(2): from the page cache, with the faults of
+    /// reads.
     pub(crate) fn chunk(&self, state: &mut State, offset: u64, max: usize) -> io::Result<Bytes> {
         let node = self.access.port.node;
         let mut random = state.stream(Salt::Faults, node).clone();

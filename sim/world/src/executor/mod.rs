@@ -1,13 +1,16 @@
-//! The executor and virtual time, based on madsim 0.2.34. This is the only file that names madsim, so that the
-//! executor can be replaced. On the thread of a stepped world, `stepped.rs` takes its place.
+//! The executor and virtual time, based on madsim 0.2.34. This is the only file that names madsim,
+//! so that the executor can be replaced. On the thread of a stepped world, `stepped.rs` takes its
+//! place.
 //!
 //! It works around these properties of madsim:
 //! - `sleep` lasts at least 1 ms: [`Delay`] sets the exact deadline;
-//! - timers are never cancelled, and each poll adds one: [`Delay`] registers one, whose waker is emptied on drop;
+//! - timers are never cancelled, and each poll adds one: [`Delay`] registers one, whose waker is
+//!   emptied on drop;
 //! - a node keeps a weak pointer to every task until its tasks are counted: they are counted here;
 //! - `kill` drops tasks at their next turn, after the crash: `node.rs` drops them immediately;
 //! - task ids are process-wide: they are never read;
-//! - hash maps of std are seeded only on a thread that has not created one: each run has a new thread;
+//! - hash maps of std are seeded only on a thread that has not created one: each run has a new
+//!   thread;
 //! - tasks left in the queue at the end are never freed: the end waits for them;
 //! - it panics when all tasks are blocked forever: [`live_timers`] lets the run detect that before.
 
@@ -44,7 +47,8 @@ thread_local! {
     static SPAWNS: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Runs `future` and everything it spawns to its end, on a fresh thread. `seed` decides which ready task runs next.
+/// Runs `future` and everything it spawns to its end, on a fresh thread. `seed` decides which ready
+/// task runs next.
 ///
 /// # Panics
 /// With the panic of `future`, and when called inside a run.
@@ -67,7 +71,8 @@ where
             CURRENT.with(|slot| *slot.borrow_mut() = Some(current));
             let value = make().await;
 
-            // madsim never frees what is in its queue when it stops, so finished tasks get a last turn
+            // madsim never frees what is in its queue when it stops, so finished tasks get a last
+            // turn
             let mut turns = 0;
             while LIVE_TASKS.with(Cell::get) > 0 && turns < DRAIN_TURNS_MAX {
                 turns += 1;
@@ -133,7 +138,8 @@ pub(crate) fn spawn(future: BoxFuture<'static, ()>) {
     .expect("tasks start inside a run only");
 }
 
-/// The number of timers that are still waited for. If there is none and no task is ready, the run is deadlocked.
+/// The number of timers that are still waited for. If there is none and no task is ready, the run
+/// is deadlocked.
 pub(crate) fn live_timers() -> u64 {
     LIVE_TIMERS.with(Cell::get)
 }

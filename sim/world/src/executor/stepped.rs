@@ -1,8 +1,8 @@
-//! The executor of [`SteppedWorld`](crate::SteppedWorld): tasks run in the order in which they were woken, and time
-//! moves only to the next timer or as far as the test says.
+//! The executor of [`SteppedWorld`](crate::SteppedWorld): tasks run in the order in which they were
+//! woken, and time moves only to the next timer or as far as the test says.
 //!
-//! madsim cannot do this: it picks the next task at random, and each poll takes 50 to 100 ns of its time.
-//! All stepped worlds of a thread share this queue and this time.
+//! madsim cannot do this: it picks the next task at random, and each poll takes 50 to 100 ns of its
+//! time. All stepped worlds of a thread share this queue and this time.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -47,7 +47,8 @@ pub(crate) fn settle() {
     }
 }
 
-/// Moves the time to `end_ns`. It stops at each timer on the way, and runs the tasks that are ready then.
+/// Moves the time to `end_ns`. It stops at each timer on the way, and runs the tasks that are ready
+/// then.
 pub(crate) fn advance_to(end_ns: u64) {
     settle();
     while fire_next_timers(end_ns) {
@@ -56,7 +57,8 @@ pub(crate) fn advance_to(end_ns: u64) {
     NOW_NS.set(Some(end_ns));
 }
 
-/// Runs `future` among the tasks, and moves to the next timer whenever nothing is ready. `None` if it never ends.
+/// Runs `future` among the tasks, and moves to the next timer whenever nothing is ready. `None` if
+/// it never ends.
 pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> Option<T> {
     let mut future = pin!(future);
 
@@ -99,7 +101,8 @@ pub(super) fn set_timer(at_ns: u64, waker: Waker) {
     TIMERS.with_borrow_mut(|timers| timers.entry(at_ns).or_default().push(waker));
 }
 
-/// Moves the time to the earliest timers and wakes their tasks. False if there is none up to `end_ns`.
+/// Moves the time to the earliest timers and wakes their tasks. False if there is none up to
+/// `end_ns`.
 fn fire_next_timers(end_ns: u64) -> bool {
     let due = TIMERS.with_borrow_mut(|timers| {
         let first = timers.first_entry()?;

@@ -1,5 +1,5 @@
-//! How connections begin: listening, connecting, the handshake between two kernels, and accepting. Each can be
-//! slow, refused or unanswered.
+//! How connections begin: listening, connecting, the handshake between two kernels, and accepting.
+//! Each can be slow, refused or unanswered.
 
 use std::collections::VecDeque;
 use std::io;

@@ -1,5 +1,5 @@
-//! The network as processes and tests see it. `listen.rs` and `stream.rs` implement the runtime's network; this file
-//! and `link.rs` have the controls for tests and faults.
+//! The network as processes and tests see it. `listen.rs` and `stream.rs` implement the runtime's
+//! network; this file and `link.rs` have the controls for tests and faults.
 
 mod link;
 mod listen;
@@ -30,8 +30,8 @@ impl World {
         state.note(DRIVER, "alias", &numbers, || host.to_owned());
     }
 
-    /// Delays one of the connections between `from` and `to`, selected by `which`: what `from` sends on it arrives
-    /// at `until` or later. False if there is none.
+    /// Delays one of the connections between `from` and `to`, selected by `which`: what `from`
+    /// sends on it arrives at `until` or later. False if there is none.
     pub fn hold_connection(&self, from: &Node, to: &Node, which: u64, until: Duration) -> bool {
         self.lock()
             .network_holds(from.index(), to.index(), which, nanos(until))

@@ -13,8 +13,8 @@ const CLIENT: usize = 0;
 /// The end that has accepted it.
 const SERVER: usize = 1;
 
-/// The server's side of a connection in a [`SteppedWorld`](crate::SteppedWorld). Unless a method says otherwise, it
-/// panics once both ends are closed.
+/// The server's side of a connection in a [`SteppedWorld`](crate::SteppedWorld). Unless a method
+/// says otherwise, it panics once both ends are closed.
 #[derive(Clone)]
 pub struct Side {
     world: World,
@@ -103,7 +103,8 @@ impl Side {
         woken.into_iter().for_each(Waker::wake);
     }
 
-    /// Whether the server has closed the connection or ended its writes. True if both ends are closed.
+    /// Whether the server has closed the connection or ended its writes. True if both ends are
+    /// closed.
     pub fn is_closed_by_server(&self) -> bool {
         let state = self.world.lock();
         let conn = state.net.conns.get(&self.id);

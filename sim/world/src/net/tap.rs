@@ -1,5 +1,5 @@
-//! A tap on the connections to one port: it cuts what is sent into frames and hands them to one reader. A frame is seen
-//! when its last byte is sent, before it can arrive.
+//! A tap on the connections to one port: it cuts what is sent into frames and hands them to one
+//! reader. A frame is seen when its last byte is sent, before it can arrive.
 
 use std::future::poll_fn;
 use std::task::Poll;

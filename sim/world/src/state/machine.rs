@@ -91,7 +91,8 @@ impl State {
         sum
     }
 
-    /// Ends the process of `node`. The caller must destroy its remaining tasks once the world is unlocked.
+    /// Ends the process of `node`. The caller must destroy its remaining tasks once the world is
+    /// unlocked.
     pub(crate) fn process_dies(&mut self, node: usize) -> Vec<Arc<Slot>> {
         let mut chance = self.stream(Salt::Crash, node).clone();
         let machine = &mut self.nodes[node];

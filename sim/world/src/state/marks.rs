@@ -1,5 +1,5 @@
-//! Counts marks, and decides when `buggify!` sites fire. Each site has its own random stream, so that a new site does
-//! not change the others.
+//! Counts marks, and decides when `buggify!` sites fire. Each site has its own random stream, so
+//! that a new site does not change the others.
 
 use std::collections::BTreeMap;
 

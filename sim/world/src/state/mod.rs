@@ -1,5 +1,5 @@
-//! The state that all nodes share, as plain data behind the lock of `World`: machines, the network, marks, random
-//! streams and the trace.
+//! The state that all nodes share, as plain data behind the lock of `World`: machines, the network,
+//! marks, random streams and the trace.
 
 pub(crate) mod machine;
 pub(crate) mod marks;

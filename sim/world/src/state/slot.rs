@@ -1,4 +1,5 @@
-//! The place of a task's future, which its node shares with the executor and with the task's handle.
+//! The place of a task's future, which its node shares with the executor and with the task's
+//! handle.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -43,8 +44,8 @@ impl Slot {
         joiner.into_iter().chain(turn).for_each(Waker::wake);
     }
 
-    /// Drops the future immediately, as the death of its process does. Its `Drop` has no effect, since its node is
-    /// dead already, and neither has a panic there.
+    /// Drops the future immediately, as the death of its process does. Its `Drop` has no effect,
+    /// since its node is dead already, and neither has a panic there.
     pub(crate) fn destroy(&self) {
         let mut slot = self.lock();
         slot.aborted = true;

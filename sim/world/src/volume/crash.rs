@@ -1,5 +1,5 @@
-//! What becomes durable: by a sync, a failed sync, or a crash that loses unsynced data. The rules are those of a
-//! journalled file system on Linux.
+//! What becomes durable: by a sync, a failed sync, or a crash that loses unsynced data. The rules
+//! are those of a journalled file system on Linux.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::Waker;
@@ -38,8 +38,9 @@ impl Volume {
         }
     }
 
-    /// A sync of `ino` failed: each write before `upto` is now durable or never will be, because its pages are
-    /// marked clean. They stay readable in the page cache, and the next sync succeeds.
+    /// A sync of `ino` failed: each write before `upto` is now durable or never will be, because
+    /// its pages are marked clean. They stay readable in the page cache, and the next sync
+    /// succeeds.
     pub(crate) fn sync_failed(&mut self, ino: Ino, upto: u64, random: &mut Stream) {
         for dirty in self.take_dirty(ino, upto) {
             if random.chance(Ratio::new(1, 2)) {
@@ -92,8 +93,8 @@ impl Volume {
         }
     }
 
-    /// The names in directory `dir` that changed before `upto` are durable. Since the journal is ordered, so are
-    /// earlier changes in directories that share a rename with `dir`.
+    /// The names in directory `dir` that changed before `upto` are durable. Since the journal is
+    /// ordered, so are earlier changes in directories that share a rename with `dir`.
     pub(crate) fn dir_synced(&mut self, dir: Ino, upto: u64) {
         let mut tied = BTreeSet::from([dir]);
         let mut covered = BTreeSet::new();
@@ -145,8 +146,8 @@ impl Volume {
         }
     }
 
-    /// The process died and its kernel lives. Locks and handles are gone, the page cache stays, and each pending
-    /// write may be done in part. Returns how many bytes of them were written.
+    /// The process died and its kernel lives. Locks and handles are gone, the page cache stays, and
+    /// each pending write may be done in part. Returns how many bytes of them were written.
     pub(crate) fn process_died(&mut self, random: &mut Stream) -> u64 {
         let mut written = 0;
         for begun in std::mem::take(&mut self.begun).into_values() {
@@ -181,8 +182,8 @@ impl Volume {
         written
     }
 
-    /// The machine lost power. The page cache is gone, and unsynced data survives or not at random. The process has
-    /// died before.
+    /// The machine lost power. The page cache is gone, and unsynced data survives or not at random.
+    /// The process has died before.
     pub(crate) fn crash(&mut self, random: &mut Stream) {
         self.stats.crashes += 1;
         self.crash_files(random);
@@ -253,8 +254,8 @@ impl Volume {
         }
     }
 
-    /// Some files survive completely and others not at all. If each write had its own fate, two files that refer to
-    /// each other would hardly ever differ as a whole.
+    /// Some files survive completely and others not at all. If each write had its own fate, two
+    /// files that refer to each other would hardly ever differ as a whole.
     fn file_mood(&self, random: &mut Stream) -> FileSurvival {
         if self.loss.is_some() {
             return FileSurvival::Scatter;
@@ -313,8 +314,8 @@ impl Volume {
         }
     }
 
-    /// A prefix of each directory's unsynced changes survives. A rename between two directories survives in both or
-    /// in none.
+    /// A prefix of each directory's unsynced changes survives. A rename between two directories
+    /// survives in both or in none.
     fn crash_names(&mut self, random: &mut Stream) {
         if self.name_ops.is_empty() {
             return;
@@ -367,8 +368,8 @@ impl Volume {
         self.name_ops.clear();
     }
 
-    /// The kernel evicts clean pages, so that reads see the durable bytes, with everything that was dropped,
-    /// misdirected or corrupted. Files with unsynced writes stay cached.
+    /// The kernel evicts clean pages, so that reads see the durable bytes, with everything that was
+    /// dropped, misdirected or corrupted. Files with unsynced writes stay cached.
     pub(crate) fn evict(&mut self) {
         for inode in self.inodes.values_mut() {
             if let Inode::File(file) = inode

@@ -1,5 +1,5 @@
-//! Disk faults as rules, the duration of disk operations, and counts of what really happened, which show that a
-//! campaign had an effect.
+//! Disk faults as rules, the duration of disk operations, and counts of what really happened, which
+//! show that a campaign had an effect.
 
 use std::time::Duration;
 
@@ -38,8 +38,8 @@ impl DiskOp {
 /// What a fault does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DiskEffect {
-    /// The operation fails with EIO. A write may have written a part; a sync drops dirty pages and succeeds the
-    /// next time.
+    /// The operation fails with EIO. A write may have written a part; a sync drops dirty pages and
+    /// succeeds the next time.
     Eio,
     /// A write, open or extension fails with ENOSPC. A write may have written a part.
     Enospc,
@@ -218,7 +218,8 @@ pub enum Loss {
     Nothing,
 }
 
-/// The planned faults of a disk, each with the number of operations before it, and what the disk has done.
+/// The planned faults of a disk, each with the number of operations before it, and what the disk
+/// has done.
 #[derive(Default)]
 pub(crate) struct Script {
     pub(crate) fail_in: Option<u64>,
@@ -337,7 +338,8 @@ stats! {
     stalled,
     /// Writes cut by the death of their process.
     cut_writes,
-    /// Operations whose future was dropped while the process lived. Production code must not do that.
+    /// Operations whose future was dropped while the process lived. Production code must not do
+    /// that.
     abandoned,
     /// Disks replaced by empty ones.
     replaced,

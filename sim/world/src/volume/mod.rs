@@ -1,5 +1,6 @@
-//! A disk as a value, without time or tasks. `model.rs` holds bytes and names, `crash.rs` decides what survives, and
-//! `faults.rs` describes faults. `script.rs` and `unordered.rs` add what only a `CrashDisk` does.
+//! A disk as a value, without time or tasks. `model.rs` holds bytes and names, `crash.rs` decides
+//! what survives, and `faults.rs` describes faults. `script.rs` and `unordered.rs` add what only a
+//! `CrashDisk` does.
 
 mod crash;
 pub(crate) mod faults;

@@ -1,5 +1,5 @@
-//! A disk as a value: files with a page cache and durable bytes, directories with current and durable names. It has
-//! no time and no faults. `crash.rs` decides what becomes durable.
+//! A disk as a value: files with a page cache and durable bytes, directories with current and
+//! durable names. It has no time and no faults. `crash.rs` decides what becomes durable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -12,7 +12,8 @@ use super::faults::{DiskOp, DiskProfile, DiskStats, Faults, Loss, Script};
 
 /// What a device writes atomically: a torn write keeps or loses whole sectors.
 pub const SECTOR: usize = 512;
-/// The largest file. A wild offset fails as on a real disk instead of using up the simulator's memory.
+/// The largest file. A wild offset fails as on a real disk instead of using up the simulator's
+/// memory.
 pub const FILE_MAX: u64 = 1 << 30;
 /// The free space that a disk without a limit reports.
 pub const FREE_UNLIMITED: u64 = 1 << 40;
@@ -509,8 +510,8 @@ impl Volume {
         self.file(ino).is_some_and(|file| file.opens > 0)
     }
 
-    /// Inodes that a pending write or change of names refers to. One walk covers all, since there may be thousands
-    /// of changes and as many removed files.
+    /// Inodes that a pending write or change of names refers to. One walk covers all, since there
+    /// may be thousands of changes and as many removed files.
     fn held(&self) -> BTreeSet<Ino> {
         let mut held: BTreeSet<Ino> = self.begun.values().map(|begun| begun.ino).collect();
         for op in &self.name_ops {
@@ -536,7 +537,8 @@ impl Volume {
         held
     }
 
-    /// After a power loss: current names are the durable ones, and any inode may have lost its name.
+    /// After a power loss: current names are the durable ones, and any inode may have lost its
+    /// name.
     pub(crate) fn sweep_after_crash(&mut self) {
         self.forget_unreachable();
         let live = self.lives();

@@ -1,11 +1,12 @@
-//! Faults at an exact operation, so that a test can try every step of a procedure in turn. Nothing here is
-//! random. Only the disk of a [`crate::CrashDisk`] has a script.
+//! Faults at an exact operation, so that a test can try every step of a procedure in turn. Nothing
+//! here is random. Only the disk of a [`crate::CrashDisk`] has a script.
 
 use super::faults::{DiskOp, FaultEffects};
 use super::model::{Inode, Volume};
 
 impl Volume {
-    /// Adds the planned faults to the `effects` of an operation. `may_create`: it opens `path` for writing.
+    /// Adds the planned faults to the `effects` of an operation. `may_create`: it opens `path` for
+    /// writing.
     pub(crate) fn follow_script(
         &mut self,
         op: DiskOp,
@@ -51,7 +52,8 @@ impl Volume {
         fails
     }
 
-    /// Evicts clean pages, but not the lengths of files: what a failed sync dropped then reads as zeroes.
+    /// Evicts clean pages, but not the lengths of files: what a failed sync dropped then reads as
+    /// zeroes.
     fn evict_pages(&mut self) {
         for inode in self.inodes.values_mut() {
             if let Inode::File(file) = inode

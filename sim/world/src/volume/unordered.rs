@@ -1,4 +1,5 @@
-//! A power loss on a file system without a journal, which persists the changes of names in any order.
+//! A power loss on a file system without a journal, which persists the changes of names in any
+//! order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +49,8 @@ impl Volume {
         self.name_ops.retain(|op| !decided.contains(&op.seq));
     }
 
-    /// False for the rename of a name that was lost. It must not survive: it could give one file two names.
+    /// False for the rename of a name that was lost. It must not survive: it could give one file
+    /// two names.
     fn has_durable_source(&self, change: &NameChange) -> bool {
         let NameChange::Rename {
             from: (dir, name),

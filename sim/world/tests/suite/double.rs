@@ -1,5 +1,5 @@
-//! Runs each seed twice: runs without outside state are equal, and each way for such state to get in is
-//! detected. Those that madsim prevents are tested as well, so that a change is
+//! Runs each seed twice: runs without outside state are equal, and each way for such state to get
+//! in is detected. Those that madsim prevents are tested as well, so that a change is
 //! noticed.
 //!
 //! | state | how it gets in | double run |
@@ -12,8 +12,8 @@
 //! | std's `Instant`, `SystemTime`, `HashMap` | libc's `clock_gettime` and `getrandom`, which madsim overrides |
 //! prevented |
 //!
-//! A double run cannot detect what madsim prevents. Clippy's lists and the walls between crates keep it out of
-//! nodes.
+//! A double run cannot detect what madsim prevents. Clippy's lists and the walls between crates
+//! keep it out of nodes.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hasher};
@@ -64,7 +64,8 @@ async fn act_on(world: &World, order: Vec<u64>) {
 
 #[test]
 fn a_planted_real_clock_is_detected() {
-    // std's Instant and SystemTime use libc, which madsim overrides; rustix calls the kernel directly
+    // std's Instant and SystemTime use libc, which madsim overrides; rustix calls the kernel
+    // directly
     assert!(is_detected(|world| async move {
         let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
         act_on(&world, vec![now.tv_nsec as u64]).await;

@@ -1,4 +1,5 @@
-//! Every fault of the simulated network happens, and the order of data in a connection never changes.
+//! Every fault of the simulated network happens, and the order of data in a connection never
+//! changes.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;

@@ -8,7 +8,8 @@ use milena_world::SteppedWorld;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The times at which a task that sleeps for a second, again and again, wakes up while `pass` lets time pass.
+/// The times at which a task that sleeps for a second, again and again, wakes up while `pass` lets
+/// time pass.
 fn wake_ups(pass: fn(&SteppedWorld, Duration)) -> Vec<Duration> {
     let world = SteppedWorld::new();
     let runtime = world.runtime();

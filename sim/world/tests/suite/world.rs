@@ -265,7 +265,8 @@ fn marks_are_counted_and_the_seed_selects_sites() {
     assert!(!quiet.expect());
 }
 
-/// Two tasks that read and write in two steps: updates are lost only if entries into shared state may yield.
+/// Two tasks that read and write in two steps: updates are lost only if entries into shared state
+/// may yield.
 async fn race(world: World) -> u64 {
     let node = world.node("n");
     node.boot_idle();

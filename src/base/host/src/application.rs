@@ -1,5 +1,5 @@
-//! The runtime inside an ordinary tokio application. The process belongs to the application, so this installs
-//! no panic hook and no signal handlers, changes no limits and starts no threads.
+//! The runtime inside an ordinary tokio application. The process belongs to the application, so
+//! this installs no panic hook and no signal handlers, changes no limits and starts no threads.
 
 use std::sync::Arc;
 
@@ -12,13 +12,13 @@ use crate::lanes::Lanes;
 use crate::network::TcpNetwork;
 use crate::storage::FileStorage;
 
-/// A runtime over the tokio runtime of the caller, for clients in an ordinary application. It works as long
-/// as that runtime. A panic in one of its tasks ends only that task.
+/// A runtime over the tokio runtime of the caller, for clients in an ordinary application. It works
+/// as long as that runtime. A panic in one of its tasks ends only that task.
 ///
 /// # Panics
 ///
-/// Panics outside a tokio runtime. The runtime needs its I/O and time drivers, as `#[tokio::main]` starts
-/// them.
+/// Panics outside a tokio runtime. The runtime needs its I/O and time drivers, as `#[tokio::main]`
+/// starts them.
 pub fn current() -> Runtime {
     let handle = Handle::current();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);

@@ -1,5 +1,5 @@
-//! The system's clocks. The monotonic clock starts at zero with the host, so its values cannot be confused
-//! with those of an earlier run.
+//! The system's clocks. The monotonic clock starts at zero with the host, so its values cannot be
+//! confused with those of an earlier run.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

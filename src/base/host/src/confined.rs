@@ -1,5 +1,5 @@
-//! The file system for paths that come from requests. Every call resolves and checks its path anew, because links
-//! can change while a directory is in use.
+//! The file system for paths that come from requests. Every call resolves and checks its path anew,
+//! because links can change while a directory is in use.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -17,8 +17,8 @@ use crate::real_path::{PathError, RealPath};
 /// The largest file that [`read_confined`] reads.
 const READ_BYTES_MAX: u64 = 16 << 20;
 
-/// The content of the file at `path`, if `rules` permit it. `None` if there is no such file. It blocks. A file of
-/// more than 16 MiB is an error.
+/// The content of the file at `path`, if `rules` permit it. `None` if there is no such file. It
+/// blocks. A file of more than 16 MiB is an error.
 pub fn read_confined(path: &str, rules: &PathRules) -> io::Result<Option<Vec<u8>>> {
     use io::ErrorKind::{IsADirectory, NotADirectory, NotFound};
 

@@ -1,5 +1,5 @@
-//! A log directory on the file system. Operations on file names run off the workers, because they may wait
-//! for the file system's journal and are not on a hot path.
+//! A log directory on the file system. Operations on file names run off the workers, because they
+//! may wait for the file system's journal and are not on a hot path.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -19,7 +19,8 @@ pub(crate) struct HostDisk {
     root: PathBuf,
     traits: Arc<DiskTraits>,
     groups: SyncGroups,
-    /// Blocking jobs also hold the lock, so the directory stays locked until they end. An attached one has none.
+    /// Blocking jobs also hold the lock, so the directory stays locked until they end. An attached
+    /// one has none.
     lock: Option<Arc<DirectoryLock>>,
 }
 
@@ -34,8 +35,8 @@ impl HostDisk {
         }
     }
 
-    /// The file system path of `path`. The paths come from validated names, but one that would leave the
-    /// directory is still rejected.
+    /// The file system path of `path`. The paths come from validated names, but one that would
+    /// leave the directory is still rejected.
     pub(crate) fn locate(&self, path: &str) -> io::Result<PathBuf> {
         let inside = Path::new(path)
             .components()
@@ -51,8 +52,8 @@ impl HostDisk {
         }
     }
 
-    /// Runs `job` on the file system path of `path`, off the workers. An error names the operation and the
-    /// path.
+    /// Runs `job` on the file system path of `path`, off the workers. An error names the operation
+    /// and the path.
     fn on<'a, T: Send + 'static>(
         &'a self,
         verb: &'static str,
@@ -79,8 +80,9 @@ impl HostDisk {
     }
 }
 
-/// The entries of a directory, sorted by name, because the system's order is arbitrary and must not affect
-/// decisions. A link to a file or directory counts as such. Removing it removes only the link, as in Kafka.
+/// The entries of a directory, sorted by name, because the system's order is arbitrary and must not
+/// affect decisions. A link to a file or directory counts as such. Removing it removes only the
+/// link, as in Kafka.
 pub(crate) fn entries(at: &Path) -> io::Result<Vec<Entry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(at)? {
@@ -132,8 +134,8 @@ impl Disk for HostDisk {
                 Open::New => options.write(true).create_new(true),
             };
 
-            // without this flag, opening a pipe for reading would wait for a writer; regular files are not
-            // affected
+            // without this flag, opening a pipe for reading would wait for a writer; regular files
+            // are not affected
             options.custom_flags(rustix::fs::OFlags::NONBLOCK.bits() as i32);
             let file = options.open(at)?;
             let kind = file.metadata()?.file_type();

@@ -1,4 +1,5 @@
-//! Randomness from the operating system. No state is kept in the process, so the values are unpredictable.
+//! Randomness from the operating system. No state is kept in the process, so the values are
+//! unpredictable.
 
 use milena_runtime::Entropy;
 use rustix::rand::{GetRandomFlags, getrandom};

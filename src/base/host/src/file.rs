@@ -1,5 +1,5 @@
-//! Open files. Operations that the page cache can serve at once run on the calling worker. Those that may
-//! wait for the disk run as blocking jobs.
+//! Open files. Operations that the page cache can serve at once run on the calling worker. Those
+//! that may wait for the disk run as blocking jobs.
 
 use std::any::Any;
 use std::fmt;
@@ -23,8 +23,8 @@ use crate::stalls::Stalls;
 const COLD_READ_MAX: usize = 1 << 20;
 /// The maximum number of pieces that Linux accepts in one write (UIO_MAXIOV).
 const PIECES_A_WRITE_MAX: usize = 1024;
-/// To check whether a range is cached, one byte is read in each section of this length. The kernel's
-/// read-ahead has at least this size.
+/// To check whether a range is cached, one byte is read in each section of this length. The
+/// kernel's read-ahead has at least this size.
 const PROBE_STEP: usize = 64 << 10;
 /// The size of the reads that load a range into the page cache.
 const WARM_STEP: usize = 64 << 10;
@@ -33,8 +33,9 @@ const WARM_STEP: usize = 64 << 10;
 pub(crate) struct DiskTraits {
     pub(crate) jobs: DiskJobs,
     pub(crate) stalls: Stalls,
-    /// Whether the file system does not support RWF_NOWAIT (overlayfs and many network file systems). Then
-    /// all reads run as blocking jobs, because it is unknown whether they would wait.
+    /// Whether the file system does not support RWF_NOWAIT (overlayfs and many network file
+    /// systems). Then all reads run as blocking jobs, because it is unknown whether they would
+    /// wait.
     reads_may_wait: AtomicBool,
 }
 
@@ -80,8 +81,9 @@ impl HostFile {
         self.0.failed("sync", error)
     }
 
-    /// Syncs data and length. Blocks. A failed sync is never repeated, not even after an interrupt, because
-    /// the kernel may have dropped the dirty pages, and the next sync would then report success.
+    /// Syncs data and length. Blocks. A failed sync is never repeated, not even after an interrupt,
+    /// because the kernel may have dropped the dirty pages, and the next sync would then report
+    /// success.
     pub(crate) fn sync(&self) -> io::Result<()> {
         rustix::fs::fdatasync(&self.0.file).map_err(|error| self.failed_to_sync(error.into()))
     }
@@ -149,8 +151,8 @@ impl Opened {
             offset,
             ReadWriteFlags::NOWAIT,
         ) {
-            // some kernels return 0 for existing data that is not cached, so 0 is valid only at the end of
-            // the file
+            // some kernels return 0 for existing data that is not cached, so 0 is valid only at the
+            // end of the file
             Ok(0) if offset < self.file.metadata()?.len() => Ok(InPlace::WouldWait),
             Ok(read) => Ok(InPlace::Read(read)),
             Err(Errno::AGAIN | Errno::INTR) => Ok(InPlace::WouldWait),

@@ -4,7 +4,8 @@ use std::ffi::CStr;
 use std::io;
 use std::ptr;
 
-/// Asks the system's resolver for the canonical host name. Blocks. Fails if the name has no address.
+/// Asks the system's resolver for the canonical host name. Blocks. Fails if the name has no
+/// address.
 pub(crate) fn canonical() -> io::Result<String> {
     let own = rustix::system::uname().nodename().to_owned();
     let shown = own.to_string_lossy();
@@ -38,8 +39,8 @@ fn canonical_of(name: &CStr) -> io::Result<String> {
         ));
     }
 
-    // SAFETY: after a success `found` is a list of at least one entry, whose first has the canonical name; the name is
-    // copied before the list is freed, once.
+    // SAFETY: after a success `found` is a list of at least one entry, whose first has the
+    // canonical name; the name is copied before the list is freed, once.
     let canonical = unsafe {
         let first = (*found).ai_canonname;
         let canonical =

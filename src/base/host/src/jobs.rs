@@ -1,5 +1,5 @@
-//! Blocking jobs. Each disk has a limited number of threads, so that a stalled disk cannot use up those of
-//! the others.
+//! Blocking jobs. Each disk has a limited number of threads, so that a stalled disk cannot use up
+//! those of the others.
 
 use std::sync::Arc;
 
@@ -22,8 +22,8 @@ impl DiskJobs {
         }
     }
 
-    /// Runs `job` on a blocking thread and returns its result. The job completes even if the caller is
-    /// dropped.
+    /// Runs `job` on a blocking thread and returns its result. The job completes even if the caller
+    /// is dropped.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
@@ -51,9 +51,9 @@ impl DiskJobs {
     }
 }
 
-/// Waits for a blocking job. A job is cancelled only when the host shuts down. Then the waiting task is about
-/// to be dropped too, and must not continue as if the job had been done. A panic, which an application may
-/// survive, continues in the waiting task.
+/// Waits for a blocking job. A job is cancelled only when the host shuts down. Then the waiting
+/// task is about to be dropped too, and must not continue as if the job had been done. A panic,
+/// which an application may survive, continues in the waiting task.
 pub(crate) async fn ended<T>(job: JoinHandle<T>) -> T {
     match job.await.map_err(JoinError::try_into_panic) {
         Ok(result) => result,

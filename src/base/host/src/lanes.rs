@@ -1,5 +1,6 @@
-//! The threads of the two lanes. The data lane has one worker per core. The control lane has its own thread,
-//! timers, sockets and blocking threads, so that neither client load nor a stalled data disk delays KRaft.
+//! The threads of the two lanes. The data lane has one worker per core. The control lane has its
+//! own thread, timers, sockets and blocking threads, so that neither client load nor a stalled data
+//! disk delays KRaft.
 
 use std::future::Future;
 use std::io;
@@ -20,7 +21,8 @@ use crate::signals::ShutdownSignals;
 use crate::storage::FileStorage;
 use crate::{open_files, panics};
 
-/// The number of blocking threads of the data lane, enough for several disks (see `jobs::DISK_JOBS_MAX`).
+/// The number of blocking threads of the data lane, enough for several disks (see
+/// `jobs::DISK_JOBS_MAX`).
 const DATA_BLOCKING_THREADS_MAX: usize = 64;
 /// The number of blocking threads of the control lane, which only uses the metadata disk.
 const CONTROL_BLOCKING_THREADS_MAX: usize = 16;
@@ -32,12 +34,13 @@ const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);
 /// The settings of the host.
 #[derive(Clone, Default, Debug)]
 pub struct HostOptions {
-    /// The number of worker threads of the data lane. `None`: one per core that this process may use.
+    /// The number of worker threads of the data lane. `None`: one per core that this process may
+    /// use.
     pub data_threads: Option<usize>,
 }
 
-/// The production implementation of the runtime. Dropping it ends all remaining tasks, so stop the server
-/// first. It must not be dropped in a task, because the drop waits for blocking jobs.
+/// The production implementation of the runtime. Dropping it ends all remaining tasks, so stop the
+/// server first. It must not be dropped in a task, because the drop waits for blocking jobs.
 pub struct Host {
     runtime: Runtime,
     data: Option<Tokio>,
@@ -173,7 +176,8 @@ impl Tasks for Lanes {
     }
 
     fn blocking(&self, job: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
-        // use the threads of the calling lane, so that jobs of data disks cannot delay the control lane
+        // use the threads of the calling lane, so that jobs of data disks cannot delay the control
+        // lane
         let lane = Handle::try_current().unwrap_or_else(|_| self.data.clone());
         Box::pin(crate::jobs::ended(lane.spawn_blocking(job)))
     }
@@ -211,7 +215,8 @@ impl TaskHandle for Spawned {
     }
 
     fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
-        // an error means that the task was aborted, or that it panicked in an application that survives that
+        // an error means that the task was aborted, or that it panicked in an application that
+        // survives that
         Pin::new(&mut self.0).poll(cx).map(|joined| joined.is_ok())
     }
 }

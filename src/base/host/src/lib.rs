@@ -1,10 +1,11 @@
-//! The production implementation of the runtime: threads, TCP sockets, files in log directories, the system's
-//! clocks and randomness, and signals.
+//! The production implementation of the runtime: threads, TCP sockets, files in log directories,
+//! the system's clocks and randomness, and signals.
 //!
 //! A server starts a [`Host`]. A client in an ordinary tokio application uses [`current`].
 //!
-//! This is the only production crate that uses tokio's runtime, network and time, and the files and threads
-//! of std. It must not contain any of Kafka's rules, because the simulator never runs this code.
+//! This is the only production crate that uses tokio's runtime, network and time, and the files and
+//! threads of std. It must not contain any of Kafka's rules, because the simulator never runs this
+//! code.
 
 mod application;
 mod clock;

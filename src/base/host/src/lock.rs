@@ -1,9 +1,10 @@
-//! Locks a log directory for this process in the same way as Kafka: with a POSIX record lock on the file
-//! `.lock`, so that Milena and Kafka exclude each other.
+//! Locks a log directory for this process in the same way as Kafka: with a POSIX record lock on the
+//! file `.lock`, so that Milena and Kafka exclude each other.
 //!
-//! Such a lock belongs to the process, and closing any descriptor of the file releases it. So the directories
-//! that this process has locked are also stored in a set, which is checked before the file is opened. In
-//! addition, the directory itself is locked, in case the file `.lock` is deleted.
+//! Such a lock belongs to the process, and closing any descriptor of the file releases it. So the
+//! directories that this process has locked are also stored in a set, which is checked before the
+//! file is opened. In addition, the directory itself is locked, in case the file `.lock` is
+//! deleted.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
@@ -82,8 +83,8 @@ pub(crate) fn lock(path: &Path) -> io::Result<DirectoryLock> {
 
 impl Drop for DirectoryLock {
     fn drop(&mut self) {
-        // release the file lock first, so that the directory can be locked as soon as it is no longer in the
-        // set
+        // release the file lock first, so that the directory can be locked as soon as it is no
+        // longer in the set
         drop(self.file.take());
         held().remove(&self.identity);
     }

@@ -9,8 +9,8 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use crate::{host_name, stream};
 
 /// The maximum number of connections that the system queues for a listener; the system's own limit
-/// (net.core.somaxconn) may be lower. Kafka uses 50. A larger queue avoids refused connections after a
-/// restart.
+/// (net.core.somaxconn) may be lower. Kafka uses 50. A larger queue avoids refused connections
+/// after a restart.
 const ACCEPT_BACKLOG: u32 = 1024;
 
 /// The TCP network of the system.
@@ -101,9 +101,9 @@ impl Listener for TcpPort {
     }
 }
 
-/// Connects to `at`, and fails if the socket is connected to itself. That can happen if no process listens on
-/// the port and the system chooses the same port as the local one. The connection would then block the port
-/// for the process that should listen there.
+/// Connects to `at`, and fails if the socket is connected to itself. That can happen if no process
+/// listens on the port and the system chooses the same port as the local one. The connection would
+/// then block the port for the process that should listen there.
 async fn connect_to(at: SocketAddr) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(at).await?;
     if stream.local_addr()? == at {
@@ -142,7 +142,8 @@ fn bind(at: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(ACCEPT_BACKLOG)
 }
 
-/// The IPv6 wildcard address accepts IPv4 connections too. The IPv4 address is for systems without IPv6.
+/// The IPv6 wildcard address accepts IPv4 connections too. The IPv4 address is for systems without
+/// IPv6.
 fn every_interface(port: u16) -> [SocketAddr; 2] {
     [
         (Ipv6Addr::UNSPECIFIED, port).into(),

@@ -1,5 +1,5 @@
-//! Any panic ends the process. After a failed invariant, it must not continue, and a partition whose task has
-//! ended would have no writer. The message contains the cause and the location.
+//! Any panic ends the process. After a failed invariant, it must not continue, and a partition
+//! whose task has ended would have no writer. The message contains the cause and the location.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::cell::Cell;
@@ -23,8 +23,8 @@ pub(crate) fn named<T>(task: &'static str, poll: impl FnOnce() -> T) -> T {
 pub(crate) fn abort_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         let message = message(panic, &Backtrace::capture());
-        // write directly to stderr, because the test harness captures `eprintln`; ignore errors, so that the
-        // process still aborts
+        // write directly to stderr, because the test harness captures `eprintln`; ignore errors, so
+        // that the process still aborts
         let _ = std::io::stderr().lock().write_all(message.as_bytes());
         std::process::abort();
     }));

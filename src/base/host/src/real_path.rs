@@ -1,7 +1,9 @@
-//! Finds the place that a path leads to, checks it against [`PathRules`], and opens exactly that place.
+//! Finds the place that a path leads to, checks it against [`PathRules`], and opens exactly that
+//! place.
 //!
-//! The three steps belong together. A path is resolved once, to one without links and `..`. That path is checked, and
-//! then opened name by name without following any link. If someone puts a link into it after the check, the open fails.
+//! The three steps belong together. A path is resolved once, to one without links and `..`. That
+//! path is checked, and then opened name by name without following any link. If someone puts a link
+//! into it after the check, the open fails.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, Metadata};
@@ -48,8 +50,8 @@ impl<'r> RealPath<'r> {
         RealPath::checked(resolve(path)?, rules)
     }
 
-    /// The entry that `path` names in its directory, to rename or remove it. If it is a link, the rules must
-    /// permit both the link and its target.
+    /// The entry that `path` names in its directory, to rename or remove it. If it is a link, the
+    /// rules must permit both the link and its target.
     pub fn of_entry(path: &Path, rules: &'r PathRules) -> Result<RealPath<'r>, PathError> {
         RealPath::of(path, rules)?;
         let (directory, name) = path.parent().zip(path.file_name()).ok_or(Errno::INVAL)?;
@@ -59,7 +61,8 @@ impl<'r> RealPath<'r> {
     }
 
     fn checked(resolved: Resolved, rules: &'r PathRules) -> Result<RealPath<'r>, PathError> {
-        // A link in a denied directory is denied too. Those in `/proc` lead to every open file of the node.
+        // A link in a denied directory is denied too. Those in `/proc` lead to every open file of
+        // the node.
         let Resolved { path, links } = resolved;
         if links
             .iter()
@@ -106,7 +109,8 @@ impl<'r> RealPath<'r> {
             );
         }
 
-        // A hard link may have taken the name since the check, and `/proc` may be mounted elsewhere too.
+        // A hard link may have taken the name since the check, and `/proc` may be mounted elsewhere
+        // too.
         let is_this_file = |entry: &String| {
             fs::metadata(entry).is_ok_and(|denied| identity(&denied) == identity(&metadata))
         };
@@ -158,7 +162,8 @@ impl<'r> RealPath<'r> {
 
 /// Whether `place`, whose directories are no links, is one of `entries` or below one.
 fn is_within(place: &Path, entries: &[String]) -> bool {
-    // Comparing identities, not names, also recognises hard links, bind mounts and names in another case.
+    // Comparing identities, not names, also recognises hard links, bind mounts and names in another
+    // case.
     let existing = place
         .ancestors()
         .filter_map(|at| fs::symlink_metadata(at).ok());
@@ -204,8 +209,8 @@ struct Resolved {
     links: Vec<PathBuf>,
 }
 
-/// Like realpath(3), but what does not exist stays as it is written. So a file that is about to be created has a
-/// place too, also at the end of a link.
+/// Like realpath(3), but what does not exist stays as it is written. So a file that is about to be
+/// created has a place too, also at the end of a link.
 fn resolve(path: &Path) -> io::Result<Resolved> {
     if path.as_os_str().len() > PATH_BYTES_MAX {
         return Err(Errno::NAMETOOLONG.into());

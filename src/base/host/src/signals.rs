@@ -14,8 +14,8 @@ pub enum ShutdownSignal {
     Terminate,
 }
 
-/// Receives shutdown signals. While this exists, the signals do not end the process by themselves, so its
-/// owner must react to them. A second signal may mean "stop immediately".
+/// Receives shutdown signals. While this exists, the signals do not end the process by themselves,
+/// so its owner must react to them. A second signal may mean "stop immediately".
 pub struct ShutdownSignals {
     interrupt: Signal,
     terminate: Signal,

@@ -1,10 +1,10 @@
-//! Decides whether writes to a disk may run on the calling worker. Usually a write only goes to the page
-//! cache and takes microseconds, while a switch to another thread costs about 14 µs. But the kernel blocks
-//! writers when there is too much dirty data or its journal is busy, and then the worker cannot do anything
-//! else.
+//! Decides whether writes to a disk may run on the calling worker. Usually a write only goes to the
+//! page cache and takes microseconds, while a switch to another thread costs about 14 µs. But the
+//! kernel blocks writers when there is too much dirty data or its journal is busy, and then the
+//! worker cannot do anything else.
 //!
-//! Writes run on the worker until one takes longer than `STALL`. Then all writes to that disk run as blocking
-//! jobs, until no write has taken that long for `AVOID_FOR`.
+//! Writes run on the worker until one takes longer than `STALL`. Then all writes to that disk run
+//! as blocking jobs, until no write has taken that long for `AVOID_FOR`.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -17,8 +17,8 @@ const AVOID_FOR: Duration = Duration::from_secs(2);
 /// The recent stalls of one disk.
 pub(crate) struct Stalls {
     origin: Instant,
-    /// Nanoseconds since `origin`. The ordering is relaxed, because a late update only causes one more write
-    /// on a worker.
+    /// Nanoseconds since `origin`. The ordering is relaxed, because a late update only causes one
+    /// more write on a worker.
     off_workers_until: AtomicU64,
 }
 

@@ -1,5 +1,5 @@
-//! Mounts log directories: creates them durably and locks them for this process. Errors explain what is wrong
-//! with the directory.
+//! Mounts log directories: creates them durably and locks them for this process. Errors explain
+//! what is wrong with the directory.
 
 use std::io;
 use std::path::Path;
@@ -104,8 +104,8 @@ fn take(path: &str) -> io::Result<DirectoryLock> {
     })
 }
 
-/// Creates `directory` and its missing parents, and syncs every parent that got a new entry. Without the
-/// sync, a crash could remove the directory with all its logs.
+/// Creates `directory` and its missing parents, and syncs every parent that got a new entry.
+/// Without the sync, a crash could remove the directory with all its logs.
 fn create_durably(directory: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = directory
         .ancestors()

@@ -1,5 +1,5 @@
-//! The two halves of a TCP connection, with vectored writes, sendfile(2), and an abort that resets the
-//! connection.
+//! The two halves of a TCP connection, with vectored writes, sendfile(2), and an abort that resets
+//! the connection.
 
 use std::io::{self, IoSlice};
 use std::os::fd::AsFd;
@@ -125,12 +125,13 @@ impl WriteHalf for TcpWrite {
 
     fn abort(&mut self) {
         let stream: &TcpStream = self.half.as_ref();
-        // dissolving the association resets the connection at once, even if another task has the other half;
-        // a zero linger alone would wait for both halves, and shutdown(2) would first close the connection
-        // normally
+        // dissolving the association resets the connection at once, even if another task has the
+        // other half; a zero linger alone would wait for both halves, and shutdown(2) would first
+        // close the connection normally
         let dissolved = rustix::net::connect_unspec(stream.as_fd());
         if dissolved.is_err() {
-            // this fails only if the connection has already ended; then at least discard unsent data
+            // this fails only if the connection has already ended; then at least discard unsent
+            // data
             let _ = stream.set_zero_linger();
         }
     }

@@ -1,27 +1,27 @@
-//! Decides how a group of files is synced: each file separately, or the whole file system at once. Both ways
-//! are equally durable (docs/decisions/0006-group-commit.md). Pure.
+//! Decides how a group of files is synced: each file separately, or the whole file system at once.
+//! Both ways are equally durable (docs/decisions/0006-group-commit.md). Pure.
 //!
-//! A few files are synced separately. Many files are synced together if the machine has little other dirty
-//! data and recent measurements show that this is faster. A way that was too slow is tried again after a
-//! while.
+//! A few files are synced separately. Many files are synced together if the machine has little
+//! other dirty data and recent measurements show that this is faster. A way that was too slow is
+//! tried again after a while.
 
 use std::time::{Duration, Instant};
 
-/// Groups with fewer files are synced separately. Both ways then take about 0.1 to 0.3 ms, and separate syncs
-/// do not wait for other data.
+/// Groups with fewer files are synced separately. Both ways then take about 0.1 to 0.3 ms, and
+/// separate syncs do not wait for other data.
 pub(crate) const WHOLE_FILES_MIN: usize = 4;
-/// If the machine has more dirty data than this, files are synced separately. Otherwise the sync would wait
-/// for all of it: about one second for a disk that writes 256 MiB/s.
+/// If the machine has more dirty data than this, files are synced separately. Otherwise the sync
+/// would wait for all of it: about one second for a disk that writes 256 MiB/s.
 pub(crate) const DIRTY_BYTES_MAX: u64 = 256 << 20;
-/// The assumed time per file for separate syncs until it is measured. It is the best measured value, so that
-/// separate syncs are tried as soon as the other way is slower.
+/// The assumed time per file for separate syncs until it is measured. It is the best measured
+/// value, so that separate syncs are tried as soon as the other way is slower.
 const EACH_GUESS: Duration = Duration::from_micros(20);
 /// How long a slow measurement of a file system sync is used.
 const EXPIRY: Duration = Duration::from_secs(5);
 /// The weight of a new measurement is 1/4.
 const WEIGHT: u32 = 4;
-/// Measurements are grouped by the number of binary digits of the group size, because the time for 1,000
-/// files is not valid for 10 files.
+/// Measurements are grouped by the number of binary digits of the group size, because the time for
+/// 1,000 files is not valid for 10 files.
 const SIZES: usize = 16;
 
 /// How a group is synced.

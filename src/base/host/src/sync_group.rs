@@ -1,10 +1,11 @@
-//! Syncs a group of files in the way that `sync_choice` selects, and returns a result for each file. A file
-//! must never count as synced if its data, length or position on the disk may be lost: every error that the
-//! system reports counts, and nothing is retried.
+//! Syncs a group of files in the way that `sync_choice` selects, and returns a result for each
+//! file. A file must never count as synced if its data, length or position on the disk may be lost:
+//! every error that the system reports counts, and nothing is retried.
 //!
-//! To sync the whole file system: 1. start writing the dirty pages of each file, which also allocates disk
-//! space and fails if there is none; 2. call syncfs, which needs one journal commit and one disk flush for
-//! everything; 3. ask for write errors of each file. An error in the second step affects all files.
+//! To sync the whole file system: 1. start writing the dirty pages of each file, which also
+//! allocates disk space and fails if there is none; 2. call syncfs, which needs one journal commit
+//! and one disk flush for everything; 3. ask for write errors of each file. An error in the second
+//! step affects all files.
 
 use std::fs;
 use std::io;
@@ -22,15 +23,15 @@ use crate::file::HostFile;
 use crate::jobs::{DISK_JOBS_MAX, DiskJobs};
 use crate::sync_choice::{SyncTimes, Way};
 
-/// The number of files that are synced separately at the same time. Disks handle several syncs at once, and a
-/// journalling file system combines them in one journal commit.
+/// The number of files that are synced separately at the same time. Disks handle several syncs at
+/// once, and a journalling file system combines them in one journal commit.
 const SYNCS_AT_ONCE_MAX: usize = 8;
 const _: () = assert!(
     SYNCS_AT_ONCE_MAX < DISK_JOBS_MAX,
     "a group commit leaves threads for reads"
 );
-/// The type that statfs(2) returns for ext2, ext3 and ext4. Only there, syncfs was measured and its error
-/// reporting checked.
+/// The type that statfs(2) returns for ext2, ext3 and ext4. Only there, syncfs was measured and its
+/// error reporting checked.
 const EXT4: u64 = 0xEF53;
 
 type Synced = Vec<io::Result<()>>;
@@ -44,8 +45,8 @@ pub(crate) struct SyncGroups {
 
 /// A file system that can be synced as a whole.
 struct Whole {
-    /// Open since the directory was mounted, because a descriptor reports only errors that occur after it was
-    /// opened.
+    /// Open since the directory was mounted, because a descriptor reports only errors that occur
+    /// after it was opened.
     root: fs::File,
     device: u64,
 }

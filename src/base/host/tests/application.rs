@@ -1,6 +1,7 @@
 //! The runtime inside an ordinary tokio application, which survives panics in its tasks.
 //!
-//! This is a program of its own, because a `Host` in any other test would make every panic abort the process.
+//! This is a program of its own, because a `Host` in any other test would make every panic abort
+//! the process.
 
 use std::time::Duration;
 

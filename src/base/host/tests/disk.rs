@@ -1,4 +1,5 @@
-//! Tests of log directories on the real file system, one test for each guarantee of `milena_runtime::disk`.
+//! Tests of log directories on the real file system, one test for each guarantee of
+//! `milena_runtime::disk`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Tests of the host on real threads, files and sockets. `application` and `process` are programs of their own.
+//! Tests of the host on real threads, files and sockets. `application` and `process` are programs
+//! of their own.
 
 mod common;
 mod disk;

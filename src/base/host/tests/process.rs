@@ -1,9 +1,10 @@
-//! Tests that need several processes: a panic aborts the process, signals are reported, a log directory is
-//! locked against other processes, and an idle host needs little memory. Each test starts this test binary
-//! again with the name of one of the `child_` tests, and with an environment variable that activates it.
+//! Tests that need several processes: a panic aborts the process, signals are reported, a log
+//! directory is locked against other processes, and an idle host needs little memory. Each test
+//! starts this test binary again with the name of one of the `child_` tests, and with an
+//! environment variable that activates it.
 //!
-//! This is a program of its own: until a child has started, it holds all open files of its parent, and would keep
-//! the locks and ports that other tests have released.
+//! This is a program of its own: until a child has started, it holds all open files of its parent,
+//! and would keep the locks and ports that other tests have released.
 
 mod common;
 

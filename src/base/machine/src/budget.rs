@@ -1,11 +1,12 @@
-//! A rate limit in bytes per second. A caller may charge any number of bytes at once, and then waits until
-//! they are paid off at this rate. No clock and no waiting here.
+//! A rate limit in bytes per second. A caller may charge any number of bytes at once, and then
+//! waits until they are paid off at this rate. No clock and no waiting here.
 
 use std::time::Duration;
 
 use milena_types::Instant;
 
-/// The maximum wait for one call of `charge`, in seconds. At 0 bytes per second it would be infinite.
+/// The maximum wait for one call of `charge`, in seconds. At 0 bytes per second it would be
+/// infinite.
 const SECONDS_MAX: f64 = 1e6;
 
 /// A rate limit in bytes per second.

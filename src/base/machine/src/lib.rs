@@ -1,8 +1,8 @@
 //! The interfaces of the state machines ("cores") in Milena.
 //!
-//! A core does no I/O, reads no clock and uses no randomness except what the caller passes. A [`Decide`] core
-//! answers a request with records for the log. A [`React`] core answers an event with actions for its shell.
-//! This crate knows no protocol.
+//! A core does no I/O, reads no clock and uses no randomness except what the caller passes. A
+//! [`Decide`] core answers a request with records for the log. A [`React`] core answers an event
+//! with actions for its shell. This crate knows no protocol.
 
 mod backoff;
 mod budget;
@@ -33,12 +33,12 @@ pub struct Now {
     pub wall: Timestamp,
 }
 
-/// A state machine that records every change: decide, write records, apply them, append them to the log, and
-/// send the reply once they are committed.
+/// A state machine that records every change: decide, write records, apply them, append them to the
+/// log, and send the reply once they are committed.
 ///
-/// Only `apply` changes *hard* state. It never fails and makes no decisions, so replaying the log rebuilds
-/// the state. `decide` may change only *soft* state such as deadlines, heartbeats and waiting requests. Soft
-/// state is lost at a failover, and the new leader rebuilds it.
+/// Only `apply` changes *hard* state. It never fails and makes no decisions, so replaying the log
+/// rebuilds the state. `decide` may change only *soft* state such as deadlines, heartbeats and
+/// waiting requests. Soft state is lost at a failover, and the new leader rebuilds it.
 pub trait Decide {
     /// A request.
     type Request;
@@ -75,8 +75,8 @@ pub trait Decide {
 pub struct Outcome<Record, Token, Reply, Job> {
     /// Records to apply at once, in order, and to append to the log as one atomic batch.
     pub records: Vec<Record>,
-    /// Replies to send once everything up to and including `records` is committed. They may answer earlier
-    /// requests that were waiting.
+    /// Replies to send once everything up to and including `records` is committed. They may answer
+    /// earlier requests that were waiting.
     pub replies: Vec<(Token, Reply)>,
     /// Work outside the log.
     pub jobs: Vec<Job>,

@@ -1,8 +1,9 @@
-//! Random choices that follow from a seed: a small generator, and the mapping from random bits to ranges.
+//! Random choices that follow from a seed: a small generator, and the mapping from random bits to
+//! ranges.
 //!
-//! A saved seed of the simulator must keep its run, so the numbers here must never change. That is why [`Choose`]
-//! exists beside `rand`'s `random_range` and `shuffle`: those sometimes draw a second number, draw only 32 bits for
-//! a small `usize`, and may change in any minor release.
+//! A saved seed of the simulator must keep its run, so the numbers here must never change. That is
+//! why [`Choose`] exists beside `rand`'s `random_range` and `shuffle`: those sometimes draw a
+//! second number, draw only 32 bits for a small `usize`, and may change in any minor release.
 
 use std::convert::Infallible;
 
@@ -21,8 +22,9 @@ impl SplitMix64 {
         SplitMix64 { state: seed }
     }
 
-    /// The next number, after only the first of the two rounds of [`mix_bits`]. Consumers draw their member ids and
-    /// retry times this way, and saved seeds depend on them. New code uses [`Rng::next_u64`].
+    /// The next number, after only the first of the two rounds of [`mix_bits`]. Consumers draw
+    /// their member ids and retry times this way, and saved seeds depend on them. New code uses
+    /// [`Rng::next_u64`].
     pub fn next_half_mixed(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         first_round(self.state)
@@ -62,7 +64,8 @@ fn second_round(bits: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
-/// Choices for any [`Rng`]. Each number costs exactly one draw of 64 bits; the bias is at most `bound` / 2^64.
+/// Choices for any [`Rng`]. Each number costs exactly one draw of 64 bits; the bias is at most
+/// `bound` / 2^64.
 pub trait Choose: Rng {
     /// A number below `bound`.
     ///

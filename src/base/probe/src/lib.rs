@@ -1,12 +1,13 @@
 //! Assertions and marks that the simulator can observe.
 //!
 //! - `always!` states an invariant.
-//! - `sometimes!` and `reachable!` mark states and lines that a good simulation campaign must reach.
+//! - `sometimes!` and `reachable!` mark states and lines that a good simulation campaign must
+//!   reach.
 //! - `expensive!` states an invariant that is too expensive to check outside the simulator.
 //! - `buggify!` marks a place where the simulator may make rare behaviour common.
 //!
-//! Only `sim` installs a hook. Without one, every macro except `always!` costs one predictable branch. This
-//! crate has no dependencies and never changes what production code does.
+//! Only `sim` installs a hook. Without one, every macro except `always!` costs one predictable
+//! branch. This crate has no dependencies and never changes what production code does.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -54,8 +55,8 @@ pub fn checks_expensive() -> bool {
     hook().is_some_and(|hook| hook.expensive())
 }
 
-/// States an invariant, also in production: if it is broken, this panics, which ends the process. Do not use
-/// it on external input that is not validated yet.
+/// States an invariant, also in production: if it is broken, this panics, which ends the process.
+/// Do not use it on external input that is not validated yet.
 #[macro_export]
 macro_rules! always {
     ($condition:expr $(,)?) => {
@@ -97,8 +98,8 @@ macro_rules! expensive {
     };
 }
 
-/// True if the simulator wants unusual but allowed behaviour here: a small batch, an early timeout, a
-/// spurious wake-up. Always false in production.
+/// True if the simulator wants unusual but allowed behaviour here: a small batch, an early timeout,
+/// a spurious wake-up. Always false in production.
 #[macro_export]
 macro_rules! buggify {
     ($name:literal) => {

@@ -1,5 +1,5 @@
-//! Log directories and their files, with explicit durability. A crash may lose, tear or reorder everything
-//! that is not synced, and a new file name needs a sync of its directory.
+//! Log directories and their files, with explicit durability. A crash may lose, tear or reorder
+//! everything that is not synced, and a new file name needs a sync of its directory.
 
 use std::any::Any;
 use std::fmt;
@@ -13,28 +13,30 @@ use crate::{BoxFuture, PathRules};
 
 /// Mounts log directories.
 pub trait Storage: Send + Sync + 'static {
-    /// Locks the log directory at `path` for this process, and creates it if it does not exist. Fails with
-    /// `ResourceBusy` if another process has it. The lock is released when the last clone of the disk is
-    /// dropped.
+    /// Locks the log directory at `path` for this process, and creates it if it does not exist.
+    /// Fails with `ResourceBusy` if another process has it. The lock is released when the last
+    /// clone of the disk is dropped.
     fn mount<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Arc<dyn Disk>>>;
-    /// The entries of the directory at `path`, sorted by name; `None` if it does not exist. Unlike `mount`,
-    /// this creates no lock file, so a directory that turns out to be unsuitable stays unchanged.
+    /// The entries of the directory at `path`, sorted by name; `None` if it does not exist. Unlike
+    /// `mount`, this creates no lock file, so a directory that turns out to be unsuitable stays
+    /// unchanged.
     fn peek<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Option<Vec<Entry>>>>;
-    /// Gives access to a directory that other programs use too, without a lock. With `create`, a missing one is
-    /// created; otherwise the calls of the disk fail while it is missing. The default is `mount`, for a storage
-    /// that no other program sees.
+    /// Gives access to a directory that other programs use too, without a lock. With `create`, a
+    /// missing one is created; otherwise the calls of the disk fail while it is missing. The
+    /// default is `mount`, for a storage that no other program sees.
     fn attach<'a>(&'a self, path: &'a str, create: bool) -> BoxFuture<'a, Result<Arc<dyn Disk>>> {
         let _ = create;
         self.mount(path)
     }
-    /// A storage for paths that come from requests. It only attaches directories, and each call that would break
-    /// `rules` fails with a [`crate::ForbiddenPath`]. `None` if this storage cannot enforce rules.
+    /// A storage for paths that come from requests. It only attaches directories, and each call
+    /// that would break `rules` fails with a [`crate::ForbiddenPath`]. `None` if this storage
+    /// cannot enforce rules.
     fn confined(&self, rules: PathRules) -> Option<Arc<dyn Storage>> {
         let _ = rules;
         None
     }
-    /// Fails if the rules of a [confined](Storage::confined) storage refuse `path` at this moment. It need not
-    /// exist. This only gives an early message: every later call checks again.
+    /// Fails if the rules of a [confined](Storage::confined) storage refuse `path` at this moment.
+    /// It need not exist. This only gives an early message: every later call checks again.
     fn check_path<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<()>> {
         let _ = path;
         Box::pin(async { Ok(()) })
@@ -81,8 +83,8 @@ pub enum EntryKind {
     Other,
 }
 
-/// A log directory. Paths are relative to it and use `/`; `""` is the directory itself. Renames, creations
-/// and removals are durable after a sync of the directory that contains the name.
+/// A log directory. Paths are relative to it and use `/`; `""` is the directory itself. Renames,
+/// creations and removals are durable after a sync of the directory that contains the name.
 pub trait Disk: Send + Sync + 'static {
     /// Opens or creates a file.
     fn open<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, Result<Arc<dyn File>>>;
@@ -90,7 +92,8 @@ pub trait Disk: Send + Sync + 'static {
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<()>>;
     /// The entries of `dir`, sorted by name.
     fn list<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, Result<Vec<Entry>>>;
-    /// Renames a file or directory. An existing file (or empty directory) with the new name is replaced.
+    /// Renames a file or directory. An existing file (or empty directory) with the new name is
+    /// replaced.
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, Result<()>>;
     /// Removes a file. Readers that have it open can continue.
     fn remove<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<()>>;
@@ -98,9 +101,9 @@ pub trait Disk: Send + Sync + 'static {
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<()>>;
     /// Syncs the names in `dir`: creations, renames and removals.
     fn sync_dir<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, Result<()>>;
-    /// Syncs data and length of each file. Returns one result per file, in order. After an error, the
-    /// unsynced writes of that file may be lost, even if a later sync succeeds. The caller must stop using
-    /// the file and recover.
+    /// Syncs data and length of each file. Returns one result per file, in order. After an error,
+    /// the unsynced writes of that file may be lost, even if a later sync succeeds. The caller must
+    /// stop using the file and recover.
     fn sync_many<'a>(&'a self, files: &'a [Arc<dyn File>]) -> BoxFuture<'a, Vec<Result<()>>>;
     /// The size of the volume.
     fn space<'a>(&'a self) -> BoxFuture<'a, Result<Space>>;
@@ -122,11 +125,11 @@ impl dyn Disk {
     reason = "the length needs a system call, and no caller needs `is_empty`"
 )]
 pub trait File: Send + Sync + Any + fmt::Debug {
-    /// Reads up to `buffer.len()` bytes from `offset`. It may return fewer bytes than available, like
-    /// read(2). 0 means that the file ends at or before `offset`.
+    /// Reads up to `buffer.len()` bytes from `offset`. It may return fewer bytes than available,
+    /// like read(2). 0 means that the file ends at or before `offset`.
     fn read_at<'a>(&'a self, offset: u64, buffer: &'a mut [u8]) -> BoxFuture<'a, Result<usize>>;
-    /// Writes all `pieces` in order, starting at `offset`. After an error, any part of them may have been
-    /// written.
+    /// Writes all `pieces` in order, starting at `offset`. After an error, any part of them may
+    /// have been written.
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, Result<()>>;
     /// Truncates the file, or extends it with zeroes.
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, Result<()>>;

@@ -1,8 +1,9 @@
-//! The interface between a node and the outside world: traits behind one handle that is cheap to clone.
+//! The interface between a node and the outside world: traits behind one handle that is cheap to
+//! clone.
 //!
-//! `host` implements them with real sockets and files, `sim` with a simulated world. All other code is
-//! compiled once for both. This crate must not contain an implementation, and all access to time, network,
-//! disks, tasks and randomness must go through it.
+//! `host` implements them with real sockets and files, `sim` with a simulated world. All other code
+//! is compiled once for both. This crate must not contain an implementation, and all access to
+//! time, network, disks, tasks and randomness must go through it.
 
 mod clock;
 mod disk;
@@ -78,8 +79,8 @@ impl Runtime {
         }
     }
 
-    /// Starts a task. It continues if the `Task` is dropped. A panic in it ends the process (in `sim`, it
-    /// fails the run).
+    /// Starts a task. It continues if the `Task` is dropped. A panic in it ends the process (in
+    /// `sim`, it fails the run).
     pub fn spawn(
         &self,
         lane: Lane,
@@ -99,8 +100,8 @@ impl Runtime {
         self.clock.sleep_until(at)
     }
 
-    /// Waits for `future` for at most `span`, then drops it. Use it only for futures that merely wait: one
-    /// that has started a side effect must not be dropped.
+    /// Waits for `future` for at most `span`, then drops it. Use it only for futures that merely
+    /// wait: one that has started a side effect must not be dropped.
     pub async fn timeout<T>(
         &self,
         span: Duration,
@@ -113,12 +114,14 @@ impl Runtime {
         }
     }
 
-    /// Runs a job that blocks or is CPU-intensive outside the tasks' threads, and returns its result.
+    /// Runs a job that blocks or is CPU-intensive outside the tasks' threads, and returns its
+    /// result.
     pub async fn blocking<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         let (sender, receiver) = sync::oneshot::channel();
         self.tasks
             .blocking(Box::new(move || {
-                // sending fails only if the waiting task was dropped, and then the result is not needed
+                // sending fails only if the waiting task was dropped, and then the result is not
+                // needed
                 let _ = sender.send(job());
             }))
             .await;
@@ -138,8 +141,8 @@ impl Runtime {
     }
 }
 
-/// Like `tokio::select!`, but polls the branches in order. The order of the original is random and comes from
-/// process-wide state that the simulator's seed does not control.
+/// Like `tokio::select!`, but polls the branches in order. The order of the original is random and
+/// comes from process-wide state that the simulator's seed does not control.
 #[macro_export]
 macro_rules! select {
     ($($branches:tt)*) => {

@@ -28,8 +28,8 @@ pub trait Network: Send + Sync + 'static {
 pub trait Listener: Send + Sync {
     /// The actual address of the listener.
     fn local_addr(&self) -> SocketAddr;
-    /// Waits for the next connection. An error concerns only one connection or a temporary lack of resources,
-    /// so the caller continues after a pause.
+    /// Waits for the next connection. An error concerns only one connection or a temporary lack of
+    /// resources, so the caller continues after a pause.
     fn accept<'a>(&'a mut self) -> BoxFuture<'a, Result<Connection>>;
 }
 
@@ -64,14 +64,14 @@ pub struct Connection {
     pub write: Box<dyn WriteHalf>,
 }
 
-/// The receiving half of a connection. It uses poll functions, so that a read needs one virtual call and no
-/// allocation.
+/// The receiving half of a connection. It uses poll functions, so that a read needs one virtual
+/// call and no allocation.
 pub trait ReadHalf: AsyncRead + Send + Unpin {}
 
 /// The sending half of a connection. Dropping both halves closes the connection normally.
 pub trait WriteHalf: AsyncWrite + Send + Unpin {
-    /// Sends up to `len` bytes of `file` from `offset`, if possible without copying them into the process. It
-    /// may send fewer bytes. 0 means the end of the file.
+    /// Sends up to `len` bytes of `file` from `offset`, if possible without copying them into the
+    /// process. It may send fewer bytes. 0 means the end of the file.
     fn poll_send_file(
         &mut self,
         cx: &mut Context<'_>,
@@ -85,8 +85,8 @@ pub trait WriteHalf: AsyncWrite + Send + Unpin {
 }
 
 impl dyn WriteHalf + '_ {
-    /// Sends exactly `len` bytes of `file`. Fails with `UnexpectedEof` if the file is too short. Then the
-    /// connection is unusable, because the receiver expects the missing bytes.
+    /// Sends exactly `len` bytes of `file`. Fails with `UnexpectedEof` if the file is too short.
+    /// Then the connection is unusable, because the receiver expects the missing bytes.
     pub async fn send_file(
         &mut self,
         file: &dyn File,

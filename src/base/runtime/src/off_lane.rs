@@ -1,5 +1,5 @@
-//! Runs CPU-intensive jobs for clients outside the lanes, with a limited number at a time. Decompressing a
-//! large batch must not delay other connections or use up all blocking threads.
+//! Runs CPU-intensive jobs for clients outside the lanes, with a limited number at a time.
+//! Decompressing a large batch must not delay other connections or use up all blocking threads.
 
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
@@ -7,10 +7,10 @@ use std::task::{Context, Poll, Wake, Waker};
 use crate::Runtime;
 use crate::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
-/// The number of concurrent jobs: one per core, because they only compute. There are at least two, so that a
-/// short job is not delayed by a long one. The maximum is a quarter of the host's blocking threads, so that
-/// disk jobs always find a thread. Each job may need a zstd window of 128 MiB, so this also limits the memory
-/// that clients can use.
+/// The number of concurrent jobs: one per core, because they only compute. There are at least two,
+/// so that a short job is not delayed by a long one. The maximum is a quarter of the host's
+/// blocking threads, so that disk jobs always find a thread. Each job may need a zstd window of 128
+/// MiB, so this also limits the memory that clients can use.
 const AT_ONCE: std::ops::RangeInclusive<usize> = 2..=16;
 
 /// Limits the number of jobs outside the lanes. Clones share the limit.
@@ -32,7 +32,8 @@ impl OffLane {
         OffLane::with_slots(runtime, at_once(runtime.tasks.parallelism()))
     }
 
-    /// For jobs that may be long. With more slots than cores, the system shares the cores among them.
+    /// For jobs that may be long. With more slots than cores, the system shares the cores among
+    /// them.
     pub fn with_slots(runtime: &Runtime, slots: usize) -> OffLane {
         OffLane {
             runtime: runtime.clone(),
@@ -40,7 +41,8 @@ impl OffLane {
         }
     }
 
-    /// Waits for a free slot, in the order of the calls. Allocate what the job needs only afterwards.
+    /// Waits for a free slot, in the order of the calls. Allocate what the job needs only
+    /// afterwards.
     pub async fn slot(&self) -> Slot {
         let permit = self
             .slots
@@ -54,14 +56,14 @@ impl OffLane {
         }
     }
 
-    /// Runs `job` when there is a free slot. If the future is dropped before that, the job never runs. Once
-    /// started, it runs to completion.
+    /// Runs `job` when there is a free slot. If the future is dropped before that, the job never
+    /// runs. Once started, it runs to completion.
     pub async fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         self.slot().await.run(job).await
     }
 
-    /// Runs a future that may compute for long between two waits. Each such stretch is a job; while the future
-    /// waits, it has no slot. If this is dropped, `future` is dropped at its next wait.
+    /// Runs a future that may compute for long between two waits. Each such stretch is a job; while
+    /// the future waits, it has no slot. If this is dropped, `future` is dropped at its next wait.
     pub async fn drive<T: Send + 'static>(
         &self,
         future: impl Future<Output = T> + Send + 'static,

@@ -1,6 +1,7 @@
-//! State that several tasks change. In production it is a plain lock, which is held only during a closure and
-//! never across an await. In `sim`, a task may yield before each access, so that the simulator can produce
-//! every interleaving that threads can. Only a few files may use a lock directly, and this is one of them.
+//! State that several tasks change. In production it is a plain lock, which is held only during a
+//! closure and never across an await. In `sim`, a task may yield before each access, so that the
+//! simulator can produce every interleaving that threads can. Only a few files may use a lock
+//! directly, and this is one of them.
 
 #![allow(
     clippy::disallowed_types,
@@ -54,7 +55,8 @@ impl<T: Send> Shared<T> {
         self.with_now(enter)
     }
 
-    /// Like [`Shared::with`], for code that cannot await (`Drop`, poll functions, synchronous callbacks).
+    /// Like [`Shared::with`], for code that cannot await (`Drop`, poll functions, synchronous
+    /// callbacks).
     pub fn with_now<R>(&self, enter: impl FnOnce(&mut T) -> R) -> R {
         // a panic ends the process, so a poisoned lock can only occur while the process is ending
         let mut value = self.value.lock().unwrap_or_else(PoisonError::into_inner);

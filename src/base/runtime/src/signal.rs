@@ -1,6 +1,6 @@
-//! Notifies waiting tasks that a condition may have changed, in the order in which they started to wait. It
-//! replaces `tokio::sync::watch`, whose wake order comes from process-wide state that the simulator's seed
-//! does not control.
+//! Notifies waiting tasks that a condition may have changed, in the order in which they started to
+//! wait. It replaces `tokio::sync::watch`, whose wake order comes from process-wide state that the
+//! simulator's seed does not control.
 
 use tokio::sync::Notify;
 
@@ -19,8 +19,8 @@ impl Signal {
         self.0.notify_waiters();
     }
 
-    /// Waits until `condition` is true. It is checked now and after every [`Signal::raise`]. A raise during
-    /// the check is not missed.
+    /// Waits until `condition` is true. It is checked now and after every [`Signal::raise`]. A
+    /// raise during the check is not missed.
     pub async fn until(&self, mut condition: impl FnMut() -> bool) {
         loop {
             let mut raised = std::pin::pin!(self.0.notified());

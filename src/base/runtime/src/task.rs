@@ -4,8 +4,8 @@ use std::task::{Context, Poll};
 
 use crate::BoxFuture;
 
-/// The threads that run a task. The control lane is for KRaft, heartbeats and their timers. It never waits
-/// for a data disk or because of client load.
+/// The threads that run a task. The control lane is for KRaft, heartbeats and their timers. It
+/// never waits for a data disk or because of client load.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Lane {
     /// Client connections, partitions and everything else whose load depends on clients.
@@ -43,8 +43,8 @@ pub struct Task(pub Box<dyn TaskHandle>);
 
 /// The lane's handle on a task.
 pub trait TaskHandle: Send + Sync {
-    /// Ends the task at its next await. Use it only for tasks that merely wait, because a started side effect
-    /// must not be dropped.
+    /// Ends the task at its next await. Use it only for tasks that merely wait, because a started
+    /// side effect must not be dropped.
     fn abort(&self);
     /// Ready when the task has ended. False if it was aborted.
     fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<bool>;

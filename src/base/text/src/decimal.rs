@@ -1,7 +1,8 @@
 //! Exact decimal numbers, with the results of Java's `BigDecimal`.
 //!
-//! The crate `bigdecimal` has other results: it prints `0.00` as `0` and `1E+3` as `1000`, reads `1_0` as a number,
-//! divides to a number of digits and not to a scale, and cannot round a half towards positive infinity.
+//! The crate `bigdecimal` has other results: it prints `0.00` as `0` and `1E+3` as `1000`, reads
+//! `1_0` as a number, divides to a number of digits and not to a scale, and cannot round a half
+//! towards positive infinity.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,9 +13,11 @@ use num_bigint::{BigInt, Sign};
 /// The most digits that [`Decimal::parse`] reads.
 pub const MAX_PRECISION: u32 = 1000;
 
-/// An integer times 10^-scale. Numbers compare by value: 1.0 equals 1.00. It prints without an exponent.
+/// An integer times 10^-scale. Numbers compare by value: 1.0 equals 1.00. It prints without an
+/// exponent.
 ///
-/// The work of every operation grows with the digits and the scale: limit those that come from input.
+/// The work of every operation grows with the digits and the scale: limit those that come from
+/// input.
 #[derive(Clone, Debug)]
 pub struct Decimal {
     unscaled: Arc<BigInt>,
@@ -89,8 +92,8 @@ impl Decimal {
         })
     }
 
-    /// Reads `-12.50` or `1.2e3`, with a scale that is not negative. `None` for other text, and for a number that
-    /// has more than [`MAX_PRECISION`] digits when it is written without an exponent.
+    /// Reads `-12.50` or `1.2e3`, with a scale that is not negative. `None` for other text, and for
+    /// a number that has more than [`MAX_PRECISION`] digits when it is written without an exponent.
     pub fn parse(text: &str) -> Option<Self> {
         if let Some(short) = Self::parse_short(text) {
             return Some(short);
@@ -105,7 +108,8 @@ impl Decimal {
         Some(number.rescale(scale.max(0), Rounding::Down))
     }
 
-    /// Reads a number like `new BigDecimal(text)`: `1.2e3` has the scale -2. It takes quadratic time.
+    /// Reads a number like `new BigDecimal(text)`: `1.2e3` has the scale -2. It takes quadratic
+    /// time.
     pub fn parse_unlimited(text: &str) -> Option<Self> {
         Self::parse_short(text).or_else(|| {
             let (digits, scale) = split_number(text)?;
@@ -144,7 +148,8 @@ impl Decimal {
         ))
     }
 
-    /// Reads the unscaled number in two's complement, as Avro and Connect store it; `None` if it is far too long.
+    /// Reads the unscaled number in two's complement, as Avro and Connect store it; `None` if it is
+    /// far too long.
     pub fn from_be_bytes(bytes: &[u8], scale: u32) -> Option<Self> {
         let is_within_limits = bytes.len() <= MAX_PRECISION as usize && scale <= MAX_PRECISION;
         is_within_limits.then(|| Self::from_be_bytes_unlimited(bytes, scale.into()))
@@ -165,7 +170,8 @@ impl Decimal {
         &self.unscaled
     }
 
-    /// The number of digits after the point; if it is negative, the number of zeros that follow the digits.
+    /// The number of digits after the point; if it is negative, the number of zeros that follow the
+    /// digits.
     pub fn scale(&self) -> i64 {
         self.scale
     }

@@ -3,8 +3,8 @@
 use std::fmt::{self, Debug, Display, LowerExp};
 use std::str::FromStr;
 
-/// Displays like `Double.toString` or `Float.toString`: with the fewest digits, and with an exponent below 0.001
-/// and from 10,000,000 on.
+/// Displays like `Double.toString` or `Float.toString`: with the fewest digits, and with an
+/// exponent below 0.001 and from 10,000,000 on.
 pub struct Float<T>(pub T);
 
 /// A double as Java prints it: `1.0`, `0.001`, `1.0E7`, `NaN`, `Infinity`.
@@ -12,8 +12,8 @@ pub fn format_double(number: f64) -> String {
     Float(number).to_string()
 }
 
-/// Reads an `f64` or `f32` like `Double.parseDouble` or `Float.parseFloat`, except for hexadecimal numbers.
-/// The caller removes the blanks around it.
+/// Reads an `f64` or `f32` like `Double.parseDouble` or `Float.parseFloat`, except for hexadecimal
+/// numbers. The caller removes the blanks around it.
 pub fn parse_float<T: FromStr>(text: &str) -> Option<T> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     if matches!(unsigned, "NaN" | "Infinity") {

@@ -1,4 +1,5 @@
-//! Text as users bring it: JSON, CSV, the encodings of files, and Java's numbers, dates and regular expressions; pure.
+//! Text as users bring it: JSON, CSV, the encodings of files, and Java's numbers, dates and regular
+//! expressions; pure.
 
 pub mod csv;
 pub mod date;

@@ -1,4 +1,5 @@
-//! The table of Kafka's error codes, as of Kafka 4.4.0, with name, number and whether a client may retry.
+//! The table of Kafka's error codes, as of Kafka 4.4.0, with name, number and whether a client may
+//! retry.
 
 use std::fmt;
 

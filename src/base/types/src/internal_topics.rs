@@ -9,7 +9,8 @@ pub const TRANSACTION_STATE: &str = "__transaction_state";
 /// The progress of share groups.
 pub const SHARE_GROUP_STATE: &str = "__share_group_state";
 
-/// Whether `name` is the topic of a coordinator. Metadata responses mark these, and clients cannot write to them.
+/// Whether `name` is the topic of a coordinator. Metadata responses mark these, and clients cannot
+/// write to them.
 pub fn is_internal(name: &str) -> bool {
     matches!(
         name,

@@ -19,7 +19,8 @@ impl Isolation {
         }
     }
 
-    /// Decodes the value from the wire. Unknown values, which make Kafka fail, mean `ReadUncommitted`.
+    /// Decodes the value from the wire. Unknown values, which make Kafka fail, mean
+    /// `ReadUncommitted`.
     pub fn from_code(code: i8) -> Isolation {
         match code {
             1 => Isolation::ReadCommitted,

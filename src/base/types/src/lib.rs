@@ -1,7 +1,7 @@
 //! Kafka's basic terms as newtypes, so that an offset cannot be confused with an epoch.
 //!
-//! Arithmetic on them panics instead of wrapping. This crate does no I/O, reads no clock and knows no
-//! encoding.
+//! Arithmetic on them panics instead of wrapping. This crate does no I/O, reads no clock and knows
+//! no encoding.
 
 mod error_code;
 pub mod internal_topics;

@@ -1,5 +1,5 @@
-//! Topic names, and partitions identified by them. Every `TopicName` is valid, and so safe in a directory
-//! name.
+//! Topic names, and partitions identified by them. Every `TopicName` is valid, and so safe in a
+//! directory name.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -61,8 +61,8 @@ impl TopicName {
         &self.0
     }
 
-    /// Whether the names differ only in `.` and `_`. They would be the same in metric names, so Kafka rejects
-    /// the second topic.
+    /// Whether the names differ only in `.` and `_`. They would be the same in metric names, so
+    /// Kafka rejects the second topic.
     pub fn collides_with(&self, other: &TopicName) -> bool {
         self.0.len() == other.0.len()
             && self
@@ -118,8 +118,8 @@ impl fmt::Debug for TopicPartition {
     }
 }
 
-/// A partition, identified by its topic's id. A topic that is created again under the same name has a new id
-/// (KIP-516).
+/// A partition, identified by its topic's id. A topic that is created again under the same name has
+/// a new id (KIP-516).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct TopicIdPartition {
     /// The topic.

@@ -77,7 +77,8 @@ number! {
     ProducerEpoch(i16)
 }
 number! {
-    /// The sequence number of a producer's record in a partition; wraps from `i32::MAX` to 0. -1: none.
+    /// The sequence number of a producer's record in a partition; wraps from `i32::MAX` to 0. -1:
+    /// none.
     Sequence(i32)
 }
 number! {
@@ -85,8 +86,8 @@ number! {
     NodeId(i32)
 }
 number! {
-    /// The broker epoch: the offset of the broker's registration record. It identifies an incarnation of the
-    /// broker. -1: not registered.
+    /// The broker epoch: the offset of the broker's registration record. It identifies an
+    /// incarnation of the broker. -1: not registered.
     BrokerEpoch(i64)
 }
 number! {
@@ -111,8 +112,8 @@ position! {
     LogStartOffset
 }
 position! {
-    /// The last stable offset: the first offset of the oldest open transaction, or the high watermark if
-    /// there is none.
+    /// The last stable offset: the first offset of the oldest open transaction, or the high
+    /// watermark if there is none.
     LastStableOffset
 }
 

@@ -2,8 +2,8 @@
 
 use std::io;
 
-/// Limits on paths. Each entry is a file, or a directory with all that is below it. The limits apply to where a
-/// path leads once its links and `..` are resolved, and so do the entries.
+/// Limits on paths. Each entry is a file, or a directory with all that is below it. The limits
+/// apply to where a path leads once its links and `..` are resolved, and so do the entries.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct PathRules {
     /// What may be reached. `None`: everything that is not denied.

@@ -1,5 +1,5 @@
-//! Points in time: monotonic time of one node, and wall-clock timestamps of records. The runtime reads the
-//! clocks.
+//! Points in time: monotonic time of one node, and wall-clock timestamps of records. The runtime
+//! reads the clocks.
 
 use std::fmt;
 use std::time::Duration;

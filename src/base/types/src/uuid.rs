@@ -1,5 +1,5 @@
-//! 128-bit ids in Kafka's notation: URL-safe base64 without padding, 22 characters. The caller provides the
-//! entropy for random ids.
+//! 128-bit ids in Kafka's notation: URL-safe base64 without padding, 22 characters. The caller
+//! provides the entropy for random ids.
 
 use std::fmt;
 use std::str::FromStr;
@@ -28,8 +28,8 @@ impl Uuid {
     /// The topic id of `__cluster_metadata`, and the directory id `UNASSIGNED` (KIP-858).
     pub const ONE: Uuid = Uuid([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]);
 
-    /// Creates a version 4 UUID from 128 random bits. Like Kafka, it avoids ids that start with `-`, because
-    /// command lines take them for options. It clears the bit that would cause this.
+    /// Creates a version 4 UUID from 128 random bits. Like Kafka, it avoids ids that start with
+    /// `-`, because command lines take them for options. It clears the bit that would cause this.
     pub fn from_entropy(high: u64, low: u64) -> Uuid {
         let mut bytes = [0; 16];
         bytes[..8].copy_from_slice(&high.to_be_bytes());

@@ -1,7 +1,7 @@
-//! Benchmarks of one partition's log on real files: append, read by offset, index search, recovery, open. Run
-//! them with `cargo bench -p milena --bench log`. The files are in the system's temporary directory
-//! (`TMPDIR`). The benchmarks are not in the crate `log`, because that must not depend on `host`. They assert
-//! no times.
+//! Benchmarks of one partition's log on real files: append, read by offset, index search, recovery,
+//! open. Run them with `cargo bench -p milena --bench log`. The files are in the system's temporary
+//! directory (`TMPDIR`). The benchmarks are not in the crate `log`, because that must not depend on
+//! `host`. They assert no times.
 
 #![allow(
     clippy::disallowed_methods,
@@ -25,7 +25,8 @@ use milena_types::{LeaderEpoch, Offset, Timestamp, Uuid};
 
 const DIR: &str = "orders-0";
 const EPOCH: LeaderEpoch = LeaderEpoch(0);
-/// A log is replaced by a new one when it has this many bytes, so that a long run does not fill the disk.
+/// A log is replaced by a new one when it has this many bytes, so that a long run does not fill the
+/// disk.
 const APPENDED_MAX: u64 = 256 << 20;
 const MIB: u64 = 1 << 20;
 

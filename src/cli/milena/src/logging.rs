@@ -24,7 +24,8 @@ pub fn start() {
         .ok()
         .filter(|text| EnvFilter::try_new(text).is_ok());
 
-    // a later directive for the same target wins, so only one that names the audit log switches it off
+    // a later directive for the same target wins, so only one that names the audit log switches it
+    // off
     let filter = EnvFilter::new(format!(
         "{AUDIT_TARGET}=info,{}",
         selected.as_deref().unwrap_or("warn")
@@ -38,7 +39,8 @@ pub fn start() {
     log.with_ansi(false).log_internal_errors(false).init();
 }
 
-/// From now on appends the audit log to the file at `path`, if there is one. A new file is readable only by its owner.
+/// From now on appends the audit log to the file at `path`, if there is one. A new file is readable
+/// only by its owner.
 pub fn audit_to(path: Option<&str>) -> Result<(), String> {
     let Some(path) = path else { return Ok(()) };
     let file = OpenOptions::new()

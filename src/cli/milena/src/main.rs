@@ -1,5 +1,5 @@
-//! The binary: parses the command line, creates the host, and runs one command. It contains none of Kafka's
-//! rules. The node itself is in `milena-node`, which the simulator uses too.
+//! The binary: parses the command line, creates the host, and runs one command. It contains none of
+//! Kafka's rules. The node itself is in `milena-node`, which the simulator uses too.
 
 #![cfg_attr(
     not(all(feature = "connect", feature = "sql")),
@@ -22,8 +22,8 @@ use command::{Cli, Command};
 /// An error message for the user.
 type Problem = String;
 
-/// The stack of a thread that reads schemas. The deepest valid JSON Schema needs more than the usual 2 MiB in an
-/// unoptimised build.
+/// The stack of a thread that reads schemas. The deepest valid JSON Schema needs more than the
+/// usual 2 MiB in an unoptimised build.
 const SCHEMA_STACK_BYTES: usize = 16 << 20;
 
 fn main() -> ExitCode {

@@ -1,5 +1,5 @@
-//! The output of commands: tables for people, JSON for programs, and errors on standard error. Only this
-//! module prints.
+//! The output of commands: tables for people, JSON for programs, and errors on standard error. Only
+//! this module prints.
 
 #![allow(clippy::disallowed_macros, reason = "the command line prints")]
 
@@ -74,8 +74,8 @@ pub fn json_array(elements: impl IntoIterator<Item = Value>) -> bool {
     writeln!(out, "{end}").is_ok() && out.flush().is_ok()
 }
 
-/// Replaces characters that change a terminal's state, the direction of text, or nothing visible, by their
-/// codes. Names that clients choose, such as group ids, may contain them.
+/// Replaces characters that change a terminal's state, the direction of text, or nothing visible,
+/// by their codes. Names that clients choose, such as group ids, may contain them.
 pub fn printable(text: &str) -> Cow<'_, str> {
     if !text.contains(is_unprintable) {
         return Cow::Borrowed(text);

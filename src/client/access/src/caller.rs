@@ -93,7 +93,8 @@ impl Visit {
     }
 }
 
-/// The sender of a request. The default is that of a service without authentication, which may do everything.
+/// The sender of a request. The default is that of a service without authentication, which may do
+/// everything.
 #[derive(Clone, Default)]
 pub struct Caller(pub(crate) Option<Arc<Visit>>);
 
@@ -140,7 +141,8 @@ impl Caller {
             .map_or(Ok(()), |need| Err(self.forbid(need)))
     }
 
-    /// Writes to the audit log that the request is refused because it `needs` something, and returns the error.
+    /// Writes to the audit log that the request is refused because it `needs` something, and
+    /// returns the error.
     pub fn forbid(&self, needs: impl fmt::Display) -> Denial {
         if let Some(visit) = &self.0 {
             visit.deny(format_args!("needs {needs}"));
@@ -156,7 +158,8 @@ impl Caller {
         }
     }
 
-    /// Returns when one of `needs`, or the login, is no longer valid. An outage of the brokers revokes nothing.
+    /// Returns when one of `needs`, or the login, is no longer valid. An outage of the brokers
+    /// revokes nothing.
     pub async fn until_revoked(&self, needs: &[Need]) -> Denial {
         while let Some(visit) = self.0.as_ref().filter(|_| self.is_limited()) {
             visit.audit.runtime.sleep(RECHECK_INTERVAL).await;

@@ -22,7 +22,8 @@ pub struct ClusterLogin {
     pub bootstrap: Vec<HostPort>,
     /// The service's own login.
     pub security: Security,
-    /// Whether the service may do more than an anonymous client. Then its listeners need authentication.
+    /// Whether the service may do more than an anonymous client. Then its listeners need
+    /// authentication.
     pub is_protected: bool,
     /// Where the users of its listeners log in.
     pub users: Option<UserListener>,
@@ -56,8 +57,8 @@ impl From<Vec<HostPort>> for ClusterLogin {
 }
 
 impl ClusterLogin {
-    /// A login with Kafka's client settings. If it uses SASL, the users of HTTP log in at the same listener.
-    /// The error is one sentence.
+    /// A login with Kafka's client settings. If it uses SASL, the users of HTTP log in at the same
+    /// listener. The error is one sentence.
     pub async fn new(
         runtime: &Runtime,
         bootstrap: Vec<HostPort>,
@@ -100,8 +101,8 @@ impl ClusterLogin {
         )
     }
 
-    /// TLS and authentication for the listeners of `service` at `addresses`, as `http` asks. It logs a warning for
-    /// what is unsafe. The error is one sentence.
+    /// TLS and authentication for the listeners of `service` at `addresses`, as `http` asks. It
+    /// logs a warning for what is unsafe. The error is one sentence.
     pub async fn protection(
         &self,
         runtime: &Runtime,
@@ -179,8 +180,8 @@ impl ClusterLogin {
     }
 }
 
-/// The first of `addresses` at which other machines can use a service without authentication. `is_protected` is
-/// that of [`ClusterLogin`].
+/// The first of `addresses` at which other machines can use a service without authentication.
+/// `is_protected` is that of [`ClusterLogin`].
 pub fn open_address<'a>(
     http: &HttpConfig,
     is_protected: bool,

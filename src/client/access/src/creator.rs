@@ -1,7 +1,9 @@
-//! Whether the user who started lasting work, such as a persistent query, still has the permissions for it.
+//! Whether the user who started lasting work, such as a persistent query, still has the permissions
+//! for it.
 //!
-//! The work outlives the request, the password and the process, so the brokers cannot be asked on the user's own
-//! connection. The service reads the ACLs with its own login instead, and evaluates them as the brokers do.
+//! The work outlives the request, the password and the process, so the brokers cannot be asked on
+//! the user's own connection. The service reads the ACLs with its own login instead, and evaluates
+//! them as the brokers do.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -90,7 +92,8 @@ struct Snapshot {
 }
 
 impl Creators {
-    /// `client` has the service's login. `settings` are those of the brokers, if the service knows them.
+    /// `client` has the service's login. `settings` are those of the brokers, if the service knows
+    /// them.
     pub fn new(client: &Client, settings: Option<&AuthorizerSettings>) -> Creators {
         let authorizer = settings.map(|settings| {
             Authorizer::new(
@@ -105,8 +108,8 @@ impl Creators {
         }
     }
 
-    /// What to store with work that `caller` starts, to whom the brokers have just granted `needs`. `None` if ACLs do
-    /// not apply to it. Fails if a later loss of `needs` could not be seen.
+    /// What to store with work that `caller` starts, to whom the brokers have just granted `needs`.
+    /// `None` if ACLs do not apply to it. Fails if a later loss of `needs` could not be seen.
     pub async fn of(&self, caller: &Caller, needs: &[Need]) -> Result<Option<Creator>, Denial> {
         let Some(principal) = caller.principal().filter(|_| caller.is_limited()) else {
             return Ok(None);
@@ -155,8 +158,8 @@ impl Creators {
         }
     }
 
-    /// Without the brokers' settings, a super user is one who may do everything that we ask about, although no ACL
-    /// allows some of it.
+    /// Without the brokers' settings, a super user is one who may do everything that we ask about,
+    /// although no ACL allows some of it.
     async fn is_super_user(
         &self,
         caller: &Caller,
@@ -176,8 +179,9 @@ impl Creators {
         Ok(first_missing(&for_other_users, acls, principal, &probes).is_some())
     }
 
-    /// False only if `allow.everyone.if.no.acl.found` is certainly off. On a cluster without ACLs, nothing else tells
-    /// a super user. Brokers list the key if it is set, even where they hide its value.
+    /// False only if `allow.everyone.if.no.acl.found` is certainly off. On a cluster without ACLs,
+    /// nothing else tells a super user. Brokers list the key if it is set, even where they hide its
+    /// value.
     async fn may_allow_everyone(&self) -> Result<bool, Denial> {
         let cluster = self
             .client
@@ -265,7 +269,8 @@ impl Creators {
             Err(error) => return Err(unavailable(&error)),
         };
 
-        // Lasting work comes from no address. A creator has a permission if it has that from some host.
+        // Lasting work comes from no address. A creator has a permission if it has that from some
+        // host.
         let mut acls = Acls::new();
         for (number, mut binding) in (1..).zip(bindings) {
             if binding.permission == Permission::Allow {

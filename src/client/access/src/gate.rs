@@ -24,7 +24,8 @@ pub(crate) struct Users {
 
 impl Users {
     async fn identify(&self, peer: SocketAddr, head: &Head) -> Result<Visit, Denial> {
-        // clients that wait for a challenge send each request without credentials first, so this is not logged
+        // clients that wait for a challenge send each request without credentials first, so this is
+        // not logged
         let credentials = Credentials::of(&head.headers).ok_or(Denial::Unauthenticated)?;
         let known = |kind, users| {
             credentials
@@ -92,7 +93,8 @@ fn is_well_formed(credentials: &Credentials) -> bool {
     }
 }
 
-/// The name for messages and the audit log. The brokers do not tell which principal a token has, so it is its subject.
+/// The name for messages and the audit log. The brokers do not tell which principal a token has, so
+/// it is its subject.
 fn claimed_name(credentials: &Credentials) -> String {
     let subject = |token: &str| {
         let claims = BASE64_URL_SAFE_NO_PAD

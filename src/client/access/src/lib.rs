@@ -1,7 +1,9 @@
-//! The users of HTTP services, and what they may do. The brokers decide both: a password or token is checked by
-//! logging in with it, and permissions are asked for on that connection. So it works with any Kafka cluster.
+//! The users of HTTP services, and what they may do. The brokers decide both: a password or token
+//! is checked by logging in with it, and permissions are asked for on that connection. So it works
+//! with any Kafka cluster.
 //!
-//! - [`ClusterLogin`] says how a service reaches its cluster, and gives the protection of its listeners.
+//! - [`ClusterLogin`] says how a service reaches its cluster, and gives the protection of its
+//!   listeners.
 //! - [`Caller`] is the sender of one request. A service tells it what the request [`Need`]s.
 //! - [`Creators`] checks the users whose work goes on after their request.
 //! - [`Grants`] are the answers of the brokers, for rules that are pure.

@@ -1,4 +1,5 @@
-//! Logs HTTP users in to the brokers, keeps their connections for a short time, and asks for their permissions.
+//! Logs HTTP users in to the brokers, keeps their connections for a short time, and asks for their
+//! permissions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -23,7 +24,8 @@ use crate::{Grants, UserListener};
 const SESSIONS_MAX: usize = 1024;
 /// The most logins at a time. Others wait; users that are logged in do not.
 const LOGINS_MAX: usize = 32;
-/// How many of them one address may have, so that its wrong passwords do not keep other clients out.
+/// How many of them one address may have, so that its wrong passwords do not keep other clients
+/// out.
 const LOGINS_PER_ADDRESS_MAX: usize = 4;
 const TOPICS_PER_REQUEST: usize = 1000;
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -203,8 +205,8 @@ impl Logins {
         Err(LoginError::Refused(reason))
     }
 
-    /// Adds the user's operations on `resources` to `grants`; `None` is the cluster. They are never cached, so a
-    /// changed ACL holds for the next request.
+    /// Adds the user's operations on `resources` to `grants`; `None` is the cluster. They are never
+    /// cached, so a changed ACL holds for the next request.
     pub async fn ask(
         &self,
         credentials: &Credentials,

@@ -47,7 +47,8 @@ impl Need {
         }
     }
 
-    /// `T-key` and `T-value` follow the topic `T`, in every context. Other subjects belong to the cluster.
+    /// `T-key` and `T-value` follow the topic `T`, in every context. Other subjects belong to the
+    /// cluster.
     pub fn subject(usage: SubjectUse, subject: &str) -> Need {
         let name = match subject.strip_prefix(":.") {
             Some(qualified) => qualified.split_once(':').map_or("", |(_, name)| name),

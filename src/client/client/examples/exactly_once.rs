@@ -1,4 +1,5 @@
-//! Consume, transform, produce: copies a topic to another one in capital letters, each record exactly once.
+//! Consume, transform, produce: copies a topic to another one in capital letters, each record
+//! exactly once.
 //!
 //! ```text
 //! cargo run -p milena-client --example exactly_once -- localhost:9092 words capitals worker-1
@@ -55,8 +56,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     })
 }
 
-/// Processes some records in one transaction, and returns their number. Each `?` drops the transaction, which aborts
-/// it and moves the consumer back.
+/// Processes some records in one transaction, and returns their number. Each `?` drops the
+/// transaction, which aborts it and moves the consumer back.
 pub async fn capitalize(
     consumer: &mut Consumer,
     producer: &mut TransactionalProducer,

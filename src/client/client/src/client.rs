@@ -1,5 +1,5 @@
-//! The client: connections, cluster metadata and retries. Each call decides itself whether it is safe to
-//! repeat.
+//! The client: connections, cluster metadata and retries. Each call decides itself whether it is
+//! safe to repeat.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,8 +20,8 @@ use crate::connection::staggered::first_to_succeed;
 use crate::metadata::Leader;
 use crate::{ClientConfig, ClientError, Cluster, HostPort, Security};
 
-/// When a broker has not answered for this long, another one is tried in parallel. The operating system
-/// accepts connections even for a frozen process.
+/// When a broker has not answered for this long, another one is tried in parallel. The operating
+/// system accepts connections even for a frozen process.
 const CONNECT_STAGGER: Duration = Duration::from_secs(1);
 /// For how many questions the last broker is remembered. When there are more, all are forgotten.
 const QUESTIONS_MAX: usize = 10_000;
@@ -73,8 +73,8 @@ impl Client {
         Client::with_security(runtime, bootstrap, config, Security::default())
     }
 
-    /// Like [`Client::new`], with TLS or a login. If a broker refuses the login, or a certificate is not trusted,
-    /// calls fail at once: see [`ClientError::is_denied`].
+    /// Like [`Client::new`], with TLS or a login. If a broker refuses the login, or a certificate
+    /// is not trusted, calls fail at once: see [`ClientError::is_denied`].
     pub fn with_security(
         runtime: &Runtime,
         bootstrap: Vec<HostPort>,
@@ -92,8 +92,8 @@ impl Client {
         }
     }
 
-    /// A client of the same cluster with the same settings, but with its own connections. Its requests do not
-    /// wait behind those of this client.
+    /// A client of the same cluster with the same settings, but with its own connections. Its
+    /// requests do not wait behind those of this client.
     pub fn with_own_connections(&self) -> Client {
         self.with_other_security(self.pool.security.clone())
     }
@@ -162,15 +162,16 @@ impl Client {
         Ok(self.pool.get(address, purpose).await?)
     }
 
-    /// A connection to any broker: a random known one first, then the other known ones and the bootstrap
-    /// servers. An existing connection is not preferred, because that broker may be disconnected from the
-    /// cluster and have old metadata. For the same reason, the bootstrap servers take turns until brokers are known.
+    /// A connection to any broker: a random known one first, then the other known ones and the
+    /// bootstrap servers. An existing connection is not preferred, because that broker may be
+    /// disconnected from the cluster and have old metadata. For the same reason, the bootstrap
+    /// servers take turns until brokers are known.
     pub async fn any_connection(&self) -> Result<RpcClient, ClientError> {
         Ok(self.reach_any(None).await?.1)
     }
 
-    /// Like [`Client::any_connection`], but the broker that got this `question` the last time comes last. Each
-    /// answer of a broker with old metadata can cost a request timeout.
+    /// Like [`Client::any_connection`], but the broker that got this `question` the last time comes
+    /// last. Each answer of a broker with old metadata can cost a request timeout.
     pub(crate) async fn connection_to_ask(
         &self,
         question: Question,
@@ -235,8 +236,8 @@ impl Client {
         })
     }
 
-    /// Requests metadata of `topics` (`None`: all) once from any broker and stores it. With `create`, the
-    /// broker may create missing topics.
+    /// Requests metadata of `topics` (`None`: all) once from any broker and stores it. With
+    /// `create`, the broker may create missing topics.
     pub(crate) async fn ask_metadata(
         &self,
         topics: Option<&[TopicName]>,
@@ -300,8 +301,8 @@ impl Client {
         Ok((reply, errors))
     }
 
-    /// Forgets all brokers, so that the next request goes to a bootstrap server (KIP-1102). A proxy asks for
-    /// this when the addresses that it has handed out no longer lead to the right brokers.
+    /// Forgets all brokers, so that the next request goes to a bootstrap server (KIP-1102). A proxy
+    /// asks for this when the addresses that it has handed out no longer lead to the right brokers.
     async fn rebootstrap(&self) {
         self.known.with_now(|known| {
             known.cluster.brokers.clear();
@@ -349,7 +350,8 @@ impl Client {
             .await
     }
 
-    /// The replica to read `partition` from, and whether it may redirect this client to another one.
+    /// The replica to read `partition` from, and whether it may redirect this client to another
+    /// one.
     pub(crate) async fn source(
         &self,
         partition: &TopicPartition,
@@ -373,7 +375,8 @@ impl Client {
             .await;
     }
 
-    /// A fetch failed. Returns whether it went to a follower; if so, the next fetches go to the leader.
+    /// A fetch failed. Returns whether it went to a follower; if so, the next fetches go to the
+    /// leader.
     pub(crate) async fn read_from_leader(&self, partition: &TopicPartition) -> bool {
         let now = self.runtime.clock.now();
         self.known
@@ -402,8 +405,8 @@ impl Client {
         })
     }
 
-    /// The number of partitions of each of `topics` that exists, according to the current metadata, and those
-    /// whose metadata must be requested.
+    /// The number of partitions of each of `topics` that exists, according to the current metadata,
+    /// and those whose metadata must be requested.
     pub(crate) async fn partition_counts(
         &self,
         topics: &BTreeSet<TopicName>,
@@ -439,8 +442,8 @@ impl Client {
             .await
     }
 
-    /// The leaders of `partitions` according to the current metadata, and the topics whose metadata must be
-    /// requested. Leaders from outdated metadata are left out.
+    /// The leaders of `partitions` according to the current metadata, and the topics whose metadata
+    /// must be requested. Leaders from outdated metadata are left out.
     pub(crate) async fn known_leaders(
         &self,
         partitions: &[TopicPartition],
@@ -540,8 +543,8 @@ pub(crate) struct Retry<'c> {
 }
 
 impl Retry<'_> {
-    /// Waits before the next attempt. Returns the error if it is permanent or the time is up. If `error`
-    /// suggests that the leader has moved, the metadata of `topic` is requested again.
+    /// Waits before the next attempt. Returns the error if it is permanent or the time is up. If
+    /// `error` suggests that the leader has moved, the metadata of `topic` is requested again.
     pub(crate) async fn after(
         &mut self,
         error: ClientError,

@@ -69,10 +69,11 @@ pub struct ClientConfig {
     pub reconnect_backoff_max: Duration,
     /// `metadata.max.age.ms`.
     pub metadata_max_age: Duration,
-    /// `allow.auto.create.topics`: whether producing to or reading from a missing topic may create it, if the
-    /// broker allows that. Administrative calls never create topics.
+    /// `allow.auto.create.topics`: whether producing to or reading from a missing topic may create
+    /// it, if the broker allows that. Administrative calls never create topics.
     pub allow_auto_create_topics: bool,
-    /// `client.rack`: the client's rack. Brokers may redirect reads to followers in the same rack (KIP-392).
+    /// `client.rack`: the client's rack. Brokers may redirect reads to followers in the same rack
+    /// (KIP-392).
     pub rack: Option<String>,
     /// The runtime lane for its tasks.
     pub lane: Lane,
@@ -126,8 +127,8 @@ pub struct ProducerConfig {
     pub acks: Acks,
     /// `enable.idempotence`: needs `acks=all` and at most five requests in flight.
     pub idempotent: bool,
-    /// `max.in.flight.requests.per.connection`. Without idempotence, more than 1 may reorder records on
-    /// retries.
+    /// `max.in.flight.requests.per.connection`. Without idempotence, more than 1 may reorder
+    /// records on retries.
     pub max_in_flight: usize,
     /// `batch.size`, in bytes before compression.
     pub batch_bytes: usize,

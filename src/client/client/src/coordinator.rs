@@ -1,5 +1,5 @@
-//! Finds the coordinators of groups and remembers them. A coordinator moves when its broker fails, so an answer
-//! is forgotten after an error that suggests that.
+//! Finds the coordinators of groups and remembers them. A coordinator moves when its broker fails,
+//! so an answer is forgotten after an error that suggests that.
 //!
 //! A call to a coordinator that may be repeated looks like this:
 //!
@@ -36,8 +36,9 @@ const TRANSACTION: i8 = 1;
 const SEVERAL_KEYS_SINCE: i16 = 4;
 
 impl Client {
-    /// A connection to the coordinator of `group`. It is only for requests to coordinators that are answered
-    /// soon, so not for JoinGroup and SyncGroup. Asks at most once: the caller repeats the call.
+    /// A connection to the coordinator of `group`. It is only for requests to coordinators that are
+    /// answered soon, so not for JoinGroup and SyncGroup. Asks at most once: the caller repeats the
+    /// call.
     pub(crate) async fn coordinator(&self, group: &str) -> Result<RpcClient, ClientError> {
         let coordinator = self.find_coordinator(group).await?;
         self.coordinator_connection(&coordinator).await
@@ -60,8 +61,9 @@ impl Client {
             .unwrap_or_else(|| Err(ClientError::Incomplete(what(group))))
     }
 
-    /// The coordinators of `groups`, with one request for all unknown ones if the broker supports that. Each
-    /// group gets an answer; the outer error concerns the whole request. Asks at most once.
+    /// The coordinators of `groups`, with one request for all unknown ones if the broker supports
+    /// that. Each group gets an answer; the outer error concerns the whole request. Asks at most
+    /// once.
     pub(crate) async fn find_coordinators(
         &self,
         groups: &[String],
@@ -89,7 +91,8 @@ impl Client {
         Ok(found)
     }
 
-    /// Asks a broker once for the coordinator of a transactional id. The caller remembers the answer.
+    /// Asks a broker once for the coordinator of a transactional id. The caller remembers the
+    /// answer.
     pub(crate) async fn find_transaction_coordinator(
         &self,
         id: &str,

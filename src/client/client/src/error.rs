@@ -88,13 +88,15 @@ impl ClientError {
         }
     }
 
-    /// Whether a login or a certificate was refused, or the ACLs forbid the call. Such a call is not repeated.
+    /// Whether a login or a certificate was refused, or the ACLs forbid the call. Such a call is
+    /// not repeated.
     pub fn is_denied(&self) -> bool {
         matches!(self, ClientError::Rpc(error) if error.is_authentication())
             || self.code().is_some_and(is_forbidden)
     }
 
-    /// The error for records that are not sent because of this one, which [is a denial](Self::is_denied).
+    /// The error for records that are not sent because of this one, which [is a
+    /// denial](Self::is_denied).
     pub(crate) fn to_refusal(&self, maybe_appended: bool) -> ProduceError {
         let (code, message) = match self {
             ClientError::Api { what, code, .. } => (*code, format!("{what}: {NOT_ALLOWED}")),

@@ -1,5 +1,5 @@
-//! A Kafka client with a producer, a consumer, partition readers and administration. It works with Milena and
-//! with Apache Kafka.
+//! A Kafka client with a producer, a consumer, partition readers and administration. It works with
+//! Milena and with Apache Kafka.
 //!
 //! In a tokio application, `milena_host::current()` is the runtime for it:
 //!
@@ -31,23 +31,25 @@
 //! # }
 //! ```
 //!
-//! [`TransactionalProducer`] writes to several partitions atomically, and processes records exactly once.
+//! [`TransactionalProducer`] writes to several partitions atomically, and processes records exactly
+//! once.
 //!
-//! For TLS and SASL, collect Kafka's keys in [`SecuritySettings`], load them, and pass the result to
-//! [`Client::with_security`]. They need the cargo feature `security`, which is on by default. With
-//! `default-features = false`, the client speaks plaintext only and compiles no TLS, HTTP or cryptography.
+//! For TLS and SASL, collect Kafka's keys in [`SecuritySettings`], load them, and pass the result
+//! to [`Client::with_security`]. They need the cargo feature `security`, which is on by default.
+//! With `default-features = false`, the client speaks plaintext only and compiles no TLS, HTTP or
+//! cryptography.
 //!
 //! Errors say whether the same call may succeed later: see [`ClientError::is_retriable`] and
 //! [`ConsumerError::is_retriable`].
 //!
 //! # Inside
 //!
-//! The client uses only the interfaces of `milena-runtime`, so the same code runs over real sockets and in
-//! the simulator. Pure cores decide: `producer::core` about sequences, order, retries and results,
-//! `consumer::membership` about the group, and `consumer::inbox` about positions and what the application
-//! gets next. The code around them does I/O and keeps time. The client must never report a record as
-//! delivered unless a broker acknowledged it, an idempotent producer must never write a record twice, and a
-//! consumer must never skip a record.
+//! The client uses only the interfaces of `milena-runtime`, so the same code runs over real sockets
+//! and in the simulator. Pure cores decide: `producer::core` about sequences, order, retries and
+//! results, `consumer::membership` about the group, and `consumer::inbox` about positions and what
+//! the application gets next. The code around them does I/O and keeps time. The client must never
+//! report a record as delivered unless a broker acknowledged it, an idempotent producer must never
+//! write a record twice, and a consumer must never skip a record.
 
 mod admin;
 mod client;

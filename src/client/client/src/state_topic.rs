@@ -1,7 +1,8 @@
-//! A topic in which a service keeps its state: creates it, checks that it keeps its records, and reads it.
+//! A topic in which a service keeps its state: creates it, checks that it keeps its records, and
+//! reads it.
 //!
-//! The Schema Registry, Connect and SQL use this. Each has its own rule for writers that compete, and applies the
-//! records itself. This module is not part of the client's API.
+//! The Schema Registry, Connect and SQL use this. Each has its own rule for writers that compete,
+//! and applies the records itself. This module is not part of the client's API.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,8 +27,8 @@ pub struct StateTopic {
 }
 
 impl StateTopic {
-    /// The request that creates the topic with `configs`. Unless they say otherwise, a replica that may lack records
-    /// never becomes its leader.
+    /// The request that creates the topic with `configs`. Unless they say otherwise, a replica that
+    /// may lack records never becomes its leader.
     pub fn definition(
         &self,
         partitions: i32,
@@ -59,7 +60,8 @@ impl StateTopic {
         setting(&self.client, Configured::Topic(self.name.as_str()), name).await
     }
 
-    /// For a topic that must keep the last record of each key: a message for the operator if it does not.
+    /// For a topic that must keep the last record of each key: a message for the operator if it
+    /// does not.
     pub async fn compaction_problem(&self) -> Result<Option<String>, ClientError> {
         let policy = self.setting("cleanup.policy").await?;
         if !policy.contains("delete") {
@@ -145,8 +147,8 @@ pub async fn ensure_topic(client: &Client, topic: NewTopic) -> Result<(), Client
     }
 }
 
-/// `chosen`, or else the replication factor of the offsets topic. The number of live brokers would be too low while a
-/// cluster starts.
+/// `chosen`, or else the replication factor of the offsets topic. The number of live brokers would
+/// be too low while a cluster starts.
 pub async fn replication_factor(client: &Client, chosen: Option<i16>) -> Result<i16, ClientError> {
     if let Some(factor) = chosen {
         return Ok(factor);
@@ -172,7 +174,8 @@ async fn setting(client: &Client, of: Configured<'_>, name: &str) -> Result<Stri
     Ok(found.and_then(|setting| setting.value).unwrap_or_default())
 }
 
-/// The pauses of a service that cannot load its state yet. It may wait for long, so it logs only when the reason changes.
+/// The pauses of a service that cannot load its state yet. It may wait for long, so it logs only
+/// when the reason changes.
 pub struct LoadRetry {
     runtime: Runtime,
     /// The start of the warning, before the reason.

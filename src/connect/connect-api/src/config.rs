@@ -133,7 +133,8 @@ impl Key {
         }
     }
 
-    /// Checks the value that a configuration has for this key under the name `name`, which may have a prefix.
+    /// Checks the value that a configuration has for this key under the name `name`, which may have
+    /// a prefix.
     pub fn check(&self, name: &str, value: Option<&str>) -> Option<Problem> {
         let Some(value) = value.map(str::trim) else {
             let message =

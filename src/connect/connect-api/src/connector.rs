@@ -28,26 +28,29 @@ pub struct Batch {
 
 /// A task that reads from another system. It is dropped when it stops, and after any error.
 pub trait Source: Send {
-    /// Returns the next records, or an empty batch after about a second without any. The runtime may poll
-    /// again before the last batch is committed. It drops the future only together with the source.
+    /// Returns the next records, or an empty batch after about a second without any. The runtime
+    /// may poll again before the last batch is committed. It drops the future only together with
+    /// the source.
     fn poll(&mut self) -> BoxFuture<'_, Result<Batch>>;
 
-    /// Says that `offsets` and all records before them are stored, so the other system may forget them.
+    /// Says that `offsets` and all records before them are stored, so the other system may forget
+    /// them.
     fn committed<'a>(&'a mut self, offsets: &'a Offsets) -> BoxFuture<'a, Result<()>> {
         let _ = offsets;
         Box::pin(async { Ok(()) })
     }
 }
 
-/// A task that writes to another system. It is dropped when it stops, and after any error but `Error::Data`.
-/// The next task gets all records since the last flush again.
+/// A task that writes to another system. It is dropped when it stops, and after any error but
+/// `Error::Data`. The next task gets all records since the last flush again.
 pub trait Sink: Send {
-    /// Takes records; it may buffer them. `Error::Data` means that it took none of them. The runtime then
-    /// passes them in parts, and at last one by one, to find those that `errors.tolerance` applies to.
+    /// Takes records; it may buffer them. `Error::Data` means that it took none of them. The
+    /// runtime then passes them in parts, and at last one by one, to find those that
+    /// `errors.tolerance` applies to.
     fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>>;
 
-    /// Like `put`, for a sink that keeps former owners of a partition from writing. The runtime calls this one, with
-    /// records of one partition.
+    /// Like `put`, for a sink that keeps former owners of a partition from writing. The runtime
+    /// calls this one, with records of one partition.
     fn put_owned<'a>(
         &'a mut self,
         records: &'a [SinkRecord],
@@ -61,13 +64,15 @@ pub trait Sink: Send {
     fn flush(&mut self) -> BoxFuture<'_, Result<()>>;
 }
 
-/// The right of a sink task to a partition. A task that was frozen or cut off may have lost it without knowing.
+/// The right of a sink task to a partition. A task that was frozen or cut off may have lost it
+/// without knowing.
 pub trait Ownership: Sync {
-    /// A name for the partition, its consumer group and its cluster. It is the same for each owner of the partition.
+    /// A name for the partition, its consumer group and its cluster. It is the same for each owner
+    /// of the partition.
     fn name(&self) -> String;
 
-    /// Asks the coordinator of the group, which costs one offset commit. `Ok` means that no later owner had the
-    /// partition when the call began.
+    /// Asks the coordinator of the group, which costs one offset commit. `Ok` means that no later
+    /// owner had the partition when the call began.
     fn confirm(&self) -> BoxFuture<'_, Result<()>>;
 }
 
@@ -121,7 +126,8 @@ pub struct Plugin {
     pub check: fn(&Config) -> Vec<Problem>,
     /// The most tasks that it can use; `tasks.max` may lower it.
     pub max_tasks: usize,
-    /// Whether a source reads the same records again from a stored offset, which exactly-once delivery needs.
+    /// Whether a source reads the same records again from a stored offset, which exactly-once
+    /// delivery needs.
     pub exactly_once: bool,
     /// Starts a task.
     pub open: Open,

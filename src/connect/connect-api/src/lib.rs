@@ -1,6 +1,8 @@
-//! What a connector needs: Connect's data model, configuration keys, and the traits [`Source`] and [`Sink`].
+//! What a connector needs: Connect's data model, configuration keys, and the traits [`Source`] and
+//! [`Sink`].
 //!
-//! The runtime owns offsets, retries, dead letters, converters and transforms. A connector only moves records.
+//! The runtime owns offsets, retries, dead letters, converters and transforms. A connector only
+//! moves records.
 
 mod config;
 mod connector;

@@ -8,7 +8,8 @@ use crate::Data;
 /// A record before it is serialised or after it was parsed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Record {
-    /// For a source, the topic to write to. For a sink, the topic that was read, unless a transform changed it.
+    /// For a source, the topic to write to. For a sink, the topic that was read, unless a transform
+    /// changed it.
     pub topic: Arc<str>,
     /// `None` lets the producer choose.
     pub partition: Option<i32>,
@@ -46,7 +47,8 @@ pub struct Header {
     pub value: Data,
 }
 
-/// The headers of a record. Clones share them until one is changed, and the runtime converts shared ones only once.
+/// The headers of a record. Clones share them until one is changed, and the runtime converts shared
+/// ones only once.
 #[derive(Clone, Debug, Default)]
 pub struct Headers(Option<Arc<Vec<Header>>>);
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use crate::Value;
 
-/// Bytes: an unscaled big-endian integer in two's complement. The parameter `scale` counts the decimal places.
+/// Bytes: an unscaled big-endian integer in two's complement. The parameter `scale` counts the
+/// decimal places.
 pub const DECIMAL: &str = "org.apache.kafka.connect.data.Decimal";
 /// Int32: days since 1970-01-01.
 pub const DATE: &str = "org.apache.kafka.connect.data.Date";
@@ -52,8 +53,8 @@ impl Field {
     }
 }
 
-/// The type of a value and what is known about it. Records of one shape should share one `Arc<Schema>`:
-/// converters and transforms find their cached results by its address first.
+/// The type of a value and what is known about it. Records of one shape should share one
+/// `Arc<Schema>`: converters and transforms find their cached results by its address first.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Schema {
     /// The physical type.

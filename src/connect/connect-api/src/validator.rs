@@ -11,15 +11,15 @@ pub trait Validator: Send + Sync {
 
     /// Tries the configuration against the other system, and changes nothing there.
     ///
-    /// The worker calls it for a request to validate, and only if it has found no other problem. The context has no
-    /// offsets. The worker drops the future if it takes too long.
+    /// The worker calls it for a request to validate, and only if it has found no other problem.
+    /// The context has no offsets. The worker drops the future if it takes too long.
     fn validate(&self, context: Context) -> BoxFuture<'static, Vec<Problem>> {
         let _ = context;
         Box::pin(async { Vec::new() })
     }
 
-    /// Whether the connector reads `key`, which is not among its [`Plugin::keys`](crate::Plugin::keys). The worker
-    /// warns about each key that nothing reads.
+    /// Whether the connector reads `key`, which is not among its
+    /// [`Plugin::keys`](crate::Plugin::keys). The worker warns about each key that nothing reads.
     fn reads(&self, key: &str, config: &Config) -> bool {
         let _ = (key, config);
         false

@@ -8,7 +8,8 @@ use milena_connect_api::{Result, Schema, Type, Value};
 /// The schemas of one cache take about this much memory at most.
 pub const CACHE_BYTES_MAX: usize = 16 << 20;
 
-/// Each entry holds its schema, so no other schema can get that address. The order of addresses has no effect.
+/// Each entry holds its schema, so no other schema can get that address. The order of addresses has
+/// no effect.
 pub struct SchemaCache<T> {
     entries: BTreeMap<usize, (Arc<Schema>, T)>,
     newest: usize,

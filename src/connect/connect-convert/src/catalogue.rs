@@ -8,7 +8,8 @@ pub fn classes() -> Vec<Class> {
     converter::classes().chain(transform::classes()).collect()
 }
 
-/// The class that `name` stands for: its full name, the part after the last dot, or that without `Converter`.
+/// The class that `name` stands for: its full name, the part after the last dot, or that without
+/// `Converter`.
 pub fn find_class(role: Role, name: &str) -> Option<Class> {
     classes()
         .into_iter()

@@ -15,8 +15,8 @@ pub enum Effect {
     Ignored(String),
 }
 
-/// The effect of `key` in the configuration of a connector or a worker. `None` if the key is not under a converter,
-/// `transforms` or `predicates`.
+/// The effect of `key` in the configuration of a connector or a worker. `None` if the key is not
+/// under a converter, `transforms` or `predicates`.
 pub fn effect(config: &Config, key: &str) -> Option<Effect> {
     let converters = [
         ("key.converter", Role::Converter),

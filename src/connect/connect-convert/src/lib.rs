@@ -1,7 +1,8 @@
 //! Connect's converters, transforms and predicates, under their Java class names.
 //!
-//! A [`Converter`] turns keys or values into bytes and back, a [`HeaderConverter`] does so for headers, and
-//! [`Transforms`] is the chain of one connector. [`classes`] lists all of them with their configuration keys.
+//! A [`Converter`] turns keys or values into bytes and back, a [`HeaderConverter`] does so for
+//! headers, and [`Transforms`] is the chain of one connector. [`classes`] lists all of them with
+//! their configuration keys.
 
 mod cache;
 mod catalogue;

@@ -189,7 +189,8 @@ pub fn structure(fields: Vec<milena_connect_api::Field>) -> Result<Type> {
     Ok(Type::Struct(fields))
 }
 
-/// Limits the memory of what a few bytes of input can stand for, such as defaults and repeated types.
+/// Limits the memory of what a few bytes of input can stand for, such as defaults and repeated
+/// types.
 #[derive(Default)]
 pub struct Budget(usize);
 

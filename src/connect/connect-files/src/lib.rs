@@ -1,5 +1,5 @@
-//! Connectors that read and write files: Kafka's two for single files, and two for directories with lines, CSV or
-//! JSON lines. All access goes through the runtime's storage.
+//! Connectors that read and write files: Kafka's two for single files, and two for directories with
+//! lines, CSV or JSON lines. All access goes through the runtime's storage.
 
 mod keys;
 mod sink;
@@ -46,7 +46,8 @@ pub fn plugins() -> Vec<Plugin> {
     ]
 }
 
-/// A full disk or a missing right can be mended while the task waits. A path that the worker forbids fails it.
+/// A full disk or a missing right can be mended while the task waits. A path that the worker
+/// forbids fails it.
 fn task_error(error: io::Error) -> Error {
     match ForbiddenPath::of(&error) {
         Some(_) => Error::Fatal(error.to_string()),

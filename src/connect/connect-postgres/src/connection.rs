@@ -67,7 +67,8 @@ fn unreachable(address: &str, reason: impl std::fmt::Display) -> Failure {
     Failure::Unreachable(format!("Postgres at {address} is unavailable: {reason}"))
 }
 
-/// A connection on which nothing but TLS has been negotiated. It is encrypted if `asks_tls` and the server agrees.
+/// A connection on which nothing but TLS has been negotiated. It is encrypted if `asks_tls` and the
+/// server agrees.
 async fn connect(
     runtime: &Runtime,
     login: &Login,
@@ -217,7 +218,8 @@ impl Connection {
         scram.finish(&self.challenge().await?.1).map_err(failed)
     }
 
-    /// Writes `output`. It reads meanwhile, since a server whose answers are not read stops reading.
+    /// Writes `output`. It reads meanwhile, since a server whose answers are not read stops
+    /// reading.
     pub async fn send(&mut self) -> Result<()> {
         loop {
             self.input.reserve(4096);
@@ -318,7 +320,8 @@ impl Connection {
         self.send().await
     }
 
-    /// Reads until the server is ready again, so that the connection is usable after `Failure::Refused`.
+    /// Reads until the server is ready again, so that the connection is usable after
+    /// `Failure::Refused`.
     pub async fn finish(&mut self) -> Result<Vec<Row>> {
         let mut rows = Vec::new();
         let mut refusal = None;

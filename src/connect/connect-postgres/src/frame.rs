@@ -1,4 +1,5 @@
-//! Messages from a Postgres server: cutting them out of a byte stream, and reading their fields. Pure.
+//! Messages from a Postgres server: cutting them out of a byte stream, and reading their fields.
+//! Pure.
 
 use bytes::{Buf, Bytes, BytesMut};
 use milena_connect_api::Error;
@@ -42,8 +43,8 @@ impl Failure {
 
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Error {
-        // connection, read-only server, deadlock, resources, object in use, lock, shutdown, system error;
-        // PgBouncer reports its outages as 08P01, a violation of the protocol
+        // connection, read-only server, deadlock, resources, object in use, lock, shutdown, system
+        // error; PgBouncer reports its outages as 08P01, a violation of the protocol
         let passes = failure.is_one_of(&["08", "25006", "40", "53", "55006", "55P03", "57", "58"]);
         match failure {
             Failure::Unreachable(text) => Error::Retriable(text),

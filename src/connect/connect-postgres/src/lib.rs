@@ -1,6 +1,7 @@
 //! Connectors that read changes from Postgres and write records to it.
 //!
-//! They have the class names, keys, events and offsets of Debezium's Postgres connector and of the JDBC sinks.
+//! They have the class names, keys, events and offsets of Debezium's Postgres connector and of the
+//! JDBC sinks.
 
 mod calendar;
 mod connection;

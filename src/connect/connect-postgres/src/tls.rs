@@ -149,7 +149,8 @@ pub fn unusable(reason: impl std::fmt::Display) -> Failure {
     Failure::Unusable(format!("TLS to Postgres failed: {reason}"))
 }
 
-/// A plain PKCS#8 key starts with its version, an encrypted one with the sequence that names its cipher.
+/// A plain PKCS#8 key starts with its version, an encrypted one with the sequence that names its
+/// cipher.
 fn key_label(der: &[u8]) -> &'static str {
     const INTEGER: u8 = 2;
 

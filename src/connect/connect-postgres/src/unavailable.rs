@@ -1,13 +1,15 @@
-//! How an event says that it lacks a large (TOAST) value, which the server does not send if an update leaves it
-//! unchanged. The source writes these marks, and the sink then keeps the column. Pure.
+//! How an event says that it lacks a large (TOAST) value, which the server does not send if an
+//! update leaves it unchanged. The source writes these marks, and the sink then keeps the column.
+//! Pure.
 
 use milena_connect_api::Value;
 
 /// Debezium's default for such a value.
 pub const PLACEHOLDER: &str = "__debezium_unavailable_value";
 
-/// With the name of a field, the header for a value that `is_placeholder` does not recognise: a number, a vector or
-/// a geometry cannot hold the placeholder, and a configuration can replace or cut it.
+/// With the name of a field, the header for a value that `is_placeholder` does not recognise: a
+/// number, a vector or a geometry cannot hold the placeholder, and a configuration can replace or
+/// cut it.
 pub const HEADER_PREFIX: &str = "__milena.unavailable.";
 
 /// Whether the value is one of the forms of the default placeholder.

@@ -1,4 +1,5 @@
-//! A worker of one's own with the connectors of `milena connect`, a properties file and config providers.
+//! A worker of one's own with the connectors of `milena connect`, a properties file and config
+//! providers.
 //!
 //! ```text
 //! cargo run -p milena-connect --example bundled -- connect-distributed.properties

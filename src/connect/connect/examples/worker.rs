@@ -1,4 +1,5 @@
-//! A worker of one's own, with a source that counts. Each number is written exactly once, whatever crashes.
+//! A worker of one's own, with a source that counts. Each number is written exactly once, whatever
+//! crashes.
 //!
 //! ```text
 //! cargo run -p milena-connect --example worker -- bootstrap.servers=localhost:9092

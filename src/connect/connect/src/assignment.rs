@@ -1,5 +1,5 @@
-//! Which worker runs which task. Tasks stay where they are as far as the balance allows, and a task that moves
-//! gets its new owner only after the old one has stopped it.
+//! Which worker runs which task. Tasks stay where they are as far as the balance allows, and a task
+//! that moves gets its new owner only after the old one has stopped it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

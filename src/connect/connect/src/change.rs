@@ -1,5 +1,6 @@
-//! Changes the configurations from any worker. The transactional id of Kafka Connect's leader serves as a lock:
-//! a worker takes it, reads the topic to its end, decides, and commits unless another worker has taken it since.
+//! Changes the configurations from any worker. The transactional id of Kafka Connect's leader
+//! serves as a lock: a worker takes it, reads the topic to its end, decides, and commits unless
+//! another worker has taken it since.
 
 use std::time::Duration;
 
@@ -61,7 +62,8 @@ impl Inner {
         format!("{}-{task}", self.config.group)
     }
 
-    /// Carries out what `decide` returns for the newest configurations. It may be asked several times.
+    /// Carries out what `decide` returns for the newest configurations. It may be asked several
+    /// times.
     pub async fn change<T, E: From<Error>>(
         &self,
         decide: impl Fn(&Configs) -> std::result::Result<(Change, T), E>,
@@ -112,7 +114,8 @@ impl Inner {
         }
     }
 
-    /// `None` without exactly-once support, since the brokers may have no transactions. The last change wins then.
+    /// `None` without exactly-once support, since the brokers may have no transactions. The last
+    /// change wins then.
     async fn lock(&self) -> Result<Option<TransactionalProducer>> {
         if !self.config.exactly_once {
             return Ok(None);

@@ -27,7 +27,8 @@ pub(crate) struct Refused {
 
 impl Default for ClientSettings {
     fn default() -> ClientSettings {
-        // a leader that is cut off does not say that it was replaced, and `topics.regex` should find topics soon
+        // a leader that is cut off does not say that it was replaced, and `topics.regex` should
+        // find topics soon
         let client = ClientConfig {
             metadata_max_age: Duration::from_secs(10),
             ..ClientConfig::default()
@@ -75,7 +76,8 @@ pub(crate) fn is_supported(key: &str) -> bool {
 type Refusal = Option<&'static str>;
 
 impl ClientSettings {
-    /// Applies the keys that start with `producer.`, `consumer.` or `admin.`, and then with `infix`.
+    /// Applies the keys that start with `producer.`, `consumer.` or `admin.`, and then with
+    /// `infix`.
     pub fn apply(&mut self, config: &Config, infix: &str) -> Refused {
         let mut refused = Refused::default();
         for (key, value) in &config.0 {

@@ -1,8 +1,8 @@
 //! Which files the configuration of a connector may name.
 //!
-//! Three things read or write at a path from a request: the file connectors, config providers, and a client with a token
-//! file. All of them open it within the same [`PathRules`]. The TLS settings of a connector may name any store, since
-//! what they read never becomes a record or an answer.
+//! Three things read or write at a path from a request: the file connectors, config providers, and
+//! a client with a token file. All of them open it within the same [`PathRules`]. The TLS settings
+//! of a connector may name any store, since what they read never becomes a record or an answer.
 
 use milena_access::ClusterLogin;
 use milena_client::{AclFilter, Client, ClientError};
@@ -104,7 +104,8 @@ impl Inner {
         }
     }
 
-    /// The configuration of a connector with the values of its variables. A forbidden path is among its problems.
+    /// The configuration of a connector with the values of its variables. A forbidden path is among
+    /// its problems.
     pub async fn resolve(&self, written: &Config) -> Resolved {
         let mut resolved = self.config.providers.fetch(&self.runtime, written).await;
         for (key, path) in self.paths_in(&resolved.config) {
@@ -122,7 +123,8 @@ impl Inner {
         resolved
     }
 
-    /// The keys of `connector` that name a file or directory for records or tokens, each with its path.
+    /// The keys of `connector` that name a file or directory for records or tokens, each with its
+    /// path.
     fn paths_in(&self, connector: &Config) -> Vec<(String, String)> {
         let mut paths = Vec::new();
         if let Some(plugin) = self

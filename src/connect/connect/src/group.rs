@@ -1,4 +1,5 @@
-//! The membership of a worker in its group, with the classic protocol. Tasks keep running during a rebalance.
+//! The membership of a worker in its group, with the classic protocol. Tasks keep running during a
+//! rebalance.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,8 @@ use crate::inner::{self, Inner};
 use crate::local::Membership;
 
 const PROTOCOL_TYPE: &str = "connect";
-/// Not one of Kafka Connect's: its workers would assign Java connectors to these, so a mixed group is refused.
+/// Not one of Kafka Connect's: its workers would assign Java connectors to these, so a mixed group
+/// is refused.
 const PROTOCOL: &str = "milena";
 const BACKOFF: Duration = Duration::from_millis(300);
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -41,7 +41,8 @@ pub(crate) struct Inner {
 }
 
 impl Inner {
-    /// A client for the tasks of `connector`, with the login that the worker's keys and its overrides give `role`.
+    /// A client for the tasks of `connector`, with the login that the worker's keys and its
+    /// overrides give `role`.
     pub async fn client_of(
         &self,
         role: Role,
@@ -97,7 +98,8 @@ impl Inner {
         self.local.with_now(|local| local.membership.clone())
     }
 
-    /// The topics with the offsets of a source. The later one takes precedence, and all are written.
+    /// The topics with the offsets of a source. The later one takes precedence, and all are
+    /// written.
     pub async fn offset_stores(
         &self,
         connector: &Config,

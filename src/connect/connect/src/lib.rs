@@ -1,15 +1,17 @@
-//! A Connect worker: runs connectors for any Kafka cluster, with Kafka Connect's REST API, keys and topics.
+//! A Connect worker: runs connectors for any Kafka cluster, with Kafka Connect's REST API, keys and
+//! topics.
 //!
-//! [`Worker::start`] takes a [`WorkerConfig`] and the plugins that it may run. `examples/worker.rs` is a whole
-//! program with a source of its own.
+//! [`Worker::start`] takes a [`WorkerConfig`] and the plugins that it may run. `examples/worker.rs`
+//! is a whole program with a source of its own.
 //!
 //! # Inside
 //!
-//! Workers share only their topics (`store`) and a group (`group`); they never call each other. Any of them answers
-//! a request (`rest`) and changes the configurations (`change`). The leader of the group spreads the tasks
-//! (`assignment`), each worker runs its share (`supervisor`, `task`) and publishes their states (`reporter`).
-//! These parts share an `Inner`: the topics, and what only this worker knows (`local`).
-//! Connectors come from requests, so they reach only some files and variables (`confinement`, `own_secrets`).
+//! Workers share only their topics (`store`) and a group (`group`); they never call each other. Any
+//! of them answers a request (`rest`) and changes the configurations (`change`). The leader of the
+//! group spreads the tasks (`assignment`), each worker runs its share (`supervisor`, `task`) and
+//! publishes their states (`reporter`). These parts share an `Inner`: the topics, and what only
+//! this worker knows (`local`). Connectors come from requests, so they reach only some files and
+//! variables (`confinement`, `own_secrets`).
 
 mod assignment;
 mod change;

@@ -79,7 +79,8 @@ pub(crate) struct Reports {
     tasks: BTreeMap<TaskId, Status>,
     /// The tasks whose log does not yet continue that of their last owner.
     new: BTreeSet<TaskId>,
-    /// Topics that a connector uses and the status topic does not list, each with a task that found it.
+    /// Topics that a connector uses and the status topic does not list, each with a task that found
+    /// it.
     pub topics: BTreeMap<(String, String), usize>,
     pub is_urgent: bool,
     pub has_changed: bool,
@@ -124,7 +125,8 @@ impl Reports {
         }
     }
 
-    /// The records that make `stored` agree with the reports of the tasks that `membership` assigns.
+    /// The records that make `stored` agree with the reports of the tasks that `membership`
+    /// assigns.
     pub fn differences(
         &mut self,
         stored: &Statuses,

@@ -1,11 +1,13 @@
-//! The files and environment variables of the worker and its node, which no connector may read or change. Pure.
+//! The files and environment variables of the worker and its node, which no connector may read or
+//! change. Pure.
 
 use std::collections::BTreeSet;
 
 use milena_http::Target;
 use serde::{Deserialize, Serialize};
 
-/// The ends of the keys whose value is the path of a secret, or of something that must not be changed.
+/// The ends of the keys whose value is the path of a secret, or of something that must not be
+/// changed.
 const PATH_KEYS: [&str; 10] = [
     "keystore.location",
     "truststore.location",
@@ -29,7 +31,8 @@ pub struct OwnSecrets {
 }
 
 impl OwnSecrets {
-    /// Adds the path in `value` if `key` names a store, a login file, a state directory or the like.
+    /// Adds the path in `value` if `key` names a store, a login file, a state directory or the
+    /// like.
     pub fn add_named_by(&mut self, key: &str, value: &str) {
         let value = value.trim();
         if PATH_KEYS.iter().any(|end| key.ends_with(end)) && !value.is_empty() {
@@ -46,7 +49,8 @@ impl OwnSecrets {
     }
 
     pub(crate) fn has_variable(&self, name: &str) -> bool {
-        // The C library also finds the rest of a value under a name that goes on to a later `=` in it.
+        // The C library also finds the rest of a value under a name that goes on to a later `=` in
+        // it.
         let name = name.split('=').next().unwrap_or_default();
         self.variables.contains(name)
     }

@@ -9,7 +9,8 @@ use crate::assignment::TaskId;
 use crate::settings::DISABLED;
 use crate::store::configs::{Configs, Connector, Target};
 
-/// The most tasks of all connectors together. An assignment lists them, and must fit into one record.
+/// The most tasks of all connectors together. An assignment lists them, and must fit into one
+/// record.
 pub(crate) const TASKS_MAX: usize = 1000;
 
 #[derive(Clone)]

@@ -1,5 +1,5 @@
-//! Keeps the status topic equal to what this worker knows. It compares instead of logging events, so a record
-//! from a former owner that arrives late is soon replaced.
+//! Keeps the status topic equal to what this worker knows. It compares instead of logging events,
+//! so a record from a former owner that arrives late is soon replaced.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -106,7 +106,8 @@ fn leader_entries(worker: &Inner, membership: &Membership) -> Vec<Entry> {
     })
 }
 
-/// Only tasks run, so the state of a connector follows from its configuration. The leader counts as its worker.
+/// Only tasks run, so the state of a connector follows from its configuration. The leader counts as
+/// its worker.
 pub(crate) fn connector_status(worker: &Inner, connector: &Connector) -> Status {
     let trace = worker
         .plugins

@@ -1,4 +1,5 @@
-//! Config providers: replaces `${provider:[path:]key}` in values, and keeps the results out of messages.
+//! Config providers: replaces `${provider:[path:]key}` in values, and keeps the results out of
+//! messages.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -129,7 +130,8 @@ impl Providers {
         })
     }
 
-    /// From now on the providers resolve the configurations of connectors, and keep to these limits.
+    /// From now on the providers resolve the configurations of connectors, and keep to these
+    /// limits.
     pub fn confine(&mut self, rules: PathRules, own_secrets: OwnSecrets) {
         self.limits = Some(Arc::new(Limits { rules, own_secrets }));
     }
@@ -143,7 +145,8 @@ impl Providers {
         let copy = written.clone();
         let resolved = runtime.blocking(move || providers.resolve(&copy)).await;
 
-        // The sources of a program need not implement `file_within`, and then they have ignored the rules.
+        // The sources of a program need not implement `file_within`, and then they have ignored the
+        // rules.
         let Some(limits) = &self.limits else {
             return resolved;
         };
@@ -206,7 +209,8 @@ impl Providers {
         }
     }
 
-    /// `None` if `variable` names no provider, as in `${topic}`. Adds the file that has the value to `files`.
+    /// `None` if `variable` names no provider, as in `${topic}`. Adds the file that has the value
+    /// to `files`.
     fn value(
         &self,
         variable: &str,
@@ -259,7 +263,8 @@ impl Providers {
         }
     }
 
-    /// What `provider` reads `reference`, which is `[path:]key`, from. `None` if there are no limits.
+    /// What `provider` reads `reference`, which is `[path:]key`, from. `None` if there are no
+    /// limits.
     fn confined_sources(
         &self,
         provider: &str,
@@ -285,8 +290,8 @@ impl Providers {
         }))
     }
 
-    /// A provider's own list takes the place of the worker's. The provider compares it with the path as written;
-    /// in these rules it also holds for the place that links lead to.
+    /// A provider's own list takes the place of the worker's. The provider compares it with the
+    /// path as written; in these rules it also holds for the place that links lead to.
     fn rules_of(&self, provider: &str, limits: &Limits) -> PathRules {
         let mut rules = limits.rules.clone();
         let key = format!("config.providers.{provider}.param.allowed.paths");

@@ -1,4 +1,5 @@
-//! The logins of a worker's clients, and the TLS of its listeners, by the keys of Kafka Connect. Pure.
+//! The logins of a worker's clients, and the TLS of its listeners, by the keys of Kafka Connect.
+//! Pure.
 
 use milena_access::https_settings;
 use milena_client::SecuritySettings;
@@ -35,7 +36,8 @@ impl Role {
         }
     }
 
-    /// The settings of this client of `connector`. `None` if it has none of its own, and logs in as the worker.
+    /// The settings of this client of `connector`. `None` if it has none of its own, and logs in as
+    /// the worker.
     pub fn security(self, worker: &Config, connector: &Config) -> Option<SecuritySettings> {
         let of_role = settings(&worker.under(&format!("{}.", self.name())));
         let overrides = settings(&connector.under(&format!("{}.override.", self.name())));
@@ -83,7 +85,8 @@ pub(crate) fn settings(config: &Config) -> SecuritySettings {
     config.0.iter().collect()
 }
 
-/// What is wrong with the settings of the clients of `connector`. `infix` follows the role in the reported key.
+/// What is wrong with the settings of the clients of `connector`. `infix` follows the role in the
+/// reported key.
 pub(crate) fn problems(worker: &Config, connector: &Config, infix: &str) -> Vec<Problem> {
     let problem = |role: Role| {
         let reason = role.security(worker, connector)?.parse().err()?;
@@ -96,7 +99,8 @@ pub(crate) fn problems(worker: &Config, connector: &Config, infix: &str) -> Vec<
     Role::ALL.into_iter().filter_map(problem).collect()
 }
 
-/// The keys for https listeners: those below `listeners.https.` if there are any, otherwise those of the clients.
+/// The keys for https listeners: those below `listeners.https.` if there are any, otherwise those
+/// of the clients.
 pub(crate) fn https(worker: &Config, origin: &Origin) -> Vec<Setting> {
     let own = worker.under("listeners.https.");
     let from = if own.0.is_empty() { worker } else { &own };

@@ -115,8 +115,9 @@ pub struct WorkerConfig {
     pub warnings: Vec<String>,
     /// A login that replaces `bootstrap` and the keys `security.protocol`, `ssl.*` and `sasl.*`.
     pub login: Option<ClusterLogin>,
-    /// `milena.connect.allowed.paths`: what file connectors and config providers may reach for a connector. `None`:
-    /// everything, or nothing if the worker logs in to a cluster without an authorizer.
+    /// `milena.connect.allowed.paths`: what file connectors and config providers may reach for a
+    /// connector. `None`: everything, or nothing if the worker logs in to a cluster without an
+    /// authorizer.
     pub allowed_paths: Option<Vec<String>>,
     /// What no connector may reach. It starts with the files that the settings come from or name.
     pub own_secrets: OwnSecrets,
@@ -136,13 +137,14 @@ pub struct WorkerConfig {
 }
 
 impl WorkerConfig {
-    /// Reads `settings`, of which later ones win; every key has a default. Fails for an invalid value.
-    /// Config providers find nothing.
+    /// Reads `settings`, of which later ones win; every key has a default. Fails for an invalid
+    /// value. Config providers find nothing.
     pub fn new(settings: Vec<Setting>) -> Result<WorkerConfig, StartError> {
         WorkerConfig::with_sources(settings, Arc::new(NoSources))
     }
 
-    /// Like [`WorkerConfig::new`]. Config providers read from `sources`, now and whenever a task starts.
+    /// Like [`WorkerConfig::new`]. Config providers read from `sources`, now and whenever a task
+    /// starts.
     pub fn with_sources(
         settings: Vec<Setting>,
         sources: Arc<dyn ConfigSources + Send + Sync>,

@@ -1,4 +1,5 @@
-//! Tests of the parts that need no brokers. `cargo sim connect` and `tests/binary/connect/mod.rs` run whole workers.
+//! Tests of the parts that need no brokers. `cargo sim connect` and `tests/binary/connect/mod.rs`
+//! run whole workers.
 
 use std::sync::Arc;
 

@@ -7,8 +7,8 @@ use milena_connect_api::Error;
 use milena_runtime::sync::Notify;
 use milena_text::pattern::{Pattern, TooMuchWork};
 
-/// A consumer takes only yes or no for a topic. If the pattern gives neither, this tells the task, which fails:
-/// it must not run on without a topic that it may have to read.
+/// A consumer takes only yes or no for a topic. If the pattern gives neither, this tells the task,
+/// which fails: it must not run on without a topic that it may have to read.
 #[derive(Default)]
 pub(crate) struct Undecided {
     first: OnceLock<TooMuchWork>,

@@ -1,4 +1,5 @@
-//! The warnings about keys without effect. Such a key is no error, since Kafka Connect accepts it too. Pure.
+//! The warnings about keys without effect. Such a key is no error, since Kafka Connect accepts it
+//! too. Pure.
 
 use milena_client::SecuritySettings;
 use milena_connect_api::{Config, Open, Plugin, Validator};

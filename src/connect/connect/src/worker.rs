@@ -25,7 +25,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Readers of a compacted topic must see each tombstone before it is removed.
 const OFFSETS_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A running worker. Dropping it stops its tasks in the background; [`Worker::stop`] waits for them.
+/// A running worker. Dropping it stops its tasks in the background; [`Worker::stop`] waits for
+/// them.
 pub struct Worker {
     inner: Arc<Inner>,
     servers: Vec<Server>,
@@ -35,9 +36,9 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Binds the listeners, creates and reads the three topics, and starts to join the group. It waits for the
-    /// brokers as long as it takes, and answers requests with 503 until then. Fails if an address cannot be bound,
-    /// the brokers refuse its login, or a topic is unusable.
+    /// Binds the listeners, creates and reads the three topics, and starts to join the group. It
+    /// waits for the brokers as long as it takes, and answers requests with 503 until then. Fails
+    /// if an address cannot be bound, the brokers refuse its login, or a topic is unusable.
     pub async fn start(
         runtime: &Runtime,
         config: WorkerConfig,
@@ -56,7 +57,8 @@ impl Worker {
         Worker::start_boxed(runtime, config, plugins, validators).await
     }
 
-    /// The body of an `async fn` is compiled again in each crate that awaits it. Behind a box it is compiled only here.
+    /// The body of an `async fn` is compiled again in each crate that awaits it. Behind a box it is
+    /// compiled only here.
     fn start_boxed(
         runtime: &Runtime,
         config: WorkerConfig,
@@ -142,8 +144,8 @@ impl Worker {
         self.scheme
     }
 
-    /// Lets the tasks commit, for at most `task.shutdown.graceful.timeout.ms`, and leaves the group, so that other
-    /// workers take the tasks at once.
+    /// Lets the tasks commit, for at most `task.shutdown.graceful.timeout.ms`, and leaves the
+    /// group, so that other workers take the tasks at once.
     pub async fn stop(mut self) {
         self.inner.update(|local| local.is_stopping = true);
         if let Some(membership) = self.membership.take() {

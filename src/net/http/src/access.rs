@@ -74,7 +74,8 @@ fn same_in_constant_time(one: &[u8], other: &[u8]) -> bool {
     (difference == 0) & (one.len() == other.len())
 }
 
-/// Whether a browser sent the request for a page of another site. Other clients send neither header.
+/// Whether a browser sent the request for a page of another site. Other clients send neither
+/// header.
 pub(crate) fn is_from_other_site(headers: &HeaderMap, allowed: &[String], scheme: &str) -> bool {
     if !headers.contains_key("origin") {
         return matches!(text(headers, "sec-fetch-site"), "cross-site" | "same-site");
@@ -83,7 +84,8 @@ pub(crate) fn is_from_other_site(headers: &HeaderMap, allowed: &[String], scheme
     let origin = text(headers, "origin");
     let host = text(headers, "host");
 
-    // Any site can point its own name at this address (DNS rebinding), so a matching name proves nothing.
+    // Any site can point its own name at this address (DNS rebinding), so a matching name proves
+    // nothing.
     let is_address = host.parse::<Authority>().is_ok_and(|host| {
         host.host() == "localhost"
             || host

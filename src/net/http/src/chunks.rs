@@ -20,12 +20,13 @@ const PIECES_MAX: usize = 4;
 #[derive(Clone)]
 struct Pieces(Shared<Option<mpsc::Receiver<Bytes>>>);
 
-/// A response whose body is what the sender gets, until it is dropped. The channel closes when the client ends its side
-/// of the connection, or does not read within the server's timeout.
+/// A response whose body is what the sender gets, until it is dropped. The channel closes when the
+/// client ends its side of the connection, or does not read within the server's timeout.
 pub fn streamed(runtime: &Runtime, content_type: &'static str) -> (Response, mpsc::Sender<Bytes>) {
     let (sender, receiver) = mpsc::channel(PIECES_MAX);
     let mut response = response(StatusCode::OK, content_type, "");
-    // no `Connection: close`: ksqlDB's command line drops the rows that it has not shown when the connection ends
+    // no `Connection: close`: ksqlDB's command line drops the rows that it has not shown when the
+    // connection ends
     response
         .extensions_mut()
         .insert(Pieces(runtime.shared(Some(receiver))));
@@ -105,8 +106,8 @@ impl Body for Outgoing {
     }
 }
 
-/// A connection that fails when the client leaves during a streamed response. hyper would notice that only at the next
-/// write, which may never come.
+/// A connection that fails when the client leaves during a streamed response. hyper would notice
+/// that only at the next write, which may never come.
 pub(crate) struct Watched<'a>(pub &'a mut Stream, pub Shared<Activity>);
 
 impl hyper::rt::Read for Watched<'_> {

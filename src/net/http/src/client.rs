@@ -25,7 +25,8 @@ pub enum HttpError {
     /// The request may have taken effect: the URL and the reason.
     #[error("no valid response from {0}: {1}")]
     Unanswered(String, String),
-    /// One side refused the other's certificate, or the TLS settings are unusable: the URL and the reason.
+    /// One side refused the other's certificate, or the TLS settings are unusable: the URL and the
+    /// reason.
     #[error("no secure connection to {0}: {1}")]
     Insecure(String, String),
 }
@@ -62,8 +63,8 @@ impl HttpClient {
         &self.url
     }
 
-    /// Sends a request for `target`, an encoded `/path?query`. `body` is a media type and the content. A
-    /// response with any status is `Ok`; its body has at most 256 MiB.
+    /// Sends a request for `target`, an encoded `/path?query`. `body` is a media type and the
+    /// content. A response with any status is `Ok`; its body has at most 256 MiB.
     pub async fn send(
         &self,
         method: Method,
@@ -82,8 +83,8 @@ impl HttpClient {
         answer.map_err(|_| HttpError::Unanswered(self.url.to_string(), late()))?
     }
 
-    /// Like [`HttpClient::send`], but without a limit on time or size: `receive` gets the status and each piece of the
-    /// body, until the body ends or it returns false.
+    /// Like [`HttpClient::send`], but without a limit on time or size: `receive` gets the status
+    /// and each piece of the body, until the body ends or it returns false.
     pub async fn stream(
         &self,
         method: Method,

@@ -8,8 +8,9 @@ use crate::{Response, StatusCode, response};
 #[derive(Clone)]
 struct Later(Shared<Option<oneshot::Receiver<Response>>>);
 
-/// A response that stands for the one that the sender gets. The server waits for that without a limit on time, and
-/// does not count the request as in progress meanwhile. So the service must limit both.
+/// A response that stands for the one that the sender gets. The server waits for that without a
+/// limit on time, and does not count the request as in progress meanwhile. So the service must
+/// limit both.
 pub fn deferred(runtime: &Runtime) -> (Response, oneshot::Sender<Response>) {
     let (sender, receiver) = oneshot::channel();
 

@@ -1,4 +1,5 @@
-//! HTTP/2 connections of the server. A client starts one with HTTP/2's preface, with or without TLS.
+//! HTTP/2 connections of the server. A client starts one with HTTP/2's preface, with or without
+//! TLS.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -26,7 +27,8 @@ const STREAMS_MAX: u32 = 32;
 pub(crate) struct Limits {
     /// The size of a request's headers.
     pub head_bytes: u32,
-    /// The longest wait for the client: to read a piece of a response, or to send a request while none is open.
+    /// The longest wait for the client: to read a piece of a response, or to send a request while
+    /// none is open.
     pub timeout: Duration,
 }
 

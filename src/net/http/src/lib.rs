@@ -1,10 +1,10 @@
-//! HTTP on the streams of the runtime, so that it also runs in the simulator. hyper does the framing. The
-//! server speaks HTTP/1.1 and HTTP/2, the client HTTP/1.1.
+//! HTTP on the streams of the runtime, so that it also runs in the simulator. hyper does the
+//! framing. The server speaks HTTP/1.1 and HTTP/2, the client HTTP/1.1.
 //! Messages are whole: a body is read to its end, within a limit, before it is handed on. Only a
 //! [`streamed`] response and [`MoreLines`] have no end that is known in advance.
 //!
-//! - [`Server`] runs a [`Service`] and enforces limits, basic authentication and the rules on other sites.
-//!   A [`Protection`] adds TLS, and a [`Gate`] that knows other users.
+//! - [`Server`] runs a [`Service`] and enforces limits, basic authentication and the rules on other
+//!   sites. A [`Protection`] adds TLS, and a [`Gate`] that knows other users.
 //! - [`Target`] decodes a path and query. Services route by matching on its segments.
 //! - [`HttpClient`] sends requests to one [`Url`].
 

@@ -8,7 +8,8 @@ use milena_runtime::{Runtime, Shared};
 
 use crate::{Refusal, Request, StatusCode};
 
-/// The part of a body that had not arrived when its service was called; see [`crate::Service::reads_lines`].
+/// The part of a body that had not arrived when its service was called; see
+/// [`crate::Service::reads_lines`].
 pub struct MoreLines {
     body: Incoming,
     /// The start of a line.
@@ -45,8 +46,8 @@ impl MoreLines {
             .with_now(Option::take)
     }
 
-    /// Waits, without a time limit, for one or more whole lines. Empty at the end of the body. Fails if the client
-    /// breaks off, or a line is longer than `milena.http.max.request.bytes`.
+    /// Waits, without a time limit, for one or more whole lines. Empty at the end of the body.
+    /// Fails if the client breaks off, or a line is longer than `milena.http.max.request.bytes`.
     pub async fn read(&mut self) -> Result<Bytes, Refusal> {
         while let Some(frame) = self.body.frame().await {
             let broken = |error| {

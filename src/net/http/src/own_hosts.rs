@@ -1,7 +1,8 @@
 //! The host names under which a listener without authentication answers.
 //!
-//! Any web site can point its own name at 127.0.0.1 (DNS rebinding). The browser then lets the site's pages read the
-//! listener's answers, and the only sign of that is the site's name in `Host`.
+//! Any web site can point its own name at 127.0.0.1 (DNS rebinding). The browser then lets the
+//! site's pages read the listener's answers, and the only sign of that is the site's name in
+//! `Host`.
 
 use std::net::IpAddr;
 
@@ -34,13 +35,14 @@ impl OwnHosts {
             return None;
         }
 
-        // A container listens at all addresses even if only the loopback of its host leads there. So a list of names
-        // holds at any address.
+        // A container listens at all addresses even if only the loopback of its host leads there.
+        // So a list of names holds at any address.
         let is_loopback = address.to_canonical().is_loopback();
         (is_loopback || !config.allowed_hosts.is_empty()).then(|| OwnHosts::new(at, config))
     }
 
-    /// The name in `at`, those of `milena.http.allowed.hosts`, and those of the sites that may even make changes.
+    /// The name in `at`, those of `milena.http.allowed.hosts`, and those of the sites that may even
+    /// make changes.
     fn new(at: &Endpoint, config: &HttpConfig) -> OwnHosts {
         let mut texts = vec![at.host.as_str()];
         texts.extend(config.allowed_hosts.iter().map(String::as_str));
@@ -87,7 +89,8 @@ impl OwnHosts {
     }
 }
 
-/// The host of `host[:port]`, in lower case and without a final dot. Tunnels change the port, so it does not count.
+/// The host of `host[:port]`, in lower case and without a final dot. Tunnels change the port, so it
+/// does not count.
 fn name_in(text: &[u8]) -> Option<String> {
     let authority = Authority::try_from(text).ok()?;
     Some(authority.host().trim_end_matches('.').to_ascii_lowercase())

@@ -24,8 +24,8 @@ use crate::{Head, MoreLines, Request, Response, StatusCode, access, http2};
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 /// How many connections past the limit get an answer that says so. Further ones are closed.
 const REFUSALS_MAX: usize = 64;
-/// How long input is discarded before a close. Closing with unread input resets the connection, and a client
-/// that is still sending would lose the response.
+/// How long input is discarded before a close. Closing with unread input resets the connection, and
+/// a client that is still sending would lose the response.
 const LINGER: Duration = Duration::from_secs(2);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
@@ -36,7 +36,8 @@ pub trait Service: Send + Sync + 'static {
     fn call(&self, request: Request) -> BoxFuture<'_, Response>;
     /// The response to a request that the server refuses, in the service's format for errors.
     fn refusal(&self, status: StatusCode, message: &str) -> Response;
-    /// Whether an HTTP/2 request for `path` is handed on with the first lines of its body. [`MoreLines`] has the rest.
+    /// Whether an HTTP/2 request for `path` is handed on with the first lines of its body.
+    /// [`MoreLines`] has the rest.
     fn reads_lines(&self, _path: &str) -> bool {
         false
     }
@@ -44,8 +45,8 @@ pub trait Service: Send + Sync + 'static {
 
 /// Decides which requests reach a service, before their bodies are read.
 pub trait Gate: Send + Sync + 'static {
-    /// Lets the request from `peer` in, or refuses it with a status and a sentence. It may add extensions to
-    /// `head` for the service. The future is dropped if the client disconnects.
+    /// Lets the request from `peer` in, or refuses it with a status and a sentence. It may add
+    /// extensions to `head` for the service. The future is dropped if the client disconnects.
     fn admit<'a>(
         &'a self,
         peer: SocketAddr,
@@ -140,7 +141,8 @@ struct Port {
     uploads: Uploads,
     /// For requests that the service is handling.
     requests: Arc<Semaphore>,
-    /// For bodies that are read line by line. They can last, so they do not count among the requests.
+    /// For bodies that are read line by line. They can last, so they do not count among the
+    /// requests.
     open_bodies: Arc<Semaphore>,
 }
 
@@ -266,7 +268,8 @@ impl Port {
         {}
     }
 
-    /// Returns when the client has taken too long to read a response and send the head of its next request.
+    /// Returns when the client has taken too long to read a response and send the head of its next
+    /// request.
     async fn idle_too_long(&self, activity: &Shared<Activity>) {
         loop {
             let now = self.runtime.clock.now();
@@ -385,7 +388,8 @@ impl Port {
     }
 
     async fn handle(&self, head: Head, body: Incoming) -> Result<Response, Refusal> {
-        // The body comes before the turn, so that a client that stops sending keeps no turn from others.
+        // The body comes before the turn, so that a client that stops sending keeps no turn from
+        // others.
         let (request, upload_permit) = self.read(head, body).await?;
 
         let timeout = self.config.timeout;

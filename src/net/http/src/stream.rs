@@ -33,7 +33,8 @@ impl Stream {
         Ok(self.unread.starts_with(prefix))
     }
 
-    /// Whether the input has ended, as far as that shows within one chunk of unread bytes. Consumes nothing.
+    /// Whether the input has ended, as far as that shows within one chunk of unread bytes. Consumes
+    /// nothing.
     pub fn has_ended(&mut self, cx: &mut Context<'_>) -> Result<bool> {
         while self.unread.len() < CHUNK_BYTES {
             let mut chunk = [0; 256];

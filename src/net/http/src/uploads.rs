@@ -1,8 +1,10 @@
-//! Reads the bodies of requests, so that memory stays bounded and slow clients do not hold up others.
+//! Reads the bodies of requests, so that memory stays bounded and slow clients do not hold up
+//! others.
 //!
-//! The start of a body is read at once; the limits on connections and their streams bound that memory. Most bodies
-//! end there, and never wait. To read on, a body needs one of `milena.http.max.requests` permits. While others wait for
-//! a permit, a body that has almost stopped arriving loses its own.
+//! The start of a body is read at once; the limits on connections and their streams bound that
+//! memory. Most bodies end there, and never wait. To read on, a body needs one of
+//! `milena.http.max.requests` permits. While others wait for a permit, a body that has almost
+//! stopped arriving loses its own.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +37,8 @@ pub(crate) struct Uploads {
 /// A whole body.
 pub(crate) struct Upload {
     pub bytes: Bytes,
-    /// Set for a large one. It stands for the body's memory, so it is kept until the request is handled.
+    /// Set for a large one. It stands for the body's memory, so it is kept until the request is
+    /// handled.
     pub permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -136,8 +139,8 @@ pub(crate) fn too_late(timeout: Duration) -> Refusal {
     )
 }
 
-/// Appends to `bytes` until the body ends, or they are more than `enough`. A body of more than `max` bytes is an
-/// error, also if it only announces them. Dropping the future loses nothing.
+/// Appends to `bytes` until the body ends, or they are more than `enough`. A body of more than
+/// `max` bytes is an error, also if it only announces them. Dropping the future loses nothing.
 pub(crate) async fn read_beyond(
     body: &mut Incoming,
     bytes: &mut Vec<u8>,

@@ -59,8 +59,8 @@ impl Url {
         }
     }
 
-    /// The same address with other TLS settings than the default, which trusts the authorities of the system.
-    /// An http address stays one.
+    /// The same address with other TLS settings than the default, which trusts the authorities of
+    /// the system. An http address stays one.
     pub fn with_tls(self, tls: TlsConnector) -> Url {
         Url {
             tls: self.tls.and(Some(tls)),
@@ -73,8 +73,8 @@ impl Url {
         self.tls.is_some()
     }
 
-    /// The header `Host`. Like other clients, it leaves out the default port: proxies route by this text, and
-    /// identity providers make the issuer of their tokens from it.
+    /// The header `Host`. Like other clients, it leaves out the default port: proxies route by this
+    /// text, and identity providers make the issuer of their tokens from it.
     pub(crate) fn host_header(&self) -> String {
         let address = self.endpoint.to_string();
         let default_port = if self.is_https() { ":443" } else { ":80" };
@@ -96,8 +96,8 @@ impl Url {
             .any(|prefix| key.starts_with(prefix))
     }
 
-    /// Applies `ssl.*`, `basic.auth.*` and `bearer.auth.*` as the clients of Confluent's registry name them, and
-    /// ignores other keys. The error is one sentence without secrets.
+    /// Applies `ssl.*`, `basic.auth.*` and `bearer.auth.*` as the clients of Confluent's registry
+    /// name them, and ignores other keys. The error is one sentence without secrets.
     pub fn with_settings(mut self, settings: &BTreeMap<String, String>) -> Result<Url, String> {
         let get = |key| {
             settings

@@ -1,4 +1,5 @@
-//! An `http:` or `https:` URL as a request needs it, and where a redirect leads from it (RFC 3986, section 5).
+//! An `http:` or `https:` URL as a request needs it, and where a redirect leads from it (RFC 3986,
+//! section 5).
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! Keeps the key set of a listener current. One task does all the loading, so no login can cause more than
-//! one request at a time, and a provider that is down leaves the last keys in place.
+//! Keeps the key set of a listener current. One task does all the loading, so no login can cause
+//! more than one request at a time, and a provider that is down leaves the last keys in place.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +17,8 @@ const UNKNOWN_KEY_PAUSE: Duration = Duration::from_secs(10);
 /// How long a login waits for such a load.
 const UNKNOWN_KEY_WAIT: Duration = Duration::from_secs(3);
 
-/// Loads a key set, and loads it again from time to time until the result is dropped. A provider that does
-/// not answer is tried for `settings.max_backoff`.
+/// Loads a key set, and loads it again from time to time until the result is dropped. A provider
+/// that does not answer is tried for `settings.max_backoff`.
 pub async fn load_key_set(
     runtime: &Runtime,
     settings: KeySetSettings,

@@ -1,5 +1,5 @@
-//! Talks to the identity provider of OAUTHBEARER: key sets for listeners, and tokens for clients. The checks
-//! themselves are in `milena-security`.
+//! Talks to the identity provider of OAUTHBEARER: key sets for listeners, and tokens for clients.
+//! The checks themselves are in `milena-security`.
 
 mod address;
 mod key_sets;

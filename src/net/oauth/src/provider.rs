@@ -1,5 +1,5 @@
-//! Requests to an identity provider. They behave as Kafka's, which come from Java's `HttpURLConnection`: through
-//! jose4j for key sets, and directly for tokens.
+//! Requests to an identity provider. They behave as Kafka's, which come from Java's
+//! `HttpURLConnection`: through jose4j for key sets, and directly for tokens.
 
 use std::fmt;
 use std::time::Duration;
@@ -105,14 +105,16 @@ impl Provider {
                 ClientError::Refused(format!("{address} answered with a redirect that {reason}"))
             })?;
 
-            // Credentials stay with the scheme, host and port that the settings name. Once a redirect has left it, they
-            // are gone for good: another host must not choose the request that carries them.
+            // Credentials stay with the scheme, host and port that the settings name. Once a
+            // redirect has left it, they are gone for good: another host must not choose the
+            // request that carries them.
             if !next.has_origin_of(&address) {
                 address.origin = next.origin.with_tls(self.anonymous_tls.clone());
             }
             address.target = next.target;
 
-            // Only 307 and 308 ask for the same request again. After the others, Java makes a plain GET of a POST.
+            // Only 307 and 308 ask for the same request again. After the others, Java makes a plain
+            // GET of a POST.
             if form.is_some() && !matches!(response.status().as_u16(), 307 | 308) {
                 form = None;
                 address.origin = address.origin.without_credentials();

@@ -1,5 +1,5 @@
-//! Key sets and tokens from a provider on the loopback address. The client's clock moves only when a test
-//! moves it, so no timeout depends on the machine's load.
+//! Key sets and tokens from a provider on the loopback address. The client's clock moves only when
+//! a test moves it, so no timeout depends on the machine's load.
 
 mod requests;
 
@@ -33,7 +33,8 @@ impl Clock for ManualClock {
     }
 }
 
-/// Gives one answer to every request, and records the targets and bodies. With the status 0, it never answers.
+/// Gives one answer to every request, and records the targets and bodies. With the status 0, it
+/// never answers.
 struct Provider {
     answer: Shared<(u16, String)>,
     requests: Shared<Vec<String>>,

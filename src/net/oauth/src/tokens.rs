@@ -1,5 +1,5 @@
-//! Gets a client's tokens: with the client credentials grant (RFC 6749, section 4.4), or from a file that
-//! another program keeps current.
+//! Gets a client's tokens: with the client credentials grant (RFC 6749, section 4.4), or from a
+//! file that another program keeps current.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -22,11 +22,12 @@ const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
 const MAX_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// The pause between attempts to replace a token that is still valid.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
-/// How long a login waits for a new token while the last one is valid. Voters connect with a timeout of 2 s.
+/// How long a login waits for a new token while the last one is valid. Voters connect with a
+/// timeout of 2 s.
 const RENEWAL_WAIT: Duration = Duration::from_millis(500);
 
-/// Gives `client` the source of tokens that its settings name. Any other client is returned as it is. Nothing
-/// is requested before the first login.
+/// Gives `client` the source of tokens that its settings name. Any other client is returned as it
+/// is. Nothing is requested before the first login.
 pub fn attach(runtime: &Runtime, client: SaslClient) -> Result<SaslClient, SettingsError> {
     let Some(settings) = client.token_settings() else {
         return Ok(client);
@@ -184,7 +185,8 @@ impl RemoteTokens {
             return Ok(token);
         }
 
-        // a task, so that the next login gets the token if this one times out; voters may wait for it
+        // a task, so that the next login gets the token if this one times out; voters may wait for
+        // it
         let (sender, receiver) = oneshot::channel();
         self.endpoint
             .runtime

@@ -1,6 +1,7 @@
-//! Checks a frame before any handler gets it: decodes the header and checks the version. An unsupported
-//! version of ApiVersions is answered with version 0 (KIP-511), so that newer clients can find out which
-//! versions to use. Any other unsupported request closes the connection, as in Kafka.
+//! Checks a frame before any handler gets it: decodes the header and checks the version. An
+//! unsupported version of ApiVersions is answered with version 0 (KIP-511), so that newer clients
+//! can find out which versions to use. Any other unsupported request closes the connection, as in
+//! Kafka.
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
-//! One connection of a server, run by one task that reads, handles requests and sends replies by polling. A
-//! running request is never dropped, and a request never starts before the previous one is sequenced.
+//! One connection of a server, run by one task that reads, handles requests and sends replies by
+//! polling. A running request is never dropped, and a request never starts before the previous one
+//! is sequenced.
 
 use std::fmt;
 use std::pin::pin;
@@ -147,8 +148,8 @@ struct Running<'s> {
     barrier: Option<ReplyFuture>,
     /// The claim for the memory of the next frame, if it is pending.
     claim: Option<BoxFuture<'static, MemoryPermit>>,
-    /// Whether new requests are accepted. After the client has closed the connection, its earlier requests
-    /// still are.
+    /// Whether new requests are accepted. After the client has closed the connection, its earlier
+    /// requests still are.
     takes: bool,
     /// The reason why the connection ends.
     ending: Option<End>,
@@ -174,7 +175,8 @@ struct Running<'s> {
 
 impl Running<'_> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End> {
-        // each round does everything that is possible without waiting; the last one has registered all wakers
+        // each round does everything that is possible without waiting; the last one has registered
+        // all wakers
         loop {
             let called = self.poll_calls(cx);
             let replied = self.poll_replies(cx);
@@ -256,7 +258,8 @@ impl Running<'_> {
 
     /// Starts or ends the pause of a throttled connection.
     fn poll_mute(&mut self, cx: &mut Context<'_>) {
-        // requests that a client sent before it left are still run; a frame must not keep its memory in a pause
+        // requests that a client sent before it left are still run; a frame must not keep its
+        // memory in a pause
         if self.ending.is_some() || self.claim.is_some() || self.cutter.holds_memory() {
             self.muted = None;
             return;
@@ -294,8 +297,8 @@ impl Running<'_> {
         self.takes && !waits && room && is_read
     }
 
-    /// Starts the next request if its frame is complete, or claims memory for it. Returns whether anything
-    /// changed.
+    /// Starts the next request if its frame is complete, or claims memory for it. Returns whether
+    /// anything changed.
     fn poll_start(&mut self, cx: &mut Context<'_>) -> bool {
         always!(self.call.is_none(), "only one request may be unsequenced");
         always!(
@@ -396,8 +399,8 @@ impl Running<'_> {
         }
     }
 
-    /// Reads more data, unless there is unprocessed data. While a reply is pending, it still reads until the
-    /// buffer is full, to notice when the client closes the connection.
+    /// Reads more data, unless there is unprocessed data. While a reply is pending, it still reads
+    /// until the buffer is full, to notice when the client closes the connection.
     fn poll_read(&mut self, cx: &mut Context<'_>) -> bool {
         if self.ending.is_some() || self.claim.is_some() || self.call.is_some() {
             return false;
@@ -420,8 +423,8 @@ impl Running<'_> {
             Ok(0) => {
                 sometimes!("a peer leaves while its request waits", ahead);
                 self.fail(End::Peer);
-                // complete requests are still run, as in Kafka, because a producer with acks=0 may close the
-                // connection after sending
+                // complete requests are still run, as in Kafka, because a producer with acks=0 may
+                // close the connection after sending
                 self.takes = ahead;
             }
             Ok(read) => {
@@ -462,13 +465,15 @@ impl Running<'_> {
 
         let now = self.runtime.clock.now();
         if self.ending.is_some() {
-            // the deadline has passed: pending replies are not sent, but a running request is finished
+            // the deadline has passed: pending replies are not sent, but a running request is
+            // finished
             self.fail(End::Stopped);
             self.timer = Box::pin(std::future::pending());
             return true;
         }
 
-        // with a full buffer, a muted connection cannot see that its client has left, and a mute can last for days
+        // with a full buffer, a muted connection cannot see that its client has left, and a mute
+        // can last for days
         if self.is_busy() || (self.muted.is_some() && self.cutter.space_ahead().is_some()) {
             self.last_active = now;
         }
@@ -492,8 +497,8 @@ impl Running<'_> {
         })
     }
 
-    /// Whether the client is waiting for the server. Such a connection is not idle; one whose client does not
-    /// read its replies is.
+    /// Whether the client is waiting for the server. Such a connection is not idle; one whose
+    /// client does not read its replies is.
     fn client_waits(&self) -> bool {
         self.is_busy() || self.muted.is_some()
     }
@@ -506,8 +511,8 @@ impl Running<'_> {
             || (self.outbox.in_flight() > 0 && self.outbox.is_sent())
     }
 
-    /// Checks the timer for a frame that has claimed memory but is not complete. Returns whether anything
-    /// changed.
+    /// Checks the timer for a frame that has claimed memory but is not complete. Returns whether
+    /// anything changed.
     fn poll_stall(&mut self, cx: &mut Context<'_>) -> bool {
         if self.ending.is_some() || !self.cutter.holds_memory() {
             return false;

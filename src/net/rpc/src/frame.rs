@@ -1,5 +1,5 @@
-//! Splits a byte stream into frames. Each frame is a slice of the read buffer. Memory for a frame is
-//! allocated only after its length was checked and, if it is large, claimed. Pure.
+//! Splits a byte stream into frames. Each frame is a slice of the read buffer. Memory for a frame
+//! is allocated only after its length was checked and, if it is large, claimed. Pure.
 
 use bytes::buf::Limit;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -103,7 +103,8 @@ impl AsRef<[u8]> for Claimed {
 }
 
 impl FrameCutter {
-    /// Accepts frames of up to `max_frame` bytes. Frames above `claims_above` bytes must be granted memory.
+    /// Accepts frames of up to `max_frame` bytes. Frames above `claims_above` bytes must be granted
+    /// memory.
     pub fn new(max_frame: usize, claims_above: usize) -> FrameCutter {
         always!(
             max_frame <= i32::MAX as usize,
@@ -149,8 +150,8 @@ impl FrameCutter {
         self.permit = Some(permit);
     }
 
-    /// The buffer for the next read, with at least one free byte. Call it only after [`FrameCutter::cut`] has
-    /// returned `Incomplete`.
+    /// The buffer for the next read, with at least one free byte. Call it only after
+    /// [`FrameCutter::cut`] has returned `Incomplete`.
     pub fn space(&mut self) -> Limit<&mut BytesMut> {
         let missing = self
             .front
@@ -190,8 +191,8 @@ impl FrameCutter {
         (&mut self.buffer).limit(spare.min(room))
     }
 
-    /// The buffer for a read while no request may start. Reading continues only to notice the end of the
-    /// stream. `None` if the buffer is full.
+    /// The buffer for a read while no request may start. Reading continues only to notice the end
+    /// of the stream. `None` if the buffer is full.
     pub fn space_ahead(&mut self) -> Option<Limit<&mut BytesMut>> {
         if self.front.is_some() || self.buffer.len() >= READ_MAX {
             return None;
@@ -206,8 +207,8 @@ impl FrameCutter {
         Some((&mut self.buffer).limit(spare.min(room)))
     }
 
-    /// Frees an empty buffer while there is nothing to read. It would be most of the memory of a connection that only
-    /// sends heartbeats. A connection with large reads keeps its buffer.
+    /// Frees an empty buffer while there is nothing to read. It would be most of the memory of a
+    /// connection that only sends heartbeats. A connection with large reads keeps its buffer.
     pub(crate) fn release(&mut self) {
         if self.buffer.is_empty() && self.read_size == READ_MIN {
             self.buffer = BytesMut::new();
@@ -219,14 +220,14 @@ impl FrameCutter {
         self.permit.is_some()
     }
 
-    /// The number of bytes of such a frame that count as progress. It depends on the frame's size, so even a
-    /// large frame must be complete after a limited time, or it loses its memory.
+    /// The number of bytes of such a frame that count as progress. It depends on the frame's size,
+    /// so even a large frame must be complete after a limited time, or it loses its memory.
     pub fn stride(&self) -> usize {
         self.front.map_or(1, |len| len.div_ceil(UPLOAD_PARTS))
     }
 
-    /// Reports that a read into `space`, which had room for `offered` bytes, has returned `read` bytes.
-    /// Adjusts the read size.
+    /// Reports that a read into `space`, which had room for `offered` bytes, has returned `read`
+    /// bytes. Adjusts the read size.
     pub fn was_read(&mut self, offered: usize, read: usize) {
         always!(read <= offered, "a read does not exceed the buffer");
         if read == offered {

@@ -1,21 +1,25 @@
-//! Connections with Kafka's protocol: a server with ordered replies, and a client with correlation ids and
-//! version negotiation.
+//! Connections with Kafka's protocol: a server with ordered replies, and a client with correlation
+//! ids and version negotiation.
 //!
 //! The server guarantees for every connection:
 //!
-//! 1. Frames are slices of the read buffer. A request starts only after the previous one is *sequenced*: its
-//!    side effects are done or rejected. That is when the outer future of [`Service::call`] completes. If its
-//!    [`Call`] is a barrier, the next request also waits for its reply.
+//! 1. Frames are slices of the read buffer. A request starts only after the previous one is
+//!    *sequenced*: its side effects are done or rejected. That is when the outer future of
+//!    [`Service::call`] completes. If its [`Call`] is a barrier, the next request also waits for
+//!    its reply.
 //! 2. Replies are sent in the order of their requests.
-//! 3. A running outer future is never dropped, neither because of a disconnect, nor a malformed frame after
-//!    it, nor [`Server::stop`]. Reply futures only wait, and are dropped with their connection.
-//! 4. A client can only affect its own connection: every length, count and wait has a limit in [`Limits`].
-//! 5. On a listener with TLS or SASL ([`ListenerSecurity`]), the service gets nothing but ApiVersions from a
-//!    client that has not authenticated, and nothing from one whose session has expired.
+//! 3. A running outer future is never dropped, neither because of a disconnect, nor a malformed
+//!    frame after it, nor [`Server::stop`]. Reply futures only wait, and are dropped with their
+//!    connection.
+//! 4. A client can only affect its own connection: every length, count and wait has a limit in
+//!    [`Limits`].
+//! 5. On a listener with TLS or SASL ([`ListenerSecurity`]), the service gets nothing but
+//!    ApiVersions from a client that has not authenticated, and nothing from one whose session has
+//!    expired.
 //!
-//! One task runs a connection. It reads, calls the service, waits and writes by polling, so a request needs
-//! no spawn, channel, timer or thread switch. Small requests share one read, and ready replies share one
-//! vectored write. This crate does not know the meaning of requests.
+//! One task runs a connection. It reads, calls the service, waits and writes by polling, so a
+//! request needs no spawn, channel, timer or thread switch. Small requests share one read, and
+//! ready replies share one vectored write. This crate does not know the meaning of requests.
 
 #![cfg_attr(
     not(feature = "security"),

@@ -1,5 +1,5 @@
-//! The limits of a server's connections, and the node's memory budget for requests. This module does not read
-//! the configuration.
+//! The limits of a server's connections, and the node's memory budget for requests. This module
+//! does not read the configuration.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,30 +12,33 @@ use crate::ConnectionQuotas;
 /// The limits of one listener. All listeners of a node must share the same [`RequestMemory`].
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// The maximum size of a request in bytes, without the length field: Kafka's `socket.request.max.bytes`.
+    /// The maximum size of a request in bytes, without the length field: Kafka's
+    /// `socket.request.max.bytes`.
     pub max_frame_bytes: usize,
     /// The memory for all request bodies of the node: Kafka's `queued.max.request.bytes`.
     pub memory: RequestMemory,
-    /// The maximum number of connections of this listener: Kafka's `max.connections` with the listener's
-    /// prefix.
+    /// The maximum number of connections of this listener: Kafka's `max.connections` with the
+    /// listener's prefix.
     pub max_connections: usize,
     /// The maximum number of new connections per second on this listener: Kafka's
     /// `max.connection.creation.rate` with the listener's prefix. `None`: no limit.
     pub max_connection_rate: Option<u32>,
     /// The quotas that the listener shares with others of its node. `None` if it shares none.
     pub quotas: Option<ConnectionQuotas>,
-    /// Whether connections are accepted even if other listeners have reached the node's limit, so that
-    /// clients cannot keep brokers apart (KIP-402).
+    /// Whether connections are accepted even if other listeners have reached the node's limit, so
+    /// that clients cannot keep brokers apart (KIP-402).
     pub is_protected: bool,
-    /// If the limit is reached, a new connection replaces one that was idle for at least this time. It is
-    /// zero on controller listeners, so that idle connections never block controllers and brokers.
+    /// If the limit is reached, a new connection replaces one that was idle for at least this time.
+    /// It is zero on controller listeners, so that idle connections never block controllers and
+    /// brokers.
     pub replace_idle_after: Duration,
     /// The maximum number of requests in flight per connection. More requests stay in the socket.
     pub max_in_flight_per_connection: usize,
     /// A connection without traffic for this time is closed, unless it waits for this node: Kafka's
     /// `connections.max.idle.ms`.
     pub idle: Duration,
-    /// A connection is closed if it sends less than an eighth of a request with claimed memory in this time.
+    /// A connection is closed if it sends less than an eighth of a request with claimed memory in
+    /// this time.
     pub upload_stall: Duration,
     /// How long an ending connection may take to send its pending replies.
     pub drain: Duration,
@@ -64,15 +67,15 @@ impl Default for Limits {
 
 /// The node's memory budget for request bodies.
 ///
-/// A frame above [`RequestMemory::FREE_BYTES`] claims memory for its full length before its body is read. The
-/// claim is released when the last slice of the frame is dropped. (If it were released when the request is
-/// sequenced, a handler that keeps the body would exceed the budget unnoticed. Now such a handler delays
-/// later requests instead.) Claims are granted in order, so that small ones cannot starve a large one. A
-/// frame larger than the budget gets all of it, and is then the only one. Replies need no claim, so a node
-/// can always answer.
+/// A frame above [`RequestMemory::FREE_BYTES`] claims memory for its full length before its body is
+/// read. The claim is released when the last slice of the frame is dropped. (If it were released
+/// when the request is sequenced, a handler that keeps the body would exceed the budget unnoticed.
+/// Now such a handler delays later requests instead.) Claims are granted in order, so that small
+/// ones cannot starve a large one. A frame larger than the budget gets all of it, and is then the
+/// only one. Replies need no claim, so a node can always answer.
 ///
-/// Not counted are the read buffer of each connection, which has at most 64 KiB, and the slices of small
-/// frames that handlers keep.
+/// Not counted are the read buffer of each connection, which has at most 64 KiB, and the slices of
+/// small frames that handlers keep.
 #[derive(Clone, Debug)]
 pub struct RequestMemory {
     permits: Arc<Semaphore>,

@@ -1,5 +1,6 @@
-//! Polls a future on a blocking thread. A TLS handshake or a SASL step computes for up to milliseconds between its
-//! waits, and clients decide how many there are, so they must not run on a lane. No thread is held during a wait.
+//! Polls a future on a blocking thread. A TLS handshake or a SASL step computes for up to
+//! milliseconds between its waits, and clients decide how many there are, so they must not run on a
+//! lane. No thread is held during a wait.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -16,8 +17,8 @@ impl Wake for Woken {
     }
 }
 
-/// Runs `future`. Each poll takes one of `slots`, if given, in the order of arrival. If this is dropped, so is
-/// `future`, at the latest after the poll that is under way.
+/// Runs `future`. Each poll takes one of `slots`, if given, in the order of arrival. If this is
+/// dropped, so is `future`, at the latest after the poll that is under way.
 pub(crate) async fn run<T: Send + 'static>(
     runtime: &Runtime,
     slots: Option<&Arc<Semaphore>>,

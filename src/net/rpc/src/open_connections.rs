@@ -1,5 +1,5 @@
-//! Finds the connection to close when a new one needs its place: the oldest whose client has not authenticated,
-//! or else the one that has been idle for the longest time.
+//! Finds the connection to close when a new one needs its place: the oldest whose client has not
+//! authenticated, or else the one that has been idle for the longest time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use crate::latch::Latch;
 /// A connection that stops in the middle of a request or a reply counts as active for this long.
 const PARTIAL_GRACE: Duration = Duration::from_secs(10);
 
-/// For this time, a connection of a protected listener may authenticate without being replaced by one of another
-/// listener. Otherwise clients could keep brokers apart.
+/// For this time, a connection of a protected listener may authenticate without being replaced by
+/// one of another listener. Otherwise clients could keep brokers apart.
 const PROTECTED_LOGIN: Duration = Duration::from_secs(1);
 
 /// The open connections of several listeners.
@@ -104,8 +104,8 @@ impl OpenConnections {
             .with_now(|logins| logins.get_mut(&id.listener)?.remove(&id.id));
     }
 
-    /// Ends the oldest connection that is not authenticated, on one listener or (`None`) on any. Returns whether
-    /// there was one.
+    /// Ends the oldest connection that is not authenticated, on one listener or (`None`) on any.
+    /// Returns whether there was one.
     pub(crate) fn end_oldest_login(&self, listener: Option<u16>) -> bool {
         let oldest = self.logins.with_now(|logins| {
             let candidate = |(number, logins): (&u16, &BTreeMap<u64, Login>)| {

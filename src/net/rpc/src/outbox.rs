@@ -1,5 +1,5 @@
-//! The pending replies of one connection. They are collected in order as they become ready, and sent with few
-//! system calls. Everything in here may be dropped.
+//! The pending replies of one connection. They are collected in order as they become ready, and
+//! sent with few system calls. Everything in here may be dropped.
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
@@ -62,8 +62,8 @@ impl Outbox {
         self.pieces.is_empty() && !self.unflushed
     }
 
-    /// Collects ready replies in order. Returns the reason if a reply closes the connection; all later
-    /// replies are then dropped.
+    /// Collects ready replies in order. Returns the reason if a reply closes the connection; all
+    /// later replies are then dropped.
     pub(crate) fn poll_gather(&mut self, cx: &mut Context<'_>) -> Option<String> {
         while self.bytes < GATHER_BYTES {
             let reply = match self.waiting.pop_front()? {
@@ -112,8 +112,8 @@ impl Outbox {
         self.gathered += 1;
     }
 
-    /// Sends the collected replies. Returns the number of sent bytes when everything is sent, or when the
-    /// socket is full after some progress. It is pending only if nothing could be sent.
+    /// Sends the collected replies. Returns the number of sent bytes when everything is sent, or
+    /// when the socket is full after some progress. It is pending only if nothing could be sent.
     pub(crate) fn poll_send(
         &mut self,
         cx: &mut Context<'_>,

@@ -1,5 +1,5 @@
-//! Limits the connections of all listeners of a node together: their total number, the number per client
-//! address, and the rate of new ones.
+//! Limits the connections of all listeners of a node together: their total number, the number per
+//! client address, and the rate of new ones.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,8 +13,8 @@ use milena_types::Instant;
 
 use crate::open_connections::{OpenConnections, Scope};
 
-/// After an idle period, connections for this many seconds may come at once. Kafka measures the rate over a
-/// similar period.
+/// After an idle period, connections for this many seconds may come at once. Kafka measures the
+/// rate over a similar period.
 const BURST: Duration = Duration::from_secs(10);
 
 /// The limits for all listeners of a node together.
@@ -26,7 +26,8 @@ pub struct ConnectionLimits {
     pub max_per_address: usize,
     /// Exceptions for certain addresses: Kafka's `max.connections.per.ip.overrides`.
     pub overrides: BTreeMap<IpAddr, usize>,
-    /// The number of new connections per second: Kafka's `max.connection.creation.rate`. `None`: no limit.
+    /// The number of new connections per second: Kafka's `max.connection.creation.rate`. `None`: no
+    /// limit.
     pub rate: Option<u32>,
 }
 
@@ -139,7 +140,8 @@ impl ConnectionQuotas {
         self.counts.with_now(|counts| counts.all > self.limits.max)
     }
 
-    /// Ends the connection that has been idle for the longest time, among those of unprotected listeners.
+    /// Ends the connection that has been idle for the longest time, among those of unprotected
+    /// listeners.
     pub(crate) async fn end_idlest(&self, at_least: Duration) -> Result<(), Instant> {
         self.connections
             .end_idlest(Scope::Unprotected, at_least)

@@ -8,14 +8,14 @@ use milena_probe::always;
 use milena_runtime::{BoxFuture, File};
 use milena_wire::{ApiKey, EncodeError, Message, Piece, frame};
 
-/// A future for a reply. The reply is sent when it is ready and all earlier replies of the connection have
-/// been sent.
+/// A future for a reply. The reply is sent when it is ready and all earlier replies of the
+/// connection have been sent.
 pub type ReplyFuture = BoxFuture<'static, Reply>;
 
 /// The result of a sequenced request: its reply, and whether the next request must wait for it.
 ///
-/// The future in it may only wait and read. It is dropped when the connection ends, or at the latest
-/// [`crate::Limits::drain`] after the server stops.
+/// The future in it may only wait and read. It is dropped when the connection ends, or at the
+/// latest [`crate::Limits::drain`] after the server stops.
 pub struct Call {
     pub(crate) answer: Answer,
     pub(crate) barrier: bool,
@@ -36,8 +36,8 @@ impl Call {
         }
     }
 
-    /// The connection's next request starts only when `reply` is ready. This is what clients expect of most
-    /// APIs.
+    /// The connection's next request starts only when `reply` is ready. This is what clients expect
+    /// of most APIs.
     pub fn barrier(reply: ReplyFuture) -> Call {
         Call {
             answer: Answer::Waiting(reply),
@@ -45,8 +45,8 @@ impl Call {
         }
     }
 
-    /// The connection's next request starts at once. Its reply is still sent after this one. This is for
-    /// Produce.
+    /// The connection's next request starts at once. Its reply is still sent after this one. This
+    /// is for Produce.
     pub fn pipelined(reply: ReplyFuture) -> Call {
         Call {
             answer: Answer::Waiting(reply),
@@ -93,8 +93,8 @@ pub enum Reply {
 }
 
 impl Reply {
-    /// A reply with `message`. If it cannot be encoded in the version of the request, the connection is
-    /// closed.
+    /// A reply with `message`. If it cannot be encoded in the version of the request, the
+    /// connection is closed.
     pub fn of<M: Message>(to: impl Into<Ticket>, message: &M) -> Reply {
         Reply::from(Response::of(to, message))
     }

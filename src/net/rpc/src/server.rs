@@ -23,11 +23,12 @@ use crate::{
 /// The pause after a failed accept, for example because there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long to wait for the replaced connection to end. It is idle, so it ends quickly unless a request has
-/// just arrived.
+/// How long to wait for the replaced connection to end. It is idle, so it ends quickly unless a
+/// request has just arrived.
 const REPLACE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// How many connections above the rate of their address are kept for a while. Further ones are closed at once.
+/// How many connections above the rate of their address are kept for a while. Further ones are
+/// closed at once.
 const DELAYED_MAX: usize = 1000;
 
 /// A running server. It continues if this is dropped; [`Server::stop`] ends it.
@@ -42,11 +43,11 @@ pub struct Server {
 
 /// Starts a server with `service` on `listener`. `name` is the listener's name in logs.
 ///
-/// If the limit of connections is reached, on this listener or on all that share its quotas, a new connection
-/// replaces the one that has been idle for the longest time, if that is at least [`Limits::replace_idle_after`].
-/// Otherwise the new connection is closed at once, with a rate-limited log line, so that the client notices
-/// the problem. (Kafka leaves it in the backlog for `max.connections`, and closes it for
-/// `max.connections.per.ip`.)
+/// If the limit of connections is reached, on this listener or on all that share its quotas, a new
+/// connection replaces the one that has been idle for the longest time, if that is at least
+/// [`Limits::replace_idle_after`]. Otherwise the new connection is closed at once, with a
+/// rate-limited log line, so that the client notices the problem. (Kafka leaves it in the backlog
+/// for `max.connections`, and closes it for `max.connections.per.ip`.)
 pub fn serve(
     runtime: &Runtime,
     name: &str,
@@ -64,8 +65,8 @@ pub fn serve(
     )
 }
 
-/// Like [`serve`], with TLS, SASL or both. At a limit of connections, the oldest one whose client has not
-/// authenticated is replaced first.
+/// Like [`serve`], with TLS, SASL or both. At a limit of connections, the oldest one whose client
+/// has not authenticated is replaced first.
 pub fn serve_secured(
     runtime: &Runtime,
     name: &str,
@@ -135,8 +136,8 @@ impl Server {
         self.max_connections as usize - self.slots.available_permits()
     }
 
-    /// Stops accepting connections, and waits until all connections have ended. Each one finishes its running
-    /// request and sends its pending replies, for at most [`Limits::drain`].
+    /// Stops accepting connections, and waits until all connections have ended. Each one finishes
+    /// its running request and sends its pending replies, for at most [`Limits::drain`].
     pub async fn stop(self) {
         self.stop.set();
         self.accepting.join().await;
@@ -144,7 +145,8 @@ impl Server {
         always!(all.is_ok(), "the slots are never closed");
     }
 
-    /// Stops all `servers` at the same time, so that none accepts requests while another one drains.
+    /// Stops all `servers` at the same time, so that none accepts requests while another one
+    /// drains.
     pub async fn stop_all(servers: Vec<Server>) {
         servers.iter().for_each(|server| server.stop.set());
         for server in servers {
@@ -242,8 +244,8 @@ impl Acceptor {
             });
     }
 
-    /// How long to delay a new connection, because of the rate limit of this listener or of all unprotected
-    /// ones.
+    /// How long to delay a new connection, because of the rate limit of this listener or of all
+    /// unprotected ones.
     fn wait(&mut self) -> Duration {
         let now = self.runtime.clock.now();
         let own = self
@@ -312,7 +314,8 @@ impl Acceptor {
         }
     }
 
-    /// The place of an idle connection of any unprotected listener, after the node's limit `max` is reached.
+    /// The place of an idle connection of any unprotected listener, after the node's limit `max` is
+    /// reached.
     async fn replace_connection(
         &mut self,
         address: IpAddr,
@@ -405,7 +408,8 @@ impl Acceptor {
     }
 }
 
-/// A protected listener may exceed the node's limit. Ends a connection of another listener if it did.
+/// A protected listener may exceed the node's limit. Ends a connection of another listener if it
+/// did.
 async fn make_room(quotas: &ConnectionQuotas) {
     if quotas.is_exceeded() && !quotas.connections.end_oldest_login(None) {
         // if no connection is idle, the limit stays exceeded for a while

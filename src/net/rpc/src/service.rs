@@ -19,18 +19,18 @@ pub trait Service: Send + Sync + 'static {
     /// The supported versions of `key`; `None` if the API is not available on this listener.
     fn supports(&self, key: ApiKey) -> Option<RangeInclusive<i16>>;
 
-    /// Handles `request`. The outer future completes when the request is *sequenced*: its side effects are
-    /// done or rejected. It always runs to completion, and the connection and the stop of the server wait for
-    /// it, so it must not wait for long. Long waits belong in the returned [`Call`], which is dropped when
-    /// the connection ends. The connection's next request starts at once if the call is pipelined, otherwise
-    /// when its reply is ready. Replies are sent in order.
+    /// Handles `request`. The outer future completes when the request is *sequenced*: its side
+    /// effects are done or rejected. It always runs to completion, and the connection and the stop
+    /// of the server wait for it, so it must not wait for long. Long waits belong in the returned
+    /// [`Call`], which is dropped when the connection ends. The connection's next request starts at
+    /// once if the call is pipelined, otherwise when its reply is ready. Replies are sent in order.
     ///
-    /// The memory of the request is released when the last slice of `request.body` is dropped. Use a
-    /// [`Ticket`] to remember what the reply needs.
+    /// The memory of the request is released when the last slice of `request.body` is dropped. Use
+    /// a [`Ticket`] to remember what the reply needs.
     fn call<'a>(&'a self, request: Request) -> BoxFuture<'a, Call>;
 
-    /// Whether `peer` may open a connection now: Kafka's `connection_creation_rate`. If not, the connection is
-    /// left unread for the returned time, and then closed.
+    /// Whether `peer` may open a connection now: Kafka's `connection_creation_rate`. If not, the
+    /// connection is left unread for the returned time, and then closed.
     fn admits(&self, _peer: IpAddr) -> Result<(), Duration> {
         Ok(())
     }
@@ -57,8 +57,8 @@ pub struct ConnectionInfo {
     pub listener: String,
     /// The client's identity: `User:ANONYMOUS` without SASL and without a client certificate.
     pub identity: Identity,
-    /// False only for ApiVersions before SASL authentication. The handler must have no side effects then: it may
-    /// be dropped.
+    /// False only for ApiVersions before SASL authentication. The handler must have no side effects
+    /// then: it may be dropped.
     pub is_authenticated: bool,
     /// Set by [`ConnectionInfo::mute_until`].
     pub mute: Mute,
@@ -73,14 +73,16 @@ impl ConnectionInfo {
         }
     }
 
-    /// Starts no further request of this connection before `until`: Kafka's throttling. Replies are still sent.
-    /// Call it from the handler or from its reply future. Of several times, the latest counts.
+    /// Starts no further request of this connection before `until`: Kafka's throttling. Replies are
+    /// still sent. Call it from the handler or from its reply future. Of several times, the latest
+    /// counts.
     pub fn mute_until(&self, until: Instant) {
         self.mute.0.fetch_max(until.0, Ordering::Relaxed);
     }
 }
 
-/// The time until which a connection is to be muted. The default is not muted. Clones share the time.
+/// The time until which a connection is to be muted. The default is not muted. Clones share the
+/// time.
 #[derive(Clone, Debug, Default)]
 pub struct Mute(Arc<AtomicU64>);
 
@@ -110,8 +112,8 @@ pub struct Request {
 }
 
 impl Request {
-    /// Decodes the body as `R`, which must match `self.key`. As in Kafka, extra bytes after it are ignored,
-    /// and the service should answer an error with [`crate::Reply::Close`].
+    /// Decodes the body as `R`, which must match `self.key`. As in Kafka, extra bytes after it are
+    /// ignored, and the service should answer an error with [`crate::Reply::Close`].
     pub fn decode<R: milena_wire::Request>(&self) -> Result<R, DecodeError> {
         milena_probe::always!(R::KEY == self.key, "a handler decodes its own API");
         milena_wire::decode_prefix::<R>(&mut self.body.clone(), self.version)

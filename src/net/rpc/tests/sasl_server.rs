@@ -1,5 +1,5 @@
-//! Tests of a SASL listener with a client that sends raw frames: the protocol, sessions, and what a client can cost
-//! before it has authenticated.
+//! Tests of a SASL listener with a client that sends raw frames: the protocol, sessions, and what a
+//! client can cost before it has authenticated.
 
 use std::time::Duration;
 

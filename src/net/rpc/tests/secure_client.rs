@@ -1,5 +1,5 @@
-//! Tests of the client against a secured listener: each protocol and mechanism, the messages for mistakes, and the
-//! renewal of sessions.
+//! Tests of the client against a secured listener: each protocol and mechanism, the messages for
+//! mistakes, and the renewal of sessions.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -166,7 +166,8 @@ fn the_wrong_protocol_for_a_port_is_named_on_both_sides() {
     let open = Secured::new(ListenerSecurity::default());
     let sasl = Secured::new(sasl_only(None));
 
-    // A SASL listener reads only the length of a frame. It closes with unread bytes, so its kernel sends a reset.
+    // A SASL listener reads only the length of a frame. It closes with unread bytes, so its kernel
+    // sends a reset.
     for (test, hint) in [(&open, "may not use TLS"), (&sasl, "connection reset")] {
         let error = test.client("localhost", &[SSL, TRUST]).unwrap_err();
         assert!(

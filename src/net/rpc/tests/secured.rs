@@ -1,4 +1,5 @@
-//! A listener with TLS or SASL, a service that records its callers, and clients that send raw frames.
+//! A listener with TLS or SASL, a service that records its callers, and clients that send raw
+//! frames.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -49,8 +50,8 @@ pub fn properties(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Answers Metadata at once. Produce is answered after its `timeout_ms`; with `acks=0`, it mutes the connection for
-/// that time instead, and with `acks=2` it also reports that throttle time.
+/// Answers Metadata at once. Produce is answered after its `timeout_ms`; with `acks=0`, it mutes
+/// the connection for that time instead, and with `acks=2` it also reports that throttle time.
 pub struct Recorder {
     runtime: Runtime,
     /// Each request as `Api by principal`.

@@ -1,4 +1,5 @@
-//! Tests of the server with a client that sends raw bytes: order, limits, errors, and the cost of a request.
+//! Tests of the server with a client that sends raw bytes: order, limits, errors, and the cost of a
+//! request.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -26,9 +27,9 @@ use milena_wire::messages::produce_response::ProduceResponse;
 use milena_wire::{ApiKey, Piece, Records, Str, frame};
 use milena_world::{Side, SteppedWorld};
 
-/// A scripted service. Produce is sequenced at once and answered when the test says so. Metadata is sequenced
-/// when the test says so. ListOffsets is a barrier that is answered when the test says so. Fetch answers with
-/// a file range, and ApiVersions is answered at once.
+/// A scripted service. Produce is sequenced at once and answered when the test says so. Metadata is
+/// sequenced when the test says so. ListOffsets is a barrier that is answered when the test says
+/// so. Fetch answers with a file range, and ApiVersions is answered at once.
 #[derive(Default)]
 struct Script {
     called: Mutex<Vec<i32>>,

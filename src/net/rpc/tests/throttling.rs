@@ -1,4 +1,5 @@
-//! Tests of what quotas need from a server: muted connections, and connections above the rate of their address.
+//! Tests of what quotas need from a server: muted connections, and connections above the rate of
+//! their address.
 
 use std::time::Duration;
 

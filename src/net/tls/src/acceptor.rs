@@ -15,7 +15,8 @@ use crate::mapping::MappingRules;
 use crate::reloading::Reloading;
 use crate::{HandshakeError, TlsError};
 
-/// The least time between two warnings about refused handshakes: anyone who reaches the port can cause them.
+/// The least time between two warnings about refused handshakes: anyone who reaches the port can
+/// cause them.
 const WARNING_PAUSE: Duration = Duration::from_secs(1);
 
 /// Encrypts accepted connections. Clones share the stores.
@@ -29,14 +30,14 @@ pub struct TlsAcceptor {
 }
 
 impl TlsAcceptor {
-    /// Reads the stores and checks them: format, passwords, that the key belongs to the certificate, and that the
-    /// certificate is valid now.
+    /// Reads the stores and checks them: format, passwords, that the key belongs to the
+    /// certificate, and that the certificate is valid now.
     pub async fn load(runtime: &Runtime, settings: TlsSettings) -> Result<TlsAcceptor, TlsError> {
         TlsAcceptor::with(runtime, settings, Peers::Trusted).await
     }
 
-    /// As [`TlsAcceptor::load`], for the listener between brokers: the trust store must accept the own certificate,
-    /// now and after each change.
+    /// As [`TlsAcceptor::load`], for the listener between brokers: the trust store must accept the
+    /// own certificate, now and after each change.
     pub async fn load_between_nodes(
         runtime: &Runtime,
         settings: TlsSettings,
@@ -62,7 +63,8 @@ impl TlsAcceptor {
         })
     }
 
-    /// An acceptor with the same stores that offers these application protocols, the preferred one first.
+    /// An acceptor with the same stores that offers these application protocols, the preferred one
+    /// first.
     #[must_use]
     pub fn with_alpn(&self, protocols: &[&str]) -> TlsAcceptor {
         TlsAcceptor {
@@ -74,8 +76,8 @@ impl TlsAcceptor {
         }
     }
 
-    /// Does the handshake. The result has the distinguished name of the client's certificate, if it showed one.
-    /// There is no timeout; the future may be dropped, which closes the connection.
+    /// Does the handshake. The result has the distinguished name of the client's certificate, if it
+    /// showed one. There is no timeout; the future may be dropped, which closes the connection.
     pub async fn accept(&self, connection: Connection) -> Result<Connection, HandshakeError> {
         let mut config = self.stores.config(&self.runtime).await?;
         if !self.alpn.is_empty() {
@@ -90,8 +92,8 @@ impl TlsAcceptor {
         .await
     }
 
-    /// Logs why the handshake with `client` failed, for a server that has no audit log. A refusal is a warning, at most
-    /// one a second; everything else is for debugging.
+    /// Logs why the handshake with `client` failed, for a server that has no audit log. A refusal
+    /// is a warning, at most one a second; everything else is for debugging.
     pub fn log_failure(&self, client: impl fmt::Display, error: &HandshakeError) {
         let now = self.runtime.clock.now();
         let is_refusal = matches!(error, HandshakeError::Refused(_));
@@ -104,7 +106,8 @@ impl TlsAcceptor {
         }
     }
 
-    /// The user name that `ssl.principal.mapping.rules` gives to `distinguished_name`. Fails if no rule applies.
+    /// The user name that `ssl.principal.mapping.rules` gives to `distinguished_name`. Fails if no
+    /// rule applies.
     pub fn principal_name(&self, distinguished_name: &str) -> Result<String, TlsError> {
         self.rules.apply(distinguished_name)
     }
@@ -114,8 +117,8 @@ impl TlsAcceptor {
         self.stores.check(&self.runtime, settings).await
     }
 
-    /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier ones stay, and the
-    /// reason is logged.
+    /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier
+    /// ones stay, and the reason is logged.
     pub async fn reconfigure(&self, settings: TlsSettings) {
         self.stores.reconfigure(&self.runtime, settings).await;
     }

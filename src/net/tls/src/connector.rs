@@ -25,13 +25,14 @@ impl TlsConnector {
         TlsConnector::with(settings, Peers::Trusted)
     }
 
-    /// As [`TlsConnector::new`], for a broker that connects to others: the trust store must accept the own
-    /// certificate, now and after each change.
+    /// As [`TlsConnector::new`], for a broker that connects to others: the trust store must accept
+    /// the own certificate, now and after each change.
     pub fn between_nodes(settings: TlsSettings) -> TlsConnector {
         TlsConnector::with(settings, Peers::Nodes)
     }
 
-    /// Trusts only a server that has the certificate in the key store of `settings`, under any host name.
+    /// Trusts only a server that has the certificate in the key store of `settings`, under any host
+    /// name.
     pub fn pinned(settings: TlsSettings) -> TlsConnector {
         TlsConnector::with(
             TlsSettings {
@@ -42,8 +43,8 @@ impl TlsConnector {
         )
     }
 
-    /// Encrypts without checking the server's certificate, as Postgres does with `sslmode=require`. It does not
-    /// protect against a false server.
+    /// Encrypts without checking the server's certificate, as Postgres does with `sslmode=require`.
+    /// It does not protect against a false server.
     pub fn trusting_any(settings: TlsSettings) -> TlsConnector {
         TlsConnector::with(
             TlsSettings {
@@ -65,11 +66,11 @@ impl TlsConnector {
         self.stores.config(runtime).await.map(drop)
     }
 
-    /// Does the handshake with the server `host`, a name or an address. There is no timeout; the future may be
-    /// dropped, which closes the connection.
+    /// Does the handshake with the server `host`, a name or an address. There is no timeout; the
+    /// future may be dropped, which closes the connection.
     ///
-    /// With TLS 1.3, a server that refuses the client's certificate says so after the handshake: the first read
-    /// fails with `PermissionDenied`.
+    /// With TLS 1.3, a server that refuses the client's certificate says so after the handshake:
+    /// the first read fails with `PermissionDenied`.
     pub async fn connect(
         &self,
         runtime: &Runtime,
@@ -89,8 +90,8 @@ impl TlsConnector {
         .await
     }
 
-    /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier ones stay, and the
-    /// reason is logged.
+    /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier
+    /// ones stay, and the reason is logged.
     pub async fn reconfigure(&self, runtime: &Runtime, settings: TlsSettings) {
         self.stores.reconfigure(runtime, settings).await;
     }

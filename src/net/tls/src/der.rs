@@ -1,4 +1,5 @@
-//! The little of ASN.1 that the libraries do not offer: walking through nested values, and writing a value.
+//! The little of ASN.1 that the libraries do not offer: walking through nested values, and writing
+//! a value.
 
 use x509_parser::asn1_rs::{Any, FromBer, FromDer, Oid};
 
@@ -80,8 +81,8 @@ impl<'a> Value<'a> {
     }
 }
 
-/// `id` as numbers with dots. Real identifiers have some ten bytes. One of absurd length is written in hexadecimal,
-/// because the time to write it in decimal grows with the square of that length.
+/// `id` as numbers with dots. Real identifiers have some ten bytes. One of absurd length is written
+/// in hexadecimal, because the time to write it in decimal grows with the square of that length.
 pub(crate) fn dotted(id: &Oid<'_>) -> String {
     match id.as_bytes().len() {
         1..=64 => id.to_id_string(),

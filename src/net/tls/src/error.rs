@@ -48,7 +48,8 @@ impl From<Error> for HandshakeError {
     }
 }
 
-/// The error of a read after the handshake. With TLS 1.3, a client learns only now that it was refused.
+/// The error of a read after the handshake. With TLS 1.3, a client learns only now that it was
+/// refused.
 pub(crate) fn of_stream(error: &Error) -> io::Error {
     let kind = match error {
         Error::AlertReceived(alert) if is_about_certificate(*alert) => {

@@ -52,7 +52,8 @@ pub(crate) async fn handshake(
                 return Err(error.into());
             }
 
-            // the alert tells the other side why; the first error matters more than one in sending it
+            // the alert tells the other side why; the first error matters more than one in sending
+            // it
             let _ = poll_fn(|cx| stream::poll_send(&mut tls, &mut *write, cx)).await;
             return Err(error.into());
         }

@@ -14,8 +14,8 @@ use crate::stores::Store;
 use crate::x509::certificate::Certificate;
 use crate::x509::signature::{self, SignatureError};
 
-/// The keys of `store` that can be used now, in its order. There is at least one: a store that has grown over the
-/// years may also hold keys that have expired.
+/// The keys of `store` that can be used now, in its order. There is at least one: a store that has
+/// grown over the years may also hold keys that have expired.
 pub(crate) fn certified_keys(
     store: &Store,
     now: UnixTime,
@@ -74,7 +74,8 @@ impl ResolvesClientCert for ClientKeys {
     }
 }
 
-/// `key` with its certificate, followed by those of its issuers. The error continues a sentence about the store.
+/// `key` with its certificate, followed by those of its issuers. The error continues a sentence
+/// about the store.
 fn certified_key(
     key: &PrivateKeyDer<'_>,
     all: &[Certificate<'_>],
@@ -109,7 +110,8 @@ fn certified_key(
     Ok(CertifiedKey::new(chain, signer))
 }
 
-/// The certificate that continues `chain`. A store may hold several of one name, from before and after a renewal.
+/// The certificate that continues `chain`. A store may hold several of one name, from before and
+/// after a renewal.
 fn next_issuer<'a>(
     chain: &[&Certificate<'_>],
     all: &'a [Certificate<'a>],
@@ -133,7 +135,8 @@ fn signer(key: &PrivateKeyDer<'_>, certificate: &Certificate<'_>) -> Option<Arc<
     belongs.then_some(signer)
 }
 
-/// Java stores an ECDSA key without its public point, which ring needs (RFC 5915). ring checks that both match.
+/// Java stores an ECDSA key without its public point, which ring needs (RFC 5915). ring checks that
+/// both match.
 fn with_public_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<PrivateKeyDer<'static>> {
     let sec1 = match key {
         PrivateKeyDer::Pkcs8(key) => der::element(key.secret_pkcs8_der(), 2)?,

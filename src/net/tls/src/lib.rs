@@ -1,10 +1,12 @@
-//! TLS on the connections of the seam, with rustls. Stores, certificates and names work as in Kafka's Java code.
+//! TLS on the connections of the seam, with rustls. Stores, certificates and names work as in
+//! Kafka's Java code.
 //!
-//! - [`TlsAcceptor`], [`TlsConnector`]: turn a connection into an encrypted one. Both are cheap to clone, and both
-//!   notice changed files when they make a connection.
+//! - [`TlsAcceptor`], [`TlsConnector`]: turn a connection into an encrypted one. Both are cheap to
+//!   clone, and both notice changed files when they make a connection.
 //! - [`read_file`]: a small file of the configuration, through the seam.
 //!
-//! The sending half of an encrypted connection buffers: **call `flush` after the last write of a message**.
+//! The sending half of an encrypted connection buffers: **call `flush` after the last write of a
+//! message**.
 
 mod acceptor;
 mod configs;

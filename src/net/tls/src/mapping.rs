@@ -1,5 +1,5 @@
-//! `ssl.principal.mapping.rules`: a list of `RULE:pattern/replacement/[L|U]` and `DEFAULT`. The first rule whose
-//! pattern matches the whole distinguished name gives the user name.
+//! `ssl.principal.mapping.rules`: a list of `RULE:pattern/replacement/[L|U]` and `DEFAULT`. The
+//! first rule whose pattern matches the whole distinguished name gives the user name.
 
 use milena_text::pattern::{Pattern, Replacement, TooMuchWork};
 

@@ -1,5 +1,6 @@
-//! Keeps a side's configuration in step with its settings and files. The files are compared when a connection is
-//! made, so no task or timer is needed. What cannot be used never replaces what works.
+//! Keeps a side's configuration in step with its settings and files. The files are compared when a
+//! connection is made, so no task or timer is needed. What cannot be used never replaces what
+//! works.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The two halves of an encrypted connection. They share the state of rustls only for the length of a call, and each
-//! uses only its own half of the socket, so neither ever waits for the other.
+//! The two halves of an encrypted connection. They share the state of rustls only for the length of
+//! a call, and each uses only its own half of the socket, so neither ever waits for the other.
 //!
 //! The buffers exist only while data flows: an idle connection holds none of them.
 
@@ -12,7 +12,8 @@ use milena_runtime::{BoxFuture, File, ReadHalf, Runtime, Shared, WriteHalf};
 
 use crate::error;
 
-/// The bytes of one system call for sockets and files. Plain and encrypted copies of it fit a core's cache together.
+/// The bytes of one system call for sockets and files. Plain and encrypted copies of it fit a
+/// core's cache together.
 const CHUNK: usize = 128 << 10;
 /// The smallest read from the socket: a whole record.
 const READ_MIN: usize = 17 << 10;
@@ -100,7 +101,8 @@ struct TlsRead {
 }
 
 impl TlsRead {
-    /// Decrypts into `out` until it is full or the bytes run out. Returns whether the other side has closed.
+    /// Decrypts into `out` until it is full or the bytes run out. Returns whether the other side
+    /// has closed.
     fn decrypt(&mut self, out: &mut ReadBuf<'_>) -> bool {
         self.tls.with_now(|tls| {
             while out.remaining() > 0 {
@@ -137,7 +139,8 @@ impl AsyncRead for TlsRead {
                 return Poll::Ready(Err(error::of_stream(failure)));
             }
 
-            // many clients close without close_notify; their messages have lengths, so a cut is noticed above
+            // many clients close without close_notify; their messages have lengths, so a cut is
+            // noticed above
             if ready!(self.incoming.poll_fill(cx, room))? == 0 {
                 return Poll::Ready(Ok(()));
             }
@@ -246,7 +249,8 @@ impl AsyncWrite for TlsWrite {
 }
 
 impl WriteHalf for TlsWrite {
-    /// Cached data is read at once. Otherwise the file waits for the disk off the lane, and this is pending.
+    /// Cached data is read at once. Otherwise the file waits for the disk off the lane, and this is
+    /// pending.
     fn poll_send_file(
         &mut self,
         cx: &mut Context<'_>,
@@ -276,7 +280,8 @@ impl WriteHalf for TlsWrite {
 }
 
 impl Drop for TlsWrite {
-    /// Sends close_notify if the socket takes it at once. OpenSSL reports an error for a close without it.
+    /// Sends close_notify if the socket takes it at once. OpenSSL reports an error for a close
+    /// without it.
     fn drop(&mut self) {
         if !self.is_aborted {
             self.tls.with_now(|tls| tls.send_close_notify());

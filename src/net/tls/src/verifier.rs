@@ -1,4 +1,5 @@
-//! Answers the questions that rustls asks about the other side: trust, host name and proof of the private key.
+//! Answers the questions that rustls asks about the other side: trust, host name and proof of the
+//! private key.
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use crate::x509::certificate::{Certificate, Purpose};
 use crate::x509::names::{self, HostName};
 use crate::x509::trust::{Trust, Verified};
 
-/// The most bytes of names that a server lists as its CAs. Java refuses handshake messages above 32 KiB.
+/// The most bytes of names that a server lists as its CAs. Java refuses handshake messages above 32
+/// KiB.
 const HINTS_MAX: usize = 24 << 10;
 
 /// Checks a server's certificate.
@@ -30,7 +32,8 @@ pub(crate) struct OfServers {
 pub(crate) struct OfClients {
     trust: Trust,
     is_required: bool,
-    /// A Java client shows only a certificate with one of these issuers, or any if the list is empty.
+    /// A Java client shows only a certificate with one of these issuers, or any if the list is
+    /// empty.
     hints: Vec<DistinguishedName>,
 }
 
@@ -147,8 +150,8 @@ impl ClientCertVerifier for OfClients {
     }
 }
 
-/// As in Java, the common name counts only for a certificate without DNS names, and never for an address. Nor does
-/// it count outside the name constraints of the CAs.
+/// As in Java, the common name counts only for a certificate without DNS names, and never for an
+/// address. Nor does it count outside the name constraints of the CAs.
 fn check_host(
     leaf: &Certificate<'_>,
     host: &ServerName<'_>,

@@ -1,5 +1,5 @@
-//! A record batch as a slice of its request frame or file. It is copied only by [`Batch::stamped`], which
-//! must change bytes that the CRC covers.
+//! A record batch as a slice of its request frame or file. It is copied only by [`Batch::stamped`],
+//! which must change bytes that the CRC covers.
 
 use bytes::{Bytes, BytesMut};
 use milena_probe::always;
@@ -9,7 +9,8 @@ use crate::crc::{crc32c, crc32c_of_two};
 use crate::header::CRC_COVERS_FROM;
 use crate::{BatchError, BatchHeader, HEADER_LEN, PREFIX, TimestampType};
 
-/// The bytes that `placed_at` replaces: base offset, length and leader epoch. The CRC does not cover them.
+/// The bytes that `placed_at` replaces: base offset, length and leader epoch. The CRC does not
+/// cover them.
 const PLACE_LEN: usize = 16;
 
 /// A complete batch of format v2. `header` is parsed from the start of `bytes`.
@@ -22,8 +23,8 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Splits the first batch off `bytes`. Returns `None` and leaves `bytes` unchanged if they end before the
-    /// batch does. Does not check the CRC.
+    /// Splits the first batch off `bytes`. Returns `None` and leaves `bytes` unchanged if they end
+    /// before the batch does. Does not check the CRC.
     pub fn split_first(bytes: &mut Bytes) -> Result<Option<Batch>, BatchError> {
         if bytes.len() < HEADER_LEN {
             return Ok(None);
@@ -76,8 +77,8 @@ impl Batch {
         self.bytes.slice(HEADER_LEN..)
     }
 
-    /// The batch as a leader of `epoch` appends it at `base`: new first 16 bytes, and the rest by reference.
-    /// The CRC stays valid.
+    /// The batch as a leader of `epoch` appends it at `base`: new first 16 bytes, and the rest by
+    /// reference. The CRC stays valid.
     pub fn placed_at(&self, base: Offset, epoch: LeaderEpoch) -> [Bytes; 2] {
         always!(base >= Offset::ZERO, "{base:?}");
         let mut place = [0; PLACE_LEN];
@@ -90,8 +91,8 @@ impl Batch {
         ]
     }
 
-    /// The batch with timestamp type `kind` and maximum timestamp `max`. If this changes the header, the
-    /// batch is copied once with a new CRC.
+    /// The batch with timestamp type `kind` and maximum timestamp `max`. If this changes the
+    /// header, the batch is copied once with a new CRC.
     #[must_use]
     pub fn stamped(self, kind: TimestampType, max: Timestamp) -> Batch {
         let unchanged =
@@ -106,8 +107,8 @@ impl Batch {
         Batch::sealed(header, &self.bytes[HEADER_LEN..])
     }
 
-    /// Builds a batch from `header` and a copy of `payload`, and sets length and CRC. The length must fit in
-    /// 31 bits.
+    /// Builds a batch from `header` and a copy of `payload`, and sets length and CRC. The length
+    /// must fit in 31 bits.
     pub(crate) fn sealed(mut header: BatchHeader, payload: &[u8]) -> Batch {
         let length = HEADER_LEN - PREFIX + payload.len();
         header.batch_length = i32::try_from(length).expect("a batch's length fits in 31 bits");

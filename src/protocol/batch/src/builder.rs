@@ -1,6 +1,6 @@
 //! Builds batches of format v2 from records. The bytes are identical to those of Kafka's
-//! MemoryRecordsBuilder, except for the output of compressors. Offsets are contiguous, and the first record's
-//! timestamp is the base timestamp.
+//! MemoryRecordsBuilder, except for the output of compressors. Offsets are contiguous, and the
+//! first record's timestamp is the base timestamp.
 
 use bytes::Bytes;
 use milena_probe::always;

@@ -1,5 +1,5 @@
-//! Compression of record batches, and the contexts that compression and decompression reuse. Levels default
-//! to Kafka's. Decompression, which must be bounded, is in `decompress`.
+//! Compression of record batches, and the contexts that compression and decompression reuse. Levels
+//! default to Kafka's. Decompression, which must be bounded, is in `decompress`.
 
 use std::io::Write;
 
@@ -36,8 +36,8 @@ pub(crate) fn gzip_level(level: Option<i32>) -> flate2::Compression {
     }
 }
 
-/// Converts `compression.lz4.level` to a level of LZ4's high compression. `None` stands for the fast
-/// compressor, which Kafka also uses at its default level.
+/// Converts `compression.lz4.level` to a level of LZ4's high compression. `None` stands for the
+/// fast compressor, which Kafka also uses at its default level.
 pub(crate) fn lz4_high_level(level: Option<i32>) -> Option<i32> {
     level
         .filter(|level| *level != LZ4_LEVEL)
@@ -51,13 +51,13 @@ pub(crate) fn zstd_level(level: Option<i32>) -> i32 {
         .clamp(zstd_safe::min_c_level(), zstd_safe::max_c_level())
 }
 
-/// The largest window for writing is 2 MiB, zstd's own value at Kafka's default level. Without this limit,
-/// level 22 would use a window of 128 MiB and 640 MiB of tables for a single batch of 70 bytes, and every
-/// reader would need the same window.
+/// The largest window for writing is 2 MiB, zstd's own value at Kafka's default level. Without this
+/// limit, level 22 would use a window of 128 MiB and 640 MiB of tables for a single batch of 70
+/// bytes, and every reader would need the same window.
 const ZSTD_WINDOW_LOG: u32 = 21;
 
-/// The largest accepted zstd window, as a power of two. It is the largest that zstd writes, and the limit of
-/// Kafka's reader. Memory is used only for bytes that are really decompressed.
+/// The largest accepted zstd window, as a power of two. It is the largest that zstd writes, and the
+/// limit of Kafka's reader. Memory is used only for bytes that are really decompressed.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
 /// A zstd context that has grown beyond this size is dropped after the batch.
@@ -134,8 +134,8 @@ impl std::fmt::Display for Compression {
     }
 }
 
-/// Reusable compression contexts. Creating a zstd context costs more than compressing a small batch, so code
-/// that handles many batches should keep one of these. It holds no data of a batch.
+/// Reusable compression contexts. Creating a zstd context costs more than compressing a small
+/// batch, so code that handles many batches should keep one of these. It holds no data of a batch.
 #[derive(Default)]
 pub struct Codecs {
     pub(crate) reading: Reading,

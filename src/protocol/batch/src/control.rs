@@ -1,5 +1,5 @@
-//! Control records: their keys, and the markers that end a transaction. KRaft's control records have messages
-//! of `milena-wire` as values, which are plain bytes here.
+//! Control records: their keys, and the markers that end a transaction. KRaft's control records
+//! have messages of `milena-wire` as values, which are plain bytes here.
 
 use crate::{BatchError, Record};
 

@@ -1,4 +1,5 @@
-//! The checksums: CRC-32C (Castagnoli) for batches, CRC-32 (IEEE) for messages of formats v0 and v1.
+//! The checksums: CRC-32C (Castagnoli) for batches, CRC-32 (IEEE) for messages of formats v0 and
+//! v1.
 
 use crc_fast::{CrcAlgorithm, Digest};
 

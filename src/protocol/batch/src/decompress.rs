@@ -1,4 +1,5 @@
-//! Bounded decompression: as a stream for validation, which holds only a small window, or into one buffer.
+//! Bounded decompression: as a stream for validation, which holds only a small window, or into one
+//! buffer.
 
 use std::io::{self, Read};
 
@@ -9,23 +10,23 @@ use crate::compression::{Codecs, Reading};
 use crate::lz4_frame::{self, HeaderChecksum};
 use crate::{BatchError, Compression, gzip, snappy};
 
-/// The maximum decompressed size of a batch's records that Milena reads. Topics cannot accept more, whatever
-/// their `max.decompressed.message.bytes`.
+/// The maximum decompressed size of a batch's records that Milena reads. Topics cannot accept more,
+/// whatever their `max.decompressed.message.bytes`.
 pub const DECOMPRESSED_MAX: usize = 256 * 1024 * 1024;
 
-/// The maximum number of headers in a record. Two bytes of payload become a whole `Header` in memory, and
-/// the headers of a record must not take more memory than a batch may.
+/// The maximum number of headers in a record. Two bytes of payload become a whole `Header` in
+/// memory, and the headers of a record must not take more memory than a batch may.
 pub(crate) const HEADERS_MAX: usize = 4 * 1024 * 1024;
 
 /// The buffer size for decompression.
 pub(crate) const WINDOW: usize = 64 * 1024;
 
-/// The buffer for a whole payload grows in these steps, so that it follows the decompressed bytes and not the
-/// size claimed by a header.
+/// The buffer for a whole payload grows in these steps, so that it follows the decompressed bytes
+/// and not the size claimed by a header.
 const STEP: usize = 64 * 1024;
 
-/// The limits for reading a batch. Readers of produced batches use the default, because a lower limit would
-/// reject batches that were accepted.
+/// The limits for reading a batch. Readers of produced batches use the default, because a lower
+/// limit would reject batches that were accepted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
     /// The maximum decompressed size of a batch's records.
@@ -53,7 +54,8 @@ pub(crate) enum Stream<'a> {
 }
 
 impl<'a> Stream<'a> {
-    /// Opens `payload`, which was compressed with `codec`. `limit` bounds the size of a single block.
+    /// Opens `payload`, which was compressed with `codec`. `limit` bounds the size of a single
+    /// block.
     pub(crate) fn open(
         reading: &'a mut Reading,
         codec: Compression,
@@ -78,8 +80,9 @@ impl<'a> Stream<'a> {
         })
     }
 
-    /// What is unusual about a completely read payload. No producer writes such payloads and not every client
-    /// can read them, because the readers of each codec differ in how they treat data after the first frame.
+    /// What is unusual about a completely read payload. No producer writes such payloads and not
+    /// every client can read them, because the readers of each codec differ in how they treat data
+    /// after the first frame.
     pub(crate) fn oddity(&self) -> Option<&'static str> {
         match self {
             Stream::Plain(_) => None,

@@ -187,8 +187,8 @@ impl BatchError {
         }
     }
 
-    /// The rejected records for `record_errors` of a Produce response (KIP-467). Empty if the batch as a
-    /// whole was rejected.
+    /// The rejected records for `record_errors` of a Produce response (KIP-467). Empty if the batch
+    /// as a whole was rejected.
     pub fn record_faults(&self) -> &[RecordFault] {
         match self {
             BatchError::Records(refused) => &refused.faults,
@@ -197,7 +197,8 @@ impl BatchError {
     }
 }
 
-/// The maximum number of rejected records that are listed. The response only says that there are more.
+/// The maximum number of rejected records that are listed. The response only says that there are
+/// more.
 pub const RECORD_FAULTS_MAX: usize = 100;
 
 /// A rejected record.

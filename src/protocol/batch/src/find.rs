@@ -1,6 +1,6 @@
-//! Finds a record by timestamp and offset without storing the records. A compressed v2 batch is decompressed
-//! in small windows. A few kilobytes can take half a second to decompress, so callers must not hold a lock
-//! that others wait for.
+//! Finds a record by timestamp and offset without storing the records. A compressed v2 batch is
+//! decompressed in small windows. A few kilobytes can take half a second to decompress, so callers
+//! must not hold a lock that others wait for.
 
 use milena_types::{Offset, Timestamp};
 
@@ -9,8 +9,8 @@ use crate::validate::timestamp_of;
 use crate::walk::{Closeness, InPlace, OUTSIDE, Source, Streamed, skim};
 use crate::{Batch, BatchError, Codecs, Compression, HEADER_LEN, Limits, Record, StoredBatch};
 
-/// Timestamp and offset of the first record in `batch` that matches. A batch of an old format is decompressed
-/// as a whole.
+/// Timestamp and offset of the first record in `batch` that matches. A batch of an old format is
+/// decompressed as a whole.
 pub fn find_record(
     batch: &StoredBatch,
     limits: &Limits,

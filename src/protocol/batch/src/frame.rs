@@ -1,5 +1,5 @@
-//! Finds the end of the next batch in bytes from a client, for every format. It applies the checks of Kafka's
-//! request reader in the same order, and reads nothing after the magic byte.
+//! Finds the end of the next batch in bytes from a client, for every format. It applies the checks
+//! of Kafka's request reader in the same order, and reads nothing after the magic byte.
 
 use milena_probe::always;
 
@@ -12,12 +12,13 @@ use crate::{BatchError, MAGIC, PREFIX};
 pub struct Frame {
     /// The format: 0, 1 or 2.
     pub magic: i8,
-    /// The size of the whole batch, including offset and length. Never more than the available bytes.
+    /// The size of the whole batch, including offset and length. Never more than the available
+    /// bytes.
     pub len: usize,
 }
 
-/// Finds the first batch in `bytes`. Returns `None` if it is incomplete; Kafka ignores such a rest of a
-/// request. Fails if the available bytes cannot be the start of a batch.
+/// Finds the first batch in `bytes`. Returns `None` if it is incomplete; Kafka ignores such a rest
+/// of a request. Fails if the available bytes cannot be the start of a batch.
 pub fn next_frame(bytes: &[u8]) -> Result<Option<Frame>, BatchError> {
     let Some(prefix) = bytes.first_chunk::<PREFIX>() else {
         return Ok(None);
@@ -87,7 +88,8 @@ mod tests {
             // truncated
             (1000, 2, 1011, Ok(None)),
             (1000, 0, 17, Ok(None)),
-            // complete, with or without more bytes; a v2 batch may still be too short for its header
+            // complete, with or without more bytes; a v2 batch may still be too short for its
+            // header
             (14, 0, 26, whole(0, 26)),
             (14, 2, 26, whole(2, 26)),
             (1000, 1, 1012, whole(1, 1012)),

@@ -1,5 +1,5 @@
-//! Reads a sequence of gzip members as java.util.zip does: unknown flags and data after the last member are
-//! ignored. Checksums and lengths are always checked.
+//! Reads a sequence of gzip members as java.util.zip does: unknown flags and data after the last
+//! member are ignored. Checksums and lengths are always checked.
 
 use std::io::{self, Read};
 
@@ -23,8 +23,8 @@ pub(crate) struct Reader<'a> {
     member: DeflateDecoder<&'a [u8]>,
     crc: Crc,
     is_over: bool,
-    /// What other readers reject: librdkafka's reader fails on reserved flags and stops after the first
-    /// member, and those of Go and Python fail on trailing data.
+    /// What other readers reject: librdkafka's reader fails on reserved flags and stops after the
+    /// first member, and those of Go and Python fail on trailing data.
     oddity: Option<&'static str>,
 }
 

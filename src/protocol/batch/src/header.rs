@@ -1,5 +1,5 @@
-//! The 61-byte header of a batch of format v2. A parsed header has valid ranges for offsets, lengths and
-//! sequences.
+//! The 61-byte header of a batch of format v2. A parsed header has valid ranges for offsets,
+//! lengths and sequences.
 
 use milena_types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
@@ -16,8 +16,8 @@ pub const MAGIC: i8 = 2;
 pub(crate) const MAGIC_AT: usize = 16;
 /// The position of the CRC.
 pub(crate) const CRC_AT: usize = 17;
-/// The start of the bytes that the CRC covers. Base offset, length, leader epoch, magic and the CRC itself
-/// are before it, so assigning offsets does not change the CRC.
+/// The start of the bytes that the CRC covers. Base offset, length, leader epoch, magic and the CRC
+/// itself are before it, so assigning offsets does not change the CRC.
 pub(crate) const CRC_COVERS_FROM: usize = 21;
 /// The smallest length field: a batch without records.
 const LENGTH_MIN: i32 = (HEADER_LEN - PREFIX) as i32;
@@ -132,8 +132,8 @@ pub struct BatchHeader {
     pub crc: u32,
     /// The flags.
     pub attributes: Attributes,
-    /// The offset of the last record minus `base_offset`. Compaction does not change it, even if it removes
-    /// that record.
+    /// The offset of the last record minus `base_offset`. Compaction does not change it, even if it
+    /// removes that record.
     pub last_offset_delta: i32,
     /// The base of the timestamp deltas.
     pub base_timestamp: Timestamp,
@@ -216,7 +216,8 @@ impl BatchHeader {
         PREFIX + usize::try_from(self.batch_length).expect("a parsed length is positive")
     }
 
-    /// The time after which the batch's tombstones or markers may be removed (KIP-534). Compaction sets it.
+    /// The time after which the batch's tombstones or markers may be removed (KIP-534). Compaction
+    /// sets it.
     pub fn delete_horizon(&self) -> Option<Timestamp> {
         self.attributes
             .has_delete_horizon()

@@ -1,6 +1,6 @@
-//! Reads messages of formats v0 and v1 from old segments; Milena never writes them. A compressed message is a
-//! wrapper whose value contains the messages. In v0 the inner offsets are absolute. In v1 they are relative,
-//! and the wrapper has the offset of the last message (KIP-31).
+//! Reads messages of formats v0 and v1 from old segments; Milena never writes them. A compressed
+//! message is a wrapper whose value contains the messages. In v0 the inner offsets are absolute. In
+//! v1 they are relative, and the wrapper has the offset of the last message (KIP-31).
 
 use bytes::{Buf, Bytes};
 use milena_probe::always;
@@ -25,9 +25,9 @@ pub(crate) const MESSAGE_LEN_MIN: i32 = SIZE_MIN as i32;
 /// The smallest batch of any format: a v0 message without key and value.
 pub const STORED_LEN_MIN: usize = PREFIX + SIZE_MIN;
 
-/// Parses the header at the start of `bytes`, for any format. Messages of formats v0 and v1 have no leader
-/// epoch, producer or record count. For a wrapper only the last offset is known without decompression, and it
-/// is also returned as the first. Fields are not checked against the content.
+/// Parses the header at the start of `bytes`, for any format. Messages of formats v0 and v1 have no
+/// leader epoch, producer or record count. For a wrapper only the last offset is known without
+/// decompression, and it is also returned as the first. Fields are not checked against the content.
 pub fn parse_stored_header(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     let Some(0 | 1) = bytes.get(MAGIC_AT) else {
         return BatchHeader::parse(bytes);
@@ -91,8 +91,8 @@ pub enum StoredBatch {
 }
 
 impl StoredBatch {
-    /// Splits the first batch of any format off `bytes`. Returns `None` and leaves `bytes` unchanged if they
-    /// end before the batch does. Does not check the CRC.
+    /// Splits the first batch of any format off `bytes`. Returns `None` and leaves `bytes`
+    /// unchanged if they end before the batch does. Does not check the CRC.
     pub fn split_first(bytes: &mut Bytes) -> Result<Option<StoredBatch>, BatchError> {
         match bytes.get(MAGIC_AT) {
             None => Ok(None),
@@ -109,8 +109,8 @@ impl StoredBatch {
         }
     }
 
-    /// The offset of the first record. For a wrapper this decompresses the messages within `limits` and
-    /// checks all of them.
+    /// The offset of the first record. For a wrapper this decompresses the messages within `limits`
+    /// and checks all of them.
     pub fn first_offset(&self, limits: &Limits) -> Result<Offset, BatchError> {
         let batch = match self {
             StoredBatch::V2(batch) => return Ok(batch.header.base_offset),
@@ -148,8 +148,8 @@ pub struct LegacyBatch {
 }
 
 impl LegacyBatch {
-    /// Splits the first message off `bytes`. Returns `None` and leaves `bytes` unchanged if they end before
-    /// the message does. Does not check the CRC.
+    /// Splits the first message off `bytes`. Returns `None` and leaves `bytes` unchanged if they
+    /// end before the message does. Does not check the CRC.
     pub fn split_first(bytes: &mut Bytes) -> Result<Option<LegacyBatch>, BatchError> {
         match bytes.get(MAGIC_AT) {
             None => return Ok(None),
@@ -215,7 +215,8 @@ impl LegacyBatch {
         let value = value.ok_or(BatchError::Legacy("the wrapper has no value"))?;
         let limit = limits.max_decompressed_bytes;
         let payload = match codec {
-            // v0 producers computed the checksum of the frame header over the wrong bytes (KAFKA-3160)
+            // v0 producers computed the checksum of the frame header over the wrong bytes
+            // (KAFKA-3160)
             Compression::Lz4 if self.magic == 0 => decompress_lz4_of_v0(&value, limit)?,
             _ => Codecs::new().decompress(codec, value, limits)?,
         };

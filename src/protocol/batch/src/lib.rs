@@ -1,19 +1,21 @@
-//! Record batches of format v2 (KIP-98), written and checked exactly as Kafka does. Formats v0 and v1 can be
-//! read from old segments and are never written.
+//! Record batches of format v2 (KIP-98), written and checked exactly as Kafka does. Formats v0 and
+//! v1 can be read from old segments and are never written.
 //!
-//! No input makes this crate panic or allocate more than the given limits. Uncompressed records are read in
-//! place and never copied. Kafka's own classes can read all output. The crate does no I/O, reads no clock and
-//! knows no partition state: it checks the range of sequences, and the code that has the producer's history
-//! checks their order.
+//! No input makes this crate panic or allocate more than the given limits. Uncompressed records are
+//! read in place and never copied. Kafka's own classes can read all output. The crate does no I/O,
+//! reads no clock and knows no partition state: it checks the range of sequences, and the code that
+//! has the producer's history checks their order.
 //!
 //! - [`BatchHeader`] and [`Batch`]: a batch as a slice of its bytes.
 //! - [`next_frame`]: finds the end of a batch in a request.
-//! - [`validate_produce`] and [`Validator`]: the checks of a leader before it appends a client's batch.
+//! - [`validate_produce`] and [`Validator`]: the checks of a leader before it appends a client's
+//!   batch.
 //! - [`Records`]: the records in a batch, decompressed within [`Limits`].
 //! - [`BatchBuilder`]: builds batches, including control batches.
 //! - [`Batch::retaining`] and [`Batch::emptied`]: the remains of a batch after compaction.
 //! - [`LegacyBatch`] and [`StoredBatch`]: the older formats in segments.
-//! - [`Compression`] and [`Codecs`]: gzip, snappy, lz4 and zstd, with bounded memory and reusable contexts.
+//! - [`Compression`] and [`Codecs`]: gzip, snappy, lz4 and zstd, with bounded memory and reusable
+//!   contexts.
 
 mod batch;
 mod builder;

@@ -1,7 +1,8 @@
-//! Reads LZ4 frames block by block, with the rules of Kafka's readers: only independent blocks are allowed,
-//! the end mark is required, data after it is ignored, and so are the size and checksum of the content.
-//! Deviations that other readers reject are reported, so that such frames do not get into a log. At most one
-//! block is held in memory, and never more of it than its compressed bytes can expand to.
+//! Reads LZ4 frames block by block, with the rules of Kafka's readers: only independent blocks are
+//! allowed, the end mark is required, data after it is ignored, and so are the size and checksum of
+//! the content. Deviations that other readers reject are reported, so that such frames do not get
+//! into a log. At most one block is held in memory, and never more of it than its compressed bytes
+//! can expand to.
 
 use std::hash::Hasher;
 use std::io;
@@ -100,8 +101,8 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// What is unusual about a completely read frame. librdkafka's reader fails on a wrong size or checksum
-    /// of the content, and on data after the frame.
+    /// What is unusual about a completely read frame. librdkafka's reader fails on a wrong size or
+    /// checksum of the content, and on data after the frame.
     pub(crate) fn oddity(&self) -> Option<&'static str> {
         always!(self.is_over);
         self.oddity
@@ -176,7 +177,8 @@ impl<'a> Reader<'a> {
         Ok(true)
     }
 
-    /// Resizes `block` to `len`. A buffer that is too small is freed first, so that there are never two.
+    /// Resizes `block` to `len`. A buffer that is too small is freed first, so that there are never
+    /// two.
     fn resize_block(&mut self, len: usize) {
         if self.block.capacity() < len {
             self.block = Vec::new();

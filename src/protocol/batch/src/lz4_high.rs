@@ -1,5 +1,6 @@
-//! Writes LZ4 frames with high compression, for `compression.lz4.level`. The crate that writes the other
-//! frames has only the fast compressor. Like Java, this uses independent blocks of 64 KiB without checksums.
+//! Writes LZ4 frames with high compression, for `compression.lz4.level`. The crate that writes the
+//! other frames has only the fast compressor. Like Java, this uses independent blocks of 64 KiB
+//! without checksums.
 
 use std::io::{self, Write};
 

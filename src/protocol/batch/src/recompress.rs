@@ -1,6 +1,6 @@
-//! Converts a batch to the codec of its topic (`compression.type`), as Kafka's LogValidator does. Records,
-//! offsets, timestamps, producer fields and flags stay the same. It works in small windows and stops when the
-//! output exceeds the maximum batch size.
+//! Converts a batch to the codec of its topic (`compression.type`), as Kafka's LogValidator does.
+//! Records, offsets, timestamps, producer fields and flags stay the same. It works in small windows
+//! and stops when the output exceeds the maximum batch size.
 
 use std::io::{self, Write};
 
@@ -19,8 +19,9 @@ use crate::{Batch, BatchError, BatchHeader, Compression, HEADER_LEN, lz4_high, s
 pub struct StoredAs {
     /// The codec.
     pub codec: Compression,
-    /// The compression level: `compression.gzip.level` (-1, or 1 to 9), `compression.zstd.level` (-131072 to
-    /// 22) or `compression.lz4.level` (1 to 17). `None` is Kafka's default. Snappy has no levels.
+    /// The compression level: `compression.gzip.level` (-1, or 1 to 9), `compression.zstd.level`
+    /// (-131072 to 22) or `compression.lz4.level` (1 to 17). `None` is Kafka's default. Snappy has
+    /// no levels.
     pub level: Option<i32>,
 }
 
@@ -119,10 +120,10 @@ impl<'a> Sink<'a> {
     }
 }
 
-/// Converts `batch` to the codec of `target`. The batch must be validated, and `size` is the decompressed
-/// size of its records. A batch that already has the codec is returned unchanged, whatever its level.
-/// `window` is scratch space. Fails if the result exceeds `max_bytes`. The caller must call
-/// `codecs.settle()`, also after an error.
+/// Converts `batch` to the codec of `target`. The batch must be validated, and `size` is the
+/// decompressed size of its records. A batch that already has the codec is returned unchanged,
+/// whatever its level. `window` is scratch space. Fails if the result exceeds `max_bytes`. The
+/// caller must call `codecs.settle()`, also after an error.
 pub(crate) fn recompress(
     codecs: &mut Codecs,
     window: &mut Vec<u8>,

@@ -1,5 +1,5 @@
-//! Decodes the records of a batch. Keys, values and headers are slices of the batch or of one decompressed
-//! buffer.
+//! Decodes the records of a batch. Keys, values and headers are slices of the batch or of one
+//! decompressed buffer.
 
 use bytes::Bytes;
 use milena_types::{Offset, Timestamp};
@@ -44,15 +44,15 @@ pub struct Records {
     at: usize,
     index: i32,
     batch: crate::BatchHeader,
-    /// The maximum number of headers in a record, because two bytes of payload become a whole [`Header`] in
-    /// memory.
+    /// The maximum number of headers in a record, because two bytes of payload become a whole
+    /// [`Header`] in memory.
     headers_max: usize,
     done: bool,
 }
 
 impl Batch {
-    /// The records, decompressed within `limits` if needed. Keys and values are slices of the batch or of one
-    /// decompressed buffer.
+    /// The records, decompressed within `limits` if needed. Keys and values are slices of the batch
+    /// or of one decompressed buffer.
     pub fn records(&self, limits: &Limits) -> Result<Records, BatchError> {
         Records::of(self, limits)
     }

@@ -1,6 +1,6 @@
-//! The remains of a batch after compaction. Offsets, producer fields, leader epoch, codec and flags are kept.
-//! The batch also keeps its last offset, because a producer's last sequence is computed from it (KAFKA-5032).
-//! Remaining records never change.
+//! The remains of a batch after compaction. Offsets, producer fields, leader epoch, codec and flags
+//! are kept. The batch also keeps its last offset, because a producer's last sequence is computed
+//! from it (KAFKA-5032). Remaining records never change.
 
 use milena_probe::{always, reachable};
 use milena_types::Timestamp;
@@ -9,13 +9,14 @@ use crate::compression::Codecs;
 use crate::{Batch, BatchHeader, Compression, Limits, Record, TimestampType, builder};
 
 impl Batch {
-    /// The batch with only the records `kept`, in order and at least one. If the batch has no delete horizon,
-    /// it gets `horizon` (KIP-534). The result may be larger than the batch if it compresses worse.
+    /// The batch with only the records `kept`, in order and at least one. If the batch has no
+    /// delete horizon, it gets `horizon` (KIP-534). The result may be larger than the batch if it
+    /// compresses worse.
     ///
-    /// Timestamps are encoded relative to the first remaining record or the horizon, and larger differences
-    /// take more bytes. If the records would exceed `limits`, the old base timestamp is kept and the batch
-    /// gets no horizon, so its tombstones stay. Keeping the whole batch instead would be wrong: an old value
-    /// would reappear once the tombstone that follows it is removed.
+    /// Timestamps are encoded relative to the first remaining record or the horizon, and larger
+    /// differences take more bytes. If the records would exceed `limits`, the old base timestamp is
+    /// kept and the batch gets no horizon, so its tombstones stay. Keeping the whole batch instead
+    /// would be wrong: an old value would reappear once the tombstone that follows it is removed.
     #[must_use]
     pub fn retaining(
         &self,

@@ -1,11 +1,11 @@
-//! Snappy in the two forms that Kafka clients write. Java uses xerial's framing: a 16-byte header, then
-//! chunks with a 4-byte length. librdkafka and others write raw snappy. The first bytes tell which one it is.
-//! Memory is only allocated for sizes that the compressed bytes can expand to.
+//! Snappy in the two forms that Kafka clients write. Java uses xerial's framing: a 16-byte header,
+//! then chunks with a 4-byte length. librdkafka and others write raw snappy. The first bytes tell
+//! which one it is. Memory is only allocated for sizes that the compressed bytes can expand to.
 
 use std::io;
 
-/// The start of xerial's framing. A raw stream cannot start like this: these bytes would mean a length of
-/// 10,626, followed by a copy from before the start of the output.
+/// The start of xerial's framing. A raw stream cannot start like this: these bytes would mean a
+/// length of 10,626, followed by a copy from before the start of the output.
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// Magic, version and oldest compatible version, as snappy-java writes them.
 pub(crate) const HEADER: [u8; 16] = [
@@ -67,8 +67,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// What is unusual about the data read so far. The readers of librdkafka and Go expect one header, and
-    /// then only chunks.
+    /// What is unusual about the data read so far. The readers of librdkafka and Go expect one
+    /// header, and then only chunks.
     pub(crate) fn oddity(&self) -> Option<&'static str> {
         self.oddity
     }

@@ -1,18 +1,19 @@
-//! The checks of a leader before it appends a client's batch. They follow Kafka's ProduceRequest, UnifiedLog
-//! and LogValidator for Produce version 3 and newer, in the same order, so that a batch with two errors gets
-//! the same error code. Partition state and producer history are checked elsewhere.
+//! The checks of a leader before it appends a client's batch. They follow Kafka's ProduceRequest,
+//! UnifiedLog and LogValidator for Produce version 3 and newer, in the same order, so that a batch
+//! with two errors gets the same error code. Partition state and producer history are checked
+//! elsewhere.
 //!
-//! Milena is stricter in some points, so that the log never contains batches that are ambiguous or that some
-//! clients cannot read:
-//! - Offset deltas must be 0, 1, 2… (Kafka rewrites such batches if they are compressed, and stores them
-//!   otherwise.)
+//! Milena is stricter in some points, so that the log never contains batches that are ambiguous or
+//! that some clients cannot read:
+//! - Offset deltas must be 0, 1, 2… (Kafka rewrites such batches if they are compressed, and stores
+//!   them otherwise.)
 //! - Transactional batches need a producer id, and idempotent ones an epoch.
 //! - The sizes of compressed records must match their fields.
-//! - Lengths below -1, numbers with too many bits, and payloads with data after the codec's output are
-//!   rejected. Java accepts them, but other clients stop there or silently lose records.
+//! - Lengths below -1, numbers with too many bits, and payloads with data after the codec's output
+//!   are rejected. Java accepts them, but other clients stop there or silently lose records.
 //!
-//! These checks run last, so that a batch that Kafka rejects too gets Kafka's error. The decompression limit
-//! applies to all records of a batch together.
+//! These checks run last, so that a batch that Kafka rejects too gets Kafka's error. The
+//! decompression limit applies to all records of a batch together.
 
 use bytes::Bytes;
 use milena_probe::{always, sometimes};
@@ -33,8 +34,8 @@ use crate::{
 pub struct ProduceRules {
     /// The topic's `max.message.bytes`: the largest batch, including the header.
     pub max_message_bytes: usize,
-    /// The maximum decompressed size of a batch's records: the topic's `max.decompressed.message.bytes`, at
-    /// most [`DECOMPRESSED_MAX`].
+    /// The maximum decompressed size of a batch's records: the topic's
+    /// `max.decompressed.message.bytes`, at most [`DECOMPRESSED_MAX`].
     pub max_decompressed_bytes: usize,
     /// The topic's `message.timestamp.type`.
     pub timestamp_type: TimestampType,
@@ -46,7 +47,8 @@ pub struct ProduceRules {
     pub compacted: bool,
     /// Whether zstd is allowed: Produce version 7 or newer (KIP-110).
     pub allow_zstd: bool,
-    /// The topic's `compression.type` and level. `None` stands for `producer`: batches keep their codec.
+    /// The topic's `compression.type` and level. `None` stands for `producer`: batches keep their
+    /// codec.
     pub stored_as: Option<StoredAs>,
     /// The current time of the broker.
     pub now: Timestamp,
@@ -78,19 +80,19 @@ pub struct Validator {
 }
 
 impl Validator {
-    /// Creates a validator. It allocates memory for the first compressed batch: 64 KiB, and contexts of at
-    /// most 4 MiB each for reading and writing. During validation the codec needs more: for zstd the filled
-    /// part of its window, 2 MiB at zstd's default level and at most 128 MiB; for LZ4 a block of at most 4
-    /// MiB; for snappy a chunk. Raw snappy is a single chunk: up to 22 times the compressed size, but at most
-    /// the decompression limit.
+    /// Creates a validator. It allocates memory for the first compressed batch: 64 KiB, and
+    /// contexts of at most 4 MiB each for reading and writing. During validation the codec needs
+    /// more: for zstd the filled part of its window, 2 MiB at zstd's default level and at most 128
+    /// MiB; for LZ4 a block of at most 4 MiB; for snappy a chunk. Raw snappy is a single chunk: up
+    /// to 22 times the compressed size, but at most the decompression limit.
     pub fn new() -> Validator {
         Validator::default()
     }
 
-    /// Checks whether `records`, the part of a produce request for one partition, may be appended. Returns
-    /// the single batch that it contains. The batch is copied with a new header only if the topic uses append
-    /// times or the largest timestamp is wrong, and compressed again only if the topic uses another codec. As
-    /// in Kafka, an incomplete batch after it is dropped.
+    /// Checks whether `records`, the part of a produce request for one partition, may be appended.
+    /// Returns the single batch that it contains. The batch is copied with a new header only if the
+    /// topic uses append times or the largest timestamp is wrong, and compressed again only if the
+    /// topic uses another codec. As in Kafka, an incomplete batch after it is dropped.
     pub fn validate(
         &mut self,
         records: Bytes,
@@ -136,7 +138,8 @@ impl Validator {
         Ok(vec![batch])
     }
 
-    /// Checks the records. Returns their largest timestamp and the first deviation that Kafka would accept.
+    /// Checks the records. Returns their largest timestamp and the first deviation that Kafka would
+    /// accept.
     fn check_records(
         &mut self,
         batch: &Batch,
@@ -185,8 +188,8 @@ impl Validator {
         verdict
     }
 
-    /// How many bytes the last validation decompressed, in steps of 64 KiB if it failed. This measures the
-    /// cost, whatever the result.
+    /// How many bytes the last validation decompressed, in steps of 64 KiB if it failed. This
+    /// measures the cost, whatever the result.
     pub fn inflated(&self) -> u64 {
         self.inflated
     }
@@ -197,13 +200,14 @@ pub fn validate_produce(records: Bytes, rules: &ProduceRules) -> Result<Vec<Batc
     Validator::new().validate(records, rules)
 }
 
-/// The checks that need no access to the log: `records` must be one batch with a format and codec that the
-/// request version allows.
+/// The checks that need no access to the log: `records` must be one batch with a format and codec
+/// that the request version allows.
 pub fn check_form(records: Bytes, rules: &ProduceRules) -> Result<(), BatchError> {
     single_batch(records, rules).map(drop)
 }
 
-/// The single batch of format v2 that a request contains per partition since Produce version 3 (KIP-98).
+/// The single batch of format v2 that a request contains per partition since Produce version 3
+/// (KIP-98).
 fn single_batch(mut records: Bytes, rules: &ProduceRules) -> Result<Bytes, BatchError> {
     let frame = next_frame(&records)?.ok_or(BatchError::NoBatch)?;
     if frame.magic != MAGIC {
@@ -313,12 +317,13 @@ fn producer_fault(header: &BatchHeader, reason: &'static str) -> BatchError {
     }
 }
 
-/// The largest timestamp of a batch's records, and the first deviation that Kafka accepts but other readers
-/// do not.
+/// The largest timestamp of a batch's records, and the first deviation that Kafka accepts but other
+/// readers do not.
 type Checked = (Timestamp, Option<BatchError>);
 
-/// Checks as many records as the header claims. A malformed record fails at once. Records that the topic
-/// rejects are collected, because a single invalid timestamp decides the error code for all of them.
+/// Checks as many records as the header claims. A malformed record fails at once. Records that the
+/// topic rejects are collected, because a single invalid timestamp decides the error code for all
+/// of them.
 fn check_each<S: Source>(
     source: &mut S,
     closeness: Closeness,
@@ -379,8 +384,8 @@ pub(crate) fn timestamp_of(record: &Skimmed, header: &BatchHeader) -> Timestamp 
     }
 }
 
-/// Why the topic rejects a valid record. Timestamps from the producer must be close to the broker's clock
-/// (KIP-937). The arithmetic wraps like Kafka's.
+/// Why the topic rejects a valid record. Timestamps from the producer must be close to the broker's
+/// clock (KIP-937). The arithmetic wraps like Kafka's.
 #[inline]
 fn rejection(
     record: &Skimmed,

@@ -1,5 +1,5 @@
-//! Variable-length integers in records: zigzag encoding, at most 5 bytes for 32 bits and 10 bytes for 64.
-//! Protocol messages use the unsigned variant, which is not here.
+//! Variable-length integers in records: zigzag encoding, at most 5 bytes for 32 bits and 10 bytes
+//! for 64. Protocol messages use the unsigned variant, which is not here.
 
 /// Appends `value`.
 pub(crate) fn put_i32(out: &mut Vec<u8>, value: i32) {
@@ -21,8 +21,8 @@ pub(crate) fn len_i64(value: i64) -> usize {
     len_u64(zigzag_i64(value))
 }
 
-/// Reads a 32-bit number from the bytes that `next` returns; `None` if it has more than 5 bytes. Bits above
-/// the 32nd are dropped, as in Kafka's reader, and collected in `spare`.
+/// Reads a 32-bit number from the bytes that `next` returns; `None` if it has more than 5 bytes.
+/// Bits above the 32nd are dropped, as in Kafka's reader, and collected in `spare`.
 #[inline]
 pub(crate) fn get_i32<E>(
     mut next: impl FnMut() -> Result<u8, E>,

@@ -1,11 +1,11 @@
-//! Reads the parts of a record that validation needs, in place or from a decompression stream, without
-//! allocating per record.
+//! Reads the parts of a record that validation needs, in place or from a decompression stream,
+//! without allocating per record.
 
 use crate::decompress::{HEADERS_MAX, Stream, read_full};
 use crate::{BatchError, Compression, varint};
 
-/// A source of record bytes. Its return values fit in registers, because this is the inner loop of every
-/// produce request.
+/// A source of record bytes. Its return values fit in registers, because this is the inner loop of
+/// every produce request.
 pub(crate) trait Source {
     /// The next byte; `None` at the end, or if decompression failed.
     fn byte(&mut self) -> Option<u8>;
@@ -37,10 +37,11 @@ pub(crate) struct Skimmed {
 /// How strictly Kafka reads the records of a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Closeness {
-    /// Each record must match its size. Applies to uncompressed batches and those that are compressed again.
+    /// Each record must match its size. Applies to uncompressed batches and those that are
+    /// compressed again.
     Whole,
-    /// The fields are read one after the other, and wrong sizes are ignored. Applies to compressed batches
-    /// that keep their codec.
+    /// The fields are read one after the other, and wrong sizes are ignored. Applies to compressed
+    /// batches that keep their codec.
     Parts,
 }
 
@@ -132,7 +133,8 @@ impl Oddities {
     }
 }
 
-/// Skips a length and its field, which should end before `end`. Returns whether the field is not null.
+/// Skips a length and its field, which should end before `end`. Returns whether the field is not
+/// null.
 #[inline]
 fn skip_part<S: Source>(source: &mut S, end: u64, odd: &mut Oddities) -> Result<bool, Fault> {
     let length = read_number(source, odd)?;
@@ -246,7 +248,8 @@ impl<'a> Streamed<'a> {
         })
     }
 
-    /// How many bytes were decompressed. After a failure this counts a whole window for the last step.
+    /// How many bytes were decompressed. After a failure this counts a whole window for the last
+    /// step.
     pub(crate) fn inflated(&self) -> u64 {
         self.inflated
     }

@@ -1,11 +1,11 @@
-//! Checks the memory that malicious batches can use. Rejecting 32 kB that expand to 1 GiB must take at most 1
-//! MiB, plus the window that the codec needs (2 MiB at zstd's default level), which every reader has to hold,
-//! Kafka too. The worst cases of the other codecs are a filled zstd window of 128 MiB, an LZ4 block of 4 MiB,
-//! and a raw snappy stream that expands to 22 times its size.
+//! Checks the memory that malicious batches can use. Rejecting 32 kB that expand to 1 GiB must take
+//! at most 1 MiB, plus the window that the codec needs (2 MiB at zstd's default level), which every
+//! reader has to hold, Kafka too. The worst cases of the other codecs are a filled zstd window of
+//! 128 MiB, an LZ4 block of 4 MiB, and a raw snappy stream that expands to 22 times its size.
 //!
-//! The memory of zstd is allocated by C code, which no Rust allocator can count. So this uses the kernel's
-//! peak value for the process, and this is a program of its own with only one test, because others would
-//! change that value.
+//! The memory of zstd is allocated by C code, which no Rust allocator can count. So this uses the
+//! kernel's peak value for the process, and this is a program of its own with only one test,
+//! because others would change that value.
 #![cfg(target_os = "linux")]
 #![allow(
     clippy::disallowed_methods,
@@ -40,15 +40,16 @@ fn varint(value: usize) -> Vec<u8> {
     bytes
 }
 
-/// A valid record with `mebibytes` MiB of zeroes as its value, compressed with a window of 2^`window_log`.
+/// A valid record with `mebibytes` MiB of zeroes as its value, compressed with a window of
+/// 2^`window_log`.
 fn bomb(mebibytes: usize, window_log: u32) -> Bytes {
     let len = mebibytes * MIB;
     let mut payload = Vec::new();
     let mut encoder = zstd::stream::write::Encoder::new(&mut payload, 3).unwrap();
     encoder.window_log(window_log).unwrap();
 
-    // attributes, timestamp delta, offset delta, null key and value length; the number of headers follows the
-    // value
+    // attributes, timestamp delta, offset delta, null key and value length; the number of headers
+    // follows the value
     let head = [&[0, 0, 0, 1][..], &varint(len)].concat();
     encoder.write_all(&varint(head.len() + len + 1)).unwrap();
     encoder.write_all(&head).unwrap();
@@ -118,9 +119,9 @@ fn peak_memory<T>(work: impl FnOnce() -> T) -> (T, usize) {
     (result, peak)
 }
 
-/// Makes malloc return freed memory to the kernel at once, so that earlier work does not change the result.
-/// This needs environment variables, so the test runs again in a new process. Returns false if that has
-/// happened.
+/// Makes malloc return freed memory to the kernel at once, so that earlier work does not change the
+/// result. This needs environment variables, so the test runs again in a new process. Returns false
+/// if that has happened.
 fn is_exact(test: &str) -> bool {
     const EXACT: [(&str, &str); 2] = [
         ("MALLOC_MMAP_THRESHOLD_", "16384"),
@@ -158,8 +159,8 @@ fn check_that_a_filled_window_is_freed() {
     let kept = status("VmRSS:").saturating_sub(before);
     assert!(kept <= MIB, "a validator keeps {kept} bytes of a window");
 
-    // The window is filled again when the batch is recompressed. That fails here, because snappy compresses
-    // zeroes badly.
+    // The window is filled again when the batch is recompressed. That fails here, because snappy
+    // compresses zeroes badly.
     let stored_as = Some(StoredAs::codec(Compression::Snappy));
     let rules = ProduceRules {
         stored_as,
@@ -217,7 +218,8 @@ fn rejecting_a_decompression_bomb_takes_little_memory() {
             .is_ok()
     );
 
-    // A window of 256 KiB needs buffers of half a mebibyte, and the kernel's page count is not exact.
+    // A window of 256 KiB needs buffers of half a mebibyte, and the kernel's page count is not
+    // exact.
     let narrow = bomb(1023, 18);
     assert!(narrow.len() < 34 * 1024, "{} bytes", narrow.len());
     let rules = ProduceRules {

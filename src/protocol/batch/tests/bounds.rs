@@ -1,6 +1,6 @@
-//! No input may cause a panic or use more memory than the limits allow. A counting allocator measures the
-//! memory of this thread (`bomb.rs` measures that of C code). The input is mutated batches with a corrected
-//! CRC, so that the mutations reach the records, and random valid batches.
+//! No input may cause a panic or use more memory than the limits allow. A counting allocator
+//! measures the memory of this thread (`bomb.rs` measures that of C code). The input is mutated
+//! batches with a corrected CRC, so that the mutations reach the records, and random valid batches.
 
 use bytes::Bytes;
 use milena_batch::*;
@@ -112,8 +112,8 @@ fn many_small_headers_are_limited_by_memory() {
     assert!(cost.peak <= 4 * MIB, "{cost:?}");
 }
 
-/// A batch with LZ4 blocks of up to 4 MiB, each larger than the one before. They contain zeroes, which are
-/// valid records of seven bytes.
+/// A batch with LZ4 blocks of up to 4 MiB, each larger than the one before. They contain zeroes,
+/// which are valid records of seven bytes.
 fn growing_lz4_blocks() -> Bytes {
     let mut payload = vec![0x04, 0x22, 0x4d, 0x18, 0x60, 0x70, 0x73];
     for compressed in [9_000usize, 10_000, 12_000, 16_400, 16_440] {

@@ -1,6 +1,6 @@
-//! Milena reads and validates the output of Kafka's own classes, and the other way round. `golden/Golden.java
-//! write` wrote `golden/*.bin`. This test writes `milena-*.bin`, and `Golden.java read` checks every field of
-//! them.
+//! Milena reads and validates the output of Kafka's own classes, and the other way round.
+//! `golden/Golden.java write` wrote `golden/*.bin`. This test writes `milena-*.bin`, and
+//! `Golden.java read` checks every field of them.
 use std::path::Path;
 
 use bytes::Bytes;

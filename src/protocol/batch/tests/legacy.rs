@@ -1,5 +1,5 @@
-//! Reads messages of formats v0 and v1 that Kafka's own classes wrote (`golden/Golden.java`), uncompressed
-//! and compressed with each codec, and rejects damaged ones.
+//! Reads messages of formats v0 and v1 that Kafka's own classes wrote (`golden/Golden.java`),
+//! uncompressed and compressed with each codec, and rejects damaged ones.
 use bytes::Bytes;
 use milena_batch::*;
 use milena_types::*;

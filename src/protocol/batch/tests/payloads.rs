@@ -1,8 +1,8 @@
-//! Compressed payloads that no codec writes must be accepted and rejected like in Kafka, and nothing may be
-//! accepted that Kafka's consumers cannot read. The payloads are written by hand, so that their bytes do not
-//! depend on a codec's version. Each is produced to a topic that keeps the codec, produced to a topic with
-//! another codec, and read by a consumer. Kafka's own classes provided the expected results
-//! (`golden/Verdicts.java`), as in `verdicts.rs`.
+//! Compressed payloads that no codec writes must be accepted and rejected like in Kafka, and
+//! nothing may be accepted that Kafka's consumers cannot read. The payloads are written by hand, so
+//! that their bytes do not depend on a codec's version. Each is produced to a topic that keeps the
+//! codec, produced to a topic with another codec, and read by a consumer. Kafka's own classes
+//! provided the expected results (`golden/Verdicts.java`), as in `verdicts.rs`.
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -63,9 +63,9 @@ const STRICTER: &[(&str, &str)] = &[
     ("zstd/a-header-after", "incomplete frame"),
 ];
 
-/// Payloads that Kafka accepts and Milena can read, but other clients cannot: librdkafka fails, hangs or
-/// loses the second part, or the codecs of Go or Python fail (see docs/deviations.toml). With Milena's error
-/// when such a payload is produced.
+/// Payloads that Kafka accepts and Milena can read, but other clients cannot: librdkafka fails,
+/// hangs or loses the second part, or the codecs of Go or Python fail (see docs/deviations.toml).
+/// With Milena's error when such a payload is produced.
 const JAVA_ONLY: &[(&str, &str)] = &[
     ("lz4/bytes-after-the-end", "bytes follow its frame"),
     ("lz4/zeroes-after-the-end", "bytes follow its frame"),

@@ -1,5 +1,6 @@
-//! `validate_produce` rejects what Kafka's broker rejects, with the same error code. Each case changes one
-//! thing in a valid batch, corrects length and CRC unless the case is about them, and expects an error.
+//! `validate_produce` rejects what Kafka's broker rejects, with the same error code. Each case
+//! changes one thing in a valid batch, corrects length and CRC unless the case is about them, and
+//! expects an error.
 
 use bytes::Bytes;
 use milena_batch::*;

@@ -1,5 +1,6 @@
-//! `compression.type`: a batch is stored in the topic's codec like in Kafka's LogValidator, whose results are
-//! in `golden/java-stored-*.bin`. Records and header are equal, except for codec, length and CRC.
+//! `compression.type`: a batch is stored in the topic's codec like in Kafka's LogValidator, whose
+//! results are in `golden/java-stored-*.bin`. Records and header are equal, except for codec,
+//! length and CRC.
 use bytes::Bytes;
 use milena_batch::*;
 use milena_types::*;

@@ -1,8 +1,9 @@
-//! A batch with one or two errors must get the same error code as in Kafka, for the same records. This tries
-//! every error and every pair of errors, in batches that are uncompressed, compressed, or recompressed by the
-//! topic. Kafka's own classes provided the expected results (`golden/Verdicts.java`). They are stored with a
-//! checksum of all cases, including request versions and topic settings. This test writes the cases to a
-//! file, so that Kafka can judge them again.
+//! A batch with one or two errors must get the same error code as in Kafka, for the same records.
+//! This tries every error and every pair of errors, in batches that are uncompressed, compressed,
+//! or recompressed by the topic. Kafka's own classes provided the expected results
+//! (`golden/Verdicts.java`). They are stored with a checksum of all cases, including request
+//! versions and topic settings. This test writes the cases to a file, so that Kafka can judge them
+//! again.
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -307,8 +308,8 @@ const FAULTS: &[Fault] = &[
     ("garbage", |c| c.payload = Some((0..40).collect())),
 ];
 
-/// Whether the difference is intended: Kafka accepts the batch or answers UNKNOWN_SERVER_ERROR, and Milena
-/// does not (see docs/deviations.toml).
+/// Whether the difference is intended: Kafka accepts the batch or answers UNKNOWN_SERVER_ERROR, and
+/// Milena does not (see docs/deviations.toml).
 fn deviates(kafka: ErrorCode, error: Option<&BatchError>, case: &Case, way: Way) -> bool {
     use BatchError::*;
 

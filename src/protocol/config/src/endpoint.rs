@@ -1,4 +1,5 @@
-//! Addresses of nodes: `NAME://host:port`, `host:port`, `id@host:port`. Host names are not resolved here.
+//! Addresses of nodes: `NAME://host:port`, `host:port`, `id@host:port`. Host names are not resolved
+//! here.
 
 use std::fmt;
 

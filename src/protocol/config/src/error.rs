@@ -1,9 +1,10 @@
-//! Errors in a configuration. Each message is one sentence with the key, where it is set, the value and what
-//! is expected.
+//! Errors in a configuration. Each message is one sentence with the key, where it is set, the value
+//! and what is expected.
 
 use crate::origin::Origin;
 
-/// An invalid key or value. The messages are those of Kafka's responses to AlterConfigs and CreateTopics.
+/// An invalid key or value. The messages are those of Kafka's responses to AlterConfigs and
+/// CreateTopics.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidConfig {
     /// There is no topic key of this name.

@@ -1,5 +1,5 @@
-//! The configuration of one consumer group (KIP-848) or streams group (KIP-1071): its own settings over the
-//! `group.consumer.*` and `group.streams.*` keys of the broker.
+//! The configuration of one consumer group (KIP-848) or streams group (KIP-1071): its own settings
+//! over the `group.consumer.*` and `group.streams.*` keys of the broker.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,7 +30,8 @@ pub struct ConsumerGroupConfig {
     pub max_size: usize,
     /// `group.consumer.assignors`. Never empty; the first is the default.
     pub assignors: Vec<Assignor>,
-    /// Whether `group.consumer.migration.policy` lets a classic group with members become a consumer group.
+    /// Whether `group.consumer.migration.policy` lets a classic group with members become a
+    /// consumer group.
     pub allows_upgrade: bool,
     /// Whether it lets a consumer group with members become a classic group.
     pub allows_downgrade: bool,
@@ -62,7 +63,8 @@ pub struct StreamsGroupConfig {
 pub enum Assignor {
     /// Balances all partitions, and moves as few as it can.
     Uniform,
-    /// Gives each member a range of each topic, so that partitions with the same number stay together.
+    /// Gives each member a range of each topic, so that partitions with the same number stay
+    /// together.
     Range,
 }
 
@@ -89,8 +91,8 @@ impl Assignor {
 }
 
 impl GroupConfig {
-    /// The configuration of a group with the stored settings `own`, on a node with `settings`. Invalid values are
-    /// ignored, and numbers outside the node's limits are replaced by the limit.
+    /// The configuration of a group with the stored settings `own`, on a node with `settings`.
+    /// Invalid values are ignored, and numbers outside the node's limits are replaced by the limit.
     pub fn new(settings: &Settings, own: &BTreeMap<String, String>) -> GroupConfig {
         let number = |name: &str| number(settings, own, name);
         let ms = |name: &str| Duration::from_millis(number(name).unsigned_abs());
@@ -134,8 +136,8 @@ impl GroupConfig {
         }
     }
 
-    /// Checks a change of a group's settings from `before` to `after`. Stored values that stay as they are need not be
-    /// valid. The error is Kafka's message for `INVALID_CONFIG`.
+    /// Checks a change of a group's settings from `before` to `after`. Stored values that stay as
+    /// they are need not be valid. The error is Kafka's message for `INVALID_CONFIG`.
     pub fn check_change(
         settings: &Settings,
         before: &BTreeMap<String, String>,
@@ -182,7 +184,8 @@ fn own_value(own: &BTreeMap<String, String>, name: &str) -> Option<Value> {
         .and_then(|text| Value::parse(group_key(name)?, text).ok())
 }
 
-/// The group's value of `name` within the broker's limits, otherwise the broker's value of `group.NAME`.
+/// The group's value of `name` within the broker's limits, otherwise the broker's value of
+/// `group.NAME`.
 fn number(settings: &Settings, own: &BTreeMap<String, String>, name: &str) -> i64 {
     let limit = |side| limit_key(name, side).map(|key| long(settings, key));
     match own_value(own, name).and_then(|value| value.number()) {

@@ -177,8 +177,8 @@ impl Key {
         }
     }
 
-    /// For a topic key: the broker keys that set its default. The first one that is set counts. Its value is
-    /// multiplied by the factor.
+    /// For a topic key: the broker keys that set its default. The first one that is set counts. Its
+    /// value is multiplied by the factor.
     pub(crate) const fn broker(self, keys: &'static [(&'static str, i64)]) -> Key {
         Key {
             broker: keys,
@@ -224,8 +224,9 @@ impl Key {
         self.effect
     }
 
-    /// For a topic key, the broker keys that set its default, in order of precedence. The factor converts the
-    /// broker key's unit to this key's unit (`log.roll.hours` to `segment.ms`: 3,600,000).
+    /// For a topic key, the broker keys that set its default, in order of precedence. The factor
+    /// converts the broker key's unit to this key's unit (`log.roll.hours` to `segment.ms`:
+    /// 3,600,000).
     pub const fn broker_synonyms(&self) -> &'static [(&'static str, i64)] {
         self.broker
     }

@@ -1,16 +1,18 @@
-//! Configuration: all keys with name, type, default, check and documentation; parsing of properties files and
-//! `key=value` overrides; typed configurations of nodes and topics.
+//! Configuration: all keys with name, type, default, check and documentation; parsing of properties
+//! files and `key=value` overrides; typed configurations of nodes and topics.
 //!
-//! Every key of Kafka 4.4.0 is accepted, with a warning if it has no effect in Milena. So is every unknown
-//! key that Kafka ignores, unless it looks like a misspelt one. A misspelt key or an invalid value is refused
-//! in one sentence with the key, where it is set, and what is expected. This crate does no I/O: it reads no
-//! files, environment variables or clocks.
+//! Every key of Kafka 4.4.0 is accepted, with a warning if it has no effect in Milena. So is every
+//! unknown key that Kafka ignores, unless it looks like a misspelt one. A misspelt key or an
+//! invalid value is refused in one sentence with the key, where it is set, and what is expected.
+//! This crate does no I/O: it reads no files, environment variables or clocks.
 //!
 //! - [`read_properties`], [`parse_properties`], [`parse_set`]: files and text to [`Setting`]s.
-//! - [`NodeSettings`]: a node's file and flags, with the environment variables of Kafka's container images.
+//! - [`NodeSettings`]: a node's file and flags, with the environment variables of Kafka's container
+//!   images.
 //! - [`resolve_providers`]: replaces `${provider:[path:]key}` in values.
 //! - [`ServerConfig`]: the typed configuration of a node.
-//! - [`SecurityConfig`], [`ClientSecuritySettings`]: TLS, SASL and authorization of a node and of a client.
+//! - [`SecurityConfig`], [`ClientSecuritySettings`]: TLS, SASL and authorization of a node and of a
+//!   client.
 //! - [`TopicConfig`], [`validate_topic_config`]: the typed configuration of a topic.
 //! - [`TopicConfig::stored`]: the same for a stored configuration, which may be invalid.
 //! - [`GroupConfig`]: the typed configuration of a consumer or streams group.

@@ -1,5 +1,5 @@
-//! Listeners: where a node listens, its advertised addresses and the security protocols. Host names are not
-//! resolved here, and the machine's interfaces are not read.
+//! Listeners: where a node listens, its advertised addresses and the security protocols. Host names
+//! are not resolved here, and the machine's interfaces are not read.
 
 use std::net::IpAddr;
 
@@ -12,8 +12,8 @@ pub(crate) struct Network {
     /// The advertised addresses of the broker listeners. An empty host means this machine's name.
     pub(crate) advertised: Vec<Listener>,
     pub(crate) controller_names: Vec<String>,
-    /// The advertised addresses of its controller listeners, in the order of `controller_names`. An empty
-    /// host means this machine's name.
+    /// The advertised addresses of its controller listeners, in the order of `controller_names`. An
+    /// empty host means this machine's name.
     pub(crate) controllers: Vec<Listener>,
     /// The protocol of the first of `controller_names`, which a node uses to reach the controllers.
     pub(crate) controller_protocol: SecurityProtocol,
@@ -190,8 +190,9 @@ impl Network {
     }
 }
 
-/// A controller listener without an entry in the map is PLAINTEXT. That must not happen because the name in its
-/// entry is misspelt, so the map must not secure a listener that the node does not know.
+/// A controller listener without an entry in the map is PLAINTEXT. That must not happen because the
+/// name in its entry is misspelt, so the map must not secure a listener that the node does not
+/// know.
 fn check_unmapped_controllers(
     settings: &Settings,
     roles: Roles,
@@ -244,8 +245,8 @@ fn check_roles(
     }
 }
 
-/// The listener that brokers use among themselves. As in Kafka, it is set by name or by security protocol. A
-/// broker with one listener needs neither.
+/// The listener that brokers use among themselves. As in Kafka, it is set by name or by security
+/// protocol. A broker with one listener needs neither.
 fn inter_broker(settings: &Settings, advertised: &[Listener]) -> Result<String, ConfigError> {
     const NAME: &str = "inter.broker.listener.name";
     const PROTOCOL: &str = "security.inter.broker.protocol";
@@ -344,8 +345,8 @@ fn listeners(
     Ok(result)
 }
 
-/// Checks that no two listeners have the same port, unless one has an IPv4 address and the other an IPv6
-/// address.
+/// Checks that no two listeners have the same port, unless one has an IPv4 address and the other an
+/// IPv6 address.
 fn check_ports(settings: &Settings, listeners: &[Listener]) -> Result<(), ConfigError> {
     for (index, listener) in listeners.iter().enumerate() {
         let port = listener.endpoint.port;
@@ -393,8 +394,8 @@ pub(crate) fn is_loopback(host: &str) -> bool {
     matches!(host, "localhost" | "127.0.0.1" | "::1")
 }
 
-/// Whether `host` is an address that means all interfaces. An empty host means that too, but is advertised as
-/// this machine's name.
+/// Whether `host` is an address that means all interfaces. An empty host means that too, but is
+/// advertised as this machine's name.
 fn is_wildcard(host: &str) -> bool {
     matches!(host, "0.0.0.0" | "::")
 }

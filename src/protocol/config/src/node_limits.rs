@@ -1,6 +1,6 @@
 //! Checks of settings that depend on each other, on the values in effect, after synonyms and units.
-//! `KafkaConfig` and the classes that it creates make the same checks. The messages are Kafka's, since
-//! AlterConfigs returns them.
+//! `KafkaConfig` and the classes that it creates make the same checks. The messages are Kafka's,
+//! since AlterConfigs returns them.
 
 use crate::settings::{int, long};
 use crate::{ConfigError, InvalidConfig, Origin, Settings, topic_key};
@@ -75,7 +75,8 @@ fn log(settings: &Settings) -> Result<(), Conflict> {
     Ok(())
 }
 
-/// The broker key that sets the default of the topic key `name`, and the value in the topic key's unit.
+/// The broker key that sets the default of the topic key `name`, and the value in the topic key's
+/// unit.
 fn inherited(settings: &Settings, name: &str) -> (&'static str, i64) {
     let synonyms = topic_key(name)
         .expect("the key is in the table")

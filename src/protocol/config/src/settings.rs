@@ -1,5 +1,5 @@
-//! The settings of a node with their origins. Later settings override earlier ones, so `--set` overrides the
-//! file. Keys are checked, and so is the type of each value.
+//! The settings of a node with their origins. Later settings override earlier ones, so `--set`
+//! overrides the file. Keys are checked, and so is the type of each value.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,9 +31,9 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Collects `settings`; of several with the same key, the last one counts. Misspelt keys and invalid
-    /// values are errors. Also returns warnings, one sentence each, about settings that are accepted but have
-    /// no effect.
+    /// Collects `settings`; of several with the same key, the last one counts. Misspelt keys and
+    /// invalid values are errors. Also returns warnings, one sentence each, about settings that are
+    /// accepted but have no effect.
     pub fn from(
         settings: impl IntoIterator<Item = Setting>,
     ) -> Result<(Settings, Vec<String>), ConfigError> {
@@ -142,8 +142,8 @@ impl Settings {
         ))
     }
 
-    /// Sets `name`, which is `key` with or without the prefix of a listener, to a value of the cluster's dynamic
-    /// configuration.
+    /// Sets `name`, which is `key` with or without the prefix of a listener, to a value of the
+    /// cluster's dynamic configuration.
     pub(crate) fn alter(&mut self, name: &str, key: &'static Key, value: &str) {
         let value = (value.trim().to_owned(), Origin::Cluster);
         if name == key.name() {
@@ -271,8 +271,8 @@ pub(crate) fn hide_provided(origin: &Origin, value: &str, invalid: InvalidConfig
     }
 }
 
-/// Whether the value of the broker key `name` must be hidden: it is a password, or the key is unknown and may be
-/// one.
+/// Whether the value of the broker key `name` must be hidden: it is a password, or the key is
+/// unknown and may be one.
 pub fn is_secret(name: &str) -> bool {
     let key = broker_key(name)
         .or_else(|| listener_key(name))

@@ -1,8 +1,8 @@
-//! Suggestions for misspelt keys. A name that is only similar to a key is not treated as misspelt, since
-//! plug-ins have their own keys.
+//! Suggestions for misspelt keys. A name that is only similar to a key is not treated as misspelt,
+//! since plug-ins have their own keys.
 
-/// The name in `known` that `wrong` is a misspelling of: up to two letters inside its words are wrong, or its
-/// words are separated by other characters.
+/// The name in `known` that `wrong` is a misspelling of: up to two letters inside its words are
+/// wrong, or its words are separated by other characters.
 pub(crate) fn nearest(
     wrong: &str,
     known: impl Iterator<Item = &'static str>,

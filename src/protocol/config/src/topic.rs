@@ -58,8 +58,8 @@ impl ThrottledReplicas {
     }
 }
 
-/// The configuration of a topic. Times are in milliseconds, sizes in bytes. -1 means no limit where it does
-/// in Kafka.
+/// The configuration of a topic. Times are in milliseconds, sizes in bytes. -1 means no limit where
+/// it does in Kafka.
 #[derive(Clone, PartialEq, Debug)]
 pub struct TopicConfig {
     /// `segment.bytes`, or `internal.segment.bytes` if a test sets it.
@@ -90,8 +90,8 @@ pub struct TopicConfig {
     pub timestamp_after_max_ms: i64,
     /// `cleanup.policy`. If it is empty, everything is kept.
     pub cleanup_policy: CleanupPolicy,
-    /// Whether a stored retention or compaction setting is invalid. Then neither retention nor compaction
-    /// deletes any records.
+    /// Whether a stored retention or compaction setting is invalid. Then neither retention nor
+    /// compaction deletes any records.
     pub deletes_nothing: bool,
     /// `retention.ms`.
     pub retention_ms: i64,
@@ -141,8 +141,8 @@ impl TopicConfig {
         Ok(config)
     }
 
-    /// The rules for batches that are produced to the topic at `now`. `allow_zstd` is true from version 7 of
-    /// Produce.
+    /// The rules for batches that are produced to the topic at `now`. `allow_zstd` is true from
+    /// version 7 of Produce.
     pub fn produce_rules(&self, now: Timestamp, allow_zstd: bool) -> ProduceRules {
         ProduceRules {
             max_message_bytes: self.max_message_bytes,
@@ -161,7 +161,8 @@ impl TopicConfig {
     }
 
     /// The longest time before a new segment is started, in milliseconds: `segment.ms`, or
-    /// `max.compaction.lag.ms` if that is less, since the active segment is not compacted (KIP-354).
+    /// `max.compaction.lag.ms` if that is less, since the active segment is not compacted
+    /// (KIP-354).
     pub fn segment_ms_max(&self) -> i64 {
         if self.cleanup_policy.compact {
             self.segment_ms.min(self.max_compaction_lag_ms.max(1))
@@ -177,7 +178,8 @@ impl TopicConfig {
     }
 }
 
-/// Checks one topic key, for CreateTopics and AlterConfigs. The messages are Kafka's, since clients show them.
+/// Checks one topic key, for CreateTopics and AlterConfigs. The messages are Kafka's, since clients
+/// show them.
 pub fn validate_topic_config(name: &str, value: &str) -> Result<(), InvalidConfig> {
     let key = topic_key(name).ok_or_else(|| InvalidConfig::UnknownKey(name.to_owned()))?;
     let value = Value::parse(key, value)?;
@@ -313,8 +315,8 @@ impl Lookup<'_> {
         })
     }
 
-    /// The value of the first broker key that is set among those for the default of `key`, in the unit of
-    /// `key`.
+    /// The value of the first broker key that is set among those for the default of `key`, in the
+    /// unit of `key`.
     fn of_node(&self, key: &Key) -> Option<Value> {
         key.broker_synonyms().iter().find_map(|(name, factor)| {
             self.settings.get(name)?;

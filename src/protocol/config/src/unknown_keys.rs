@@ -1,5 +1,6 @@
-//! Keys that Kafka 4.4's brokers do not have. Kafka ignores them, since a plug-in may read them, and so does
-//! Milena. Only misspelt keys are errors: otherwise the setting would silently have no effect.
+//! Keys that Kafka 4.4's brokers do not have. Kafka ignores them, since a plug-in may read them,
+//! and so does Milena. Only misspelt keys are errors: otherwise the setting would silently have no
+//! effect.
 
 use crate::key::Key;
 use crate::{

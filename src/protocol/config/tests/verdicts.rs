@@ -1,6 +1,6 @@
-//! Compares this crate with Kafka 4.4.0's own configuration classes: which values are valid, how they are
-//! parsed, and the error messages, for every key and for keys together. `tests/golden/Verdicts.java`
-//! recorded Kafka's results.
+//! Compares this crate with Kafka 4.4.0's own configuration classes: which values are valid, how
+//! they are parsed, and the error messages, for every key and for keys together.
+//! `tests/golden/Verdicts.java` recorded Kafka's results.
 
 use std::collections::BTreeSet;
 

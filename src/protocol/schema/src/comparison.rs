@@ -1,8 +1,8 @@
 //! Applies a format's compatibility rules to two graphs of types, without recursion.
 //!
-//! A rule judges one pair of a reader's and a writer's type, and may ask about other pairs. Every pair counts as
-//! compatible until its rule fails; then the pairs that asked about it are judged again. So recursive types need
-//! no special case, and a long chain of references needs no stack.
+//! A rule judges one pair of a reader's and a writer's type, and may ask about other pairs. Every
+//! pair counts as compatible until its rule fails; then the pairs that asked about it are judged
+//! again. So recursive types need no special case, and a long chain of references needs no stack.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::take;
@@ -60,7 +60,8 @@ impl<P: Ord + Clone> Comparison<P> {
         !self.states[index].failed
     }
 
-    /// Makes the current pair fail if `pair`, which is at `step`, does. Returns whether it is compatible.
+    /// Makes the current pair fail if `pair`, which is at `step`, does. Returns whether it is
+    /// compatible.
     pub fn require(&mut self, step: &str, pair: P) -> bool {
         let index = self.ask(pair);
         if self.states[index].failed {
@@ -87,7 +88,8 @@ impl<P: Ord + Clone> Comparison<P> {
         ));
     }
 
-    /// Counts work. If this returns false the comparison is refused as too large, and the rule should return.
+    /// Counts work. If this returns false the comparison is refused as too large, and the rule
+    /// should return.
     pub fn spend(&mut self, steps: usize) -> bool {
         self.steps = self.steps.saturating_add(steps);
         self.steps <= MAX_STEPS

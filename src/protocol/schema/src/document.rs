@@ -1,5 +1,5 @@
-//! A schema or record in JSON, with the order of its keys and the digits of its numbers. Unlike the tree that it is
-//! made from, it owns its text, and finds a key of a large object quickly.
+//! A schema or record in JSON, with the order of its keys and the digits of its numbers. Unlike the
+//! tree that it is made from, it owns its text, and finds a key of a large object quickly.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-/// The schema of a record, as written before its data or in the header `__key_schema_id` or `__value_schema_id`.
+/// The schema of a record, as written before its data or in the header `__key_schema_id` or
+/// `__value_schema_id`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SchemaId {
     /// Magic byte 0 and four bytes.

@@ -50,8 +50,9 @@ impl fmt::Debug for Schema {
 impl Schema {
     /// Parses `text`. Protobuf may be source text or a `FileDescriptorProto` in base64.
     ///
-    /// `dependencies` are all schemas that it refers to, directly or not. Protobuf's built-in imports need none.
-    /// Fails if the schema is invalid, uses something that is not defined, or exceeds a limit of this crate.
+    /// `dependencies` are all schemas that it refers to, directly or not. Protobuf's built-in
+    /// imports need none. Fails if the schema is invalid, uses something that is not defined, or
+    /// exceeds a limit of this crate.
     pub fn parse(format: Format, text: &str, dependencies: &[Dependency]) -> Result<Schema, Error> {
         let text = text.trim_start_matches('\u{feff}');
         check_limits(text, dependencies)?;
@@ -84,7 +85,8 @@ impl Schema {
         })
     }
 
-    /// The stricter checks for a new schema, which stored ones may fail: Avro's defaults and namespaces.
+    /// The stricter checks for a new schema, which stored ones may fail: Avro's defaults and
+    /// namespaces.
     pub fn validate(&self) -> Result<(), Error> {
         match &self.model {
             Model::Avro(avro) => avro.validate(),
@@ -115,7 +117,8 @@ impl Schema {
         &self.text
     }
 
-    /// The text for `normalize=true`, which also does not depend on orders and spellings that have no meaning.
+    /// The text for `normalize=true`, which also does not depend on orders and spellings that have
+    /// no meaning.
     pub fn normalized(&self) -> String {
         self.or_text(match &self.model {
             Model::Avro(avro) => avro.print(Style::Normalized),
@@ -124,8 +127,8 @@ impl Schema {
         })
     }
 
-    /// The text for the REST parameter `format`: `resolved` for Avro, `serialized` and `ignore_extensions` for
-    /// Protobuf. Any other gives [`Schema::text`].
+    /// The text for the REST parameter `format`: `resolved` for Avro, `serialized` and
+    /// `ignore_extensions` for Protobuf. Any other gives [`Schema::text`].
     pub fn formatted(&self, format: &str) -> String {
         self.or_text(match (&self.model, format.to_ascii_lowercase().as_str()) {
             (Model::Avro(avro), "resolved") => avro.print(Style::Resolved),
@@ -166,9 +169,11 @@ impl Schema {
         }
     }
 
-    /// Why this schema may not follow `earlier`, which holds versions and their schemas, oldest first.
+    /// Why this schema may not follow `earlier`, which holds versions and their schemas, oldest
+    /// first.
     ///
-    /// Empty if it may. Otherwise it has up to 50 reasons per direction, for the newest version that conflicts.
+    /// Empty if it may. Otherwise it has up to 50 reasons per direction, for the newest version
+    /// that conflicts.
     pub fn check(
         &self,
         level: Level,
@@ -245,10 +250,11 @@ impl Schema {
         }
     }
 
-    /// Turns the bytes after a record's schema id into one line of JSON. Fails if they do not fit the schema's encoding.
+    /// Turns the bytes after a record's schema id into one line of JSON. Fails if they do not fit
+    /// the schema's encoding.
     ///
-    /// An Avro union is shown as its value and a decimal as a number. Protobuf follows its JSON mapping, with the
-    /// field names of the schema and with 64-bit integers as numbers.
+    /// An Avro union is shown as its value and a decimal as a number. Protobuf follows its JSON
+    /// mapping, with the field names of the schema and with 64-bit integers as numbers.
     pub fn decode(&self, payload: &[u8]) -> Result<String, Error> {
         match &self.model {
             Model::Avro(avro) => avro.decode(payload),
@@ -259,7 +265,8 @@ impl Schema {
         }
     }
 
-    /// The Protobuf message that the indexes at the start of `payload` name. They are removed from it.
+    /// The Protobuf message that the indexes at the start of `payload` name. They are removed from
+    /// it.
     pub fn message(&self, payload: &mut &[u8]) -> Result<prost_reflect::MessageDescriptor, Error> {
         match &self.model {
             Model::Protobuf(protobuf) => protobuf.message(payload),
@@ -267,8 +274,8 @@ impl Schema {
         }
     }
 
-    /// The top-level Protobuf message with the full name `name`, or the first one, and the indexes that select it
-    /// in a record. `None` if there is no such message.
+    /// The top-level Protobuf message with the full name `name`, or the first one, and the indexes
+    /// that select it in a record. `None` if there is no such message.
     pub fn find_message(
         &self,
         name: Option<&str>,
@@ -281,8 +288,8 @@ impl Schema {
 
     /// Checks a JSON text against this JSON Schema, and names the first place that violates it.
     ///
-    /// Not checked: `format`, `unevaluatedProperties`, `unevaluatedItems`, dynamic references, and patterns with
-    /// look-around or back references.
+    /// Not checked: `format`, `unevaluatedProperties`, `unevaluatedItems`, dynamic references, and
+    /// patterns with look-around or back references.
     pub fn check_json(&self, text: &str) -> Result<(), Error> {
         match &self.model {
             Model::Json(json) => json.check(text),

@@ -20,7 +20,8 @@ pub(crate) struct ApiFacts {
     pub(crate) name: &'static str,
     pub(crate) version_min: i16,
     pub(crate) version_max: i16,
-    /// Whether `version_max` is unstable. An unstable version is only served if the configuration enables it.
+    /// Whether `version_max` is unstable. An unstable version is only served if the configuration
+    /// enables it.
     pub(crate) latest_is_unstable: bool,
     pub(crate) request_flexible_from: i16,
     pub(crate) response_flexible_from: i16,
@@ -55,8 +56,8 @@ impl ApiKey {
         RangeInclusive::new(facts.version_min, facts.version_max)
     }
 
-    /// The versions that a broker reports to clients. For Produce they start at 0, although 0 to 2 are
-    /// rejected, because librdkafka derives the broker's features from them (KAFKA-18659).
+    /// The versions that a broker reports to clients. For Produce they start at 0, although 0 to 2
+    /// are rejected, because librdkafka derives the broker's features from them (KAFKA-18659).
     pub const fn advertised_versions(self) -> RangeInclusive<i16> {
         let versions = self.versions();
         match self {

@@ -1,6 +1,6 @@
-//! The format of records in the topics of coordinators. The key starts with the record type and the value
-//! with its version, each an `int16`. A null value is a tombstone. The coordinator chooses the version of a
-//! value, because older brokers cannot read newer versions (KIP-915).
+//! The format of records in the topics of coordinators. The key starts with the record type and the
+//! value with its version, each an `int16`. A null value is a tombstone. The coordinator chooses
+//! the version of a value, because older brokers cannot read newer versions (KIP-915).
 
 use bytes::Bytes;
 
@@ -42,7 +42,8 @@ pub(crate) fn encode<K: Record, V: Message>(
     })
 }
 
-/// Decodes the type at the start of a key. Returns it with a decoder for the rest. Errors mention `what`.
+/// Decodes the type at the start of a key. Returns it with a decoder for the rest. Errors mention
+/// `what`.
 pub(crate) fn decode_type<'a>(
     key: &'a Bytes,
     what: &'static str,
@@ -53,7 +54,8 @@ pub(crate) fn decode_type<'a>(
     Ok((record_type, d))
 }
 
-/// The error for an unknown type. Newer versions of Kafka may define it, so a reader may skip the record.
+/// The error for an unknown type. Newer versions of Kafka may define it, so a reader may skip the
+/// record.
 pub(crate) fn unknown(d: &Decoder<'_>, record_type: i16) -> DecodeError {
     d.error(
         "record type",

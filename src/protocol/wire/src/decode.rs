@@ -1,9 +1,9 @@
-//! Decodes the primitive types of Kafka's encoding. No input causes a panic, or an allocation that the size
-//! of the frame does not justify.
+//! Decodes the primitive types of Kafka's encoding. No input causes a panic, or an allocation that
+//! the size of the frame does not justify.
 //!
-//! Strings, bytes and records are slices of the frame. Arrays, unknown tags and invalid UTF-8 are allocated,
-//! and charged to a memory budget first. The limits are those of Kafka 4.4. The budget is additional, because
-//! array elements are larger in memory than on the wire.
+//! Strings, bytes and records are slices of the frame. Arrays, unknown tags and invalid UTF-8 are
+//! allocated, and charged to a memory budget first. The limits are those of Kafka 4.4. The budget
+//! is additional, because array elements are larger in memory than on the wire.
 
 use std::ops::RangeInclusive;
 
@@ -26,7 +26,8 @@ pub const BUDGET_BYTES_MIN: usize = 64 << 10;
 pub const BUDGET_PER_BYTE: usize = 32;
 /// The maximum memory budget of a frame.
 pub const BUDGET_BYTES_MAX: usize = 512 << 20;
-/// The maximum memory that decoding uses besides the budget, for the frame's reference count and an error.
+/// The maximum memory that decoding uses besides the budget, for the frame's reference count and an
+/// error.
 pub const BESIDE_BUDGET_BYTES_MAX: usize = 256;
 
 /// The memory budget for a frame of `bytes`.
@@ -45,8 +46,8 @@ pub const fn budget_of(bytes: usize) -> usize {
 #[derive(Debug)]
 pub struct Decoder<'a> {
     frame: &'a Bytes,
-    /// The part of the frame that may still be read: up to the end of the frame, or of the current tagged
-    /// field.
+    /// The part of the frame that may still be read: up to the end of the frame, or of the current
+    /// tagged field.
     rest: &'a [u8],
     budget: usize,
     message: &'static str,
@@ -205,13 +206,14 @@ impl<'a> Decoder<'a> {
         Ok(Uuid(self.fixed(field)?))
     }
 
-    /// Decodes an unsigned varint of at most five bytes. Bits above the 32nd are dropped, as in Java.
+    /// Decodes an unsigned varint of at most five bytes. Bits above the 32nd are dropped, as in
+    /// Java.
     #[inline(always)]
     pub fn unsigned_varint(&mut self, field: Field) -> Result<u32, DecodeError> {
         let low = |byte: u8| u32::from(byte & 0x7f);
 
-        // One predictable branch per length, so that the next read does not have to wait for the end
-        // position.
+        // One predictable branch per length, so that the next read does not have to wait for the
+        // end position.
         let (value, rest) = match *self.rest {
             [a, ref rest @ ..] if a < 0x80 => (low(a), rest),
             [a, b, ref rest @ ..] if b < 0x80 => (low(a) | low(b) << 7, rest),
@@ -273,8 +275,8 @@ impl<'a> Decoder<'a> {
         Ok(self.frame.slice(start..start + length))
     }
 
-    /// Decodes the length of a string: 16 bits, or compact, which is a varint of the length plus one. `None`
-    /// means null.
+    /// Decodes the length of a string: 16 bits, or compact, which is a varint of the length plus
+    /// one. `None` means null.
     #[inline(always)]
     fn short_length(&mut self, compact: bool, field: Field) -> Result<Option<usize>, DecodeError> {
         if compact {
@@ -439,8 +441,8 @@ impl<'a> Decoder<'a> {
         mut read: impl FnMut(&mut Decoder<'a>) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
         self.check_array::<T>(length, field)?;
-        // Kafka reserves space for 1,000 elements and grows. Here the budget allows to reserve all at once,
-        // which avoids having a growing array in memory twice.
+        // Kafka reserves space for 1,000 elements and grows. Here the budget allows to reserve all
+        // at once, which avoids having a growing array in memory twice.
         let mut elements = Vec::with_capacity(length);
         for _ in 0..length {
             elements.push(read(self)?);
@@ -538,8 +540,8 @@ impl<'a> Decoder<'a> {
         self.tags(field, |_, _| Ok(false))
     }
 
-    /// Decodes the tagged fields of a struct. `known` decodes a field if it knows the tag and then returns
-    /// true; otherwise it must read nothing. Unknown fields are returned in their order.
+    /// Decodes the tagged fields of a struct. `known` decodes a field if it knows the tag and then
+    /// returns true; otherwise it must read nothing. Unknown fields are returned in their order.
     #[inline(always)]
     pub fn tags(
         &mut self,

@@ -1,5 +1,5 @@
-//! Encodes the primitive types of Kafka's encoding into one buffer. Record batches are inserted by reference
-//! and never inspected.
+//! Encodes the primitive types of Kafka's encoding into one buffer. Record batches are inserted by
+//! reference and never inspected.
 
 use std::ops::RangeInclusive;
 
@@ -28,7 +28,8 @@ const GIVEN_INITIAL: usize = 16;
 /// Encodes primitive types.
 #[derive(Debug)]
 pub struct Encoder {
-    /// Everything except the records. A `Vec`, because appending to a `BytesMut` is several times slower.
+    /// Everything except the records. A `Vec`, because appending to a `BytesMut` is several times
+    /// slower.
     buffer: Vec<u8>,
     /// The records, each with its position in `buffer`.
     given: Vec<(usize, Piece)>,
@@ -87,8 +88,8 @@ impl Encoder {
         pieces
     }
 
-    /// Returns the encoded bytes as one buffer. This copies only if there are records, and fails if there is
-    /// a hole.
+    /// Returns the encoded bytes as one buffer. This copies only if there are records, and fails if
+    /// there is a hole.
     pub fn into_bytes(self) -> Result<Bytes, EncodeError> {
         if self.given.is_empty() {
             return Ok(Bytes::from(self.buffer));
@@ -97,7 +98,8 @@ impl Encoder {
         join(self.into_pieces()).ok_or(hole)
     }
 
-    /// Returns the frame started by [`Encoder::for_frame`], with its length in the first four bytes.
+    /// Returns the frame started by [`Encoder::for_frame`], with its length in the first four
+    /// bytes.
     pub fn into_frame(mut self) -> Result<Vec<Piece>, EncodeError> {
         assert!(
             self.buffer.len() >= 4,
@@ -150,7 +152,8 @@ impl Encoder {
         })
     }
 
-    /// Checks that a field that this version lacks has its default value, so that no information is lost.
+    /// Checks that a field that this version lacks has its default value, so that no information is
+    /// lost.
     #[inline]
     pub fn absent(&self, is_default: bool, field: Field) -> Result<(), EncodeError> {
         if is_default {
@@ -298,8 +301,8 @@ impl Encoder {
         }
     }
 
-    /// Encodes the length of bytes, records or an array: 32 bits, or compact, which is a varint of the length
-    /// plus one.
+    /// Encodes the length of bytes, records or an array: 32 bits, or compact, which is a varint of
+    /// the length plus one.
     #[inline(always)]
     fn long_length(
         &mut self,
@@ -575,8 +578,8 @@ impl Encoder {
     ) -> Result<(), EncodeError> {
         self.long_length(compact, values.len(), field)?;
 
-        // Most of these are lists of replicas with at most three elements, for which a single store of known
-        // size suffices.
+        // Most of these are lists of replicas with at most three elements, for which a single store
+        // of known size suffices.
         match *values {
             [] => {}
             [a] => self.buffer.extend_from_slice(&bytes_of(a)),
@@ -672,7 +675,8 @@ fixed_numbers! {
     float64: f64, "A `float64`.";
 }
 
-/// Encodes the tagged fields of a struct. Known and unknown fields are merged in the order of their tags.
+/// Encodes the tagged fields of a struct. Known and unknown fields are merged in the order of their
+/// tags.
 #[derive(Debug)]
 pub struct Tags<'a> {
     unknown: &'a [TaggedField],
@@ -731,8 +735,8 @@ impl<'a> Tags<'a> {
     /// Ends the tagged fields.
     #[inline]
     pub fn finish(&mut self, e: &mut Encoder) -> Result<(), EncodeError> {
-        // Most structs have no tagged fields, and the zero count is already there. `&mut self` avoids a move,
-        // which costs time here.
+        // Most structs have no tagged fields, and the zero count is already there. `&mut self`
+        // avoids a move, which costs time here.
         if self.unknown.is_empty() && self.count == 0 {
             Ok(())
         } else {

@@ -1,5 +1,5 @@
-//! Errors of decoding and encoding, with the position of the problem. They are boxed, so that the success
-//! path can return results in two registers.
+//! Errors of decoding and encoding, with the position of the problem. They are boxed, so that the
+//! success path can return results in two registers.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -111,7 +111,8 @@ pub enum DecodeProblem {
     /// The record type is unknown to this coordinator.
     #[error("record type {0} is unknown for this coordinator")]
     UnknownCoordinatorRecord(i16),
-    /// The record has an unsupported frame version. (Kafka 2.8 used version 0 in its preview of KRaft.)
+    /// The record has an unsupported frame version. (Kafka 2.8 used version 0 in its preview of
+    /// KRaft.)
     #[error("frame version {0} is not supported, only version 1")]
     FrameVersion(u32),
 }

@@ -1,8 +1,9 @@
-//! Frames of the protocol: a length of four bytes, a header and a body. This file decides which header
-//! version belongs to which request.
+//! Frames of the protocol: a length of four bytes, a header and a body. This file decides which
+//! header version belongs to which request.
 //!
-//! Requests have header version 1, or 2 if the API version is flexible; responses have 0 or 1. The response
-//! to ApiVersions always has header version 0, because its reader may not know the version yet (KIP-511).
+//! Requests have header version 1, or 2 if the API version is flexible; responses have 0 or 1. The
+//! response to ApiVersions always has header version 0, because its reader may not know the version
+//! yet (KIP-511).
 
 use bytes::Bytes;
 
@@ -26,11 +27,12 @@ pub struct RequestHeader {
     pub client_id: Option<Str>,
 }
 
-/// Decodes the header of a request and leaves the body in `frame`, which must not contain the frame length.
+/// Decodes the header of a request and leaves the body in `frame`, which must not contain the frame
+/// length.
 ///
-/// API key, version and correlation id are decoded for every frame of at least eight bytes. If the key is
-/// unknown, so is the format of the rest, and nothing more is read. If only the version is unknown, the
-/// client id is decoded if possible, and the caller rejects the version.
+/// API key, version and correlation id are decoded for every frame of at least eight bytes. If the
+/// key is unknown, so is the format of the rest, and nothing more is read. If only the version is
+/// unknown, the client id is decoded if possible, and the caller rejects the version.
 pub fn decode_request_header(frame: &mut Bytes) -> Result<RequestHeader, DecodeError> {
     let mut d = Decoder::new(frame);
     let mut header = RequestHeader {
@@ -97,8 +99,8 @@ pub fn encode_response<M: Message>(
     e.into_frame()
 }
 
-/// Decodes the header of a response, leaves the body in `frame`, which must not contain the frame length, and
-/// returns the correlation id.
+/// Decodes the header of a response, leaves the body in `frame`, which must not contain the frame
+/// length, and returns the correlation id.
 pub fn decode_response_header(
     frame: &mut Bytes,
     key: ApiKey,

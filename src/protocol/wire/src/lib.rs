@@ -1,12 +1,13 @@
-//! Encodes and decodes every request, response and record of Kafka 4.4. The message types are generated from
-//! Kafka's own definitions.
+//! Encodes and decodes every request, response and record of Kafka 4.4. The message types are
+//! generated from Kafka's own definitions.
 //!
-//! The crate does no I/O and has no state. Decoded data are slices of the frame, without copies. Decoding
-//! never panics, and never allocates more memory than the size of the frame justifies. Encoding writes one
-//! buffer and inserts records by reference, or leaves holes for file ranges that the sender fills in.
+//! The crate does no I/O and has no state. Decoded data are slices of the frame, without copies.
+//! Decoding never panics, and never allocates more memory than the size of the frame justifies.
+//! Encoding writes one buffer and inserts records by reference, or leaves holes for file ranges
+//! that the sender fills in.
 //!
-//! `schema/` contains the definitions, `src/generated/` the output of `cargo xtask codegen`, and the other
-//! files the primitive types. The crate does not interpret the messages.
+//! `schema/` contains the definitions, `src/generated/` the output of `cargo xtask codegen`, and
+//! the other files the primitive types. The crate does not interpret the messages.
 
 mod api;
 mod coordinator;

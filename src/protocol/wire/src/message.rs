@@ -29,8 +29,8 @@ pub trait Request: Message {
     type Response: Message;
 }
 
-/// A message that is stored in a log: a metadata record of KRaft, or a record of a coordinator or of tiered
-/// storage.
+/// A message that is stored in a log: a metadata record of KRaft, or a record of a coordinator or
+/// of tiered storage.
 pub trait Record: Message {
     /// The record type, unique within its log.
     const TYPE: i16;
@@ -45,8 +45,8 @@ pub struct TaggedField {
     pub data: Bytes,
 }
 
-/// The unknown tagged fields of a struct. They are rare, so an empty list takes only one word. Dereferences
-/// to a slice.
+/// The unknown tagged fields of a struct. They are rare, so an empty list takes only one word.
+/// Dereferences to a slice.
 #[derive(Clone, Default)]
 #[allow(
     clippy::box_collection,
@@ -61,14 +61,15 @@ impl UnknownTags {
         UnknownTags(None)
     }
 
-    /// The memory for `count` fields besides that word, without their content. `count` must not be zero.
+    /// The memory for `count` fields besides that word, without their content. `count` must not be
+    /// zero.
     pub(crate) const fn bytes_of(count: usize) -> usize {
         size_of::<Vec<TaggedField>>() + count * size_of::<TaggedField>()
     }
 }
 
-/// Drops a rare value. This is a separate function, so that dropping a struct without such a value takes less
-/// code.
+/// Drops a rare value. This is a separate function, so that dropping a struct without such a value
+/// takes less code.
 #[cold]
 #[inline(never)]
 pub(crate) fn release<T>(rare: T) {
@@ -111,8 +112,8 @@ impl Debug for UnknownTags {
     }
 }
 
-/// Decodes the message in `bytes`. Fails if there are bytes after it. (Kafka ignores such bytes in requests,
-/// and so does [`decode_prefix`].)
+/// Decodes the message in `bytes`. Fails if there are bytes after it. (Kafka ignores such bytes in
+/// requests, and so does [`decode_prefix`].)
 pub fn decode<M: Message>(bytes: Bytes, version: i16) -> Result<M, DecodeError> {
     let mut decoder = Decoder::new(&bytes);
     let message = M::decode(&mut decoder, version)?;

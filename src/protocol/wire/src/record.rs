@@ -1,5 +1,5 @@
-//! The frame of records in KRaft's metadata log and the log of tiered storage: frame version 1, record type
-//! and record version as unsigned varints, then the record.
+//! The frame of records in KRaft's metadata log and the log of tiered storage: frame version 1,
+//! record type and record version as unsigned varints, then the record.
 
 use bytes::Bytes;
 

@@ -1,5 +1,5 @@
-//! The content of `records` fields: record batches as a list of pieces, which are never copied or inspected.
-//! `milena-batch` decodes them.
+//! The content of `records` fields: record batches as a list of pieces, which are never copied or
+//! inspected. `milena-batch` decodes them.
 
 use std::ops::Deref;
 
@@ -12,8 +12,8 @@ use crate::message::release;
 pub enum Piece {
     /// The bytes.
     Bytes(Bytes),
-    /// `len` bytes that the sender takes from elsewhere, for example from a file. The caller chooses the
-    /// `id`.
+    /// `len` bytes that the sender takes from elsewhere, for example from a file. The caller
+    /// chooses the `id`.
     Hole {
         /// Identifies the hole.
         id: u32,
@@ -39,8 +39,8 @@ impl Piece {
 /// A piece of a `records` field.
 pub type RecordsPiece = Piece;
 
-/// The content of a `records` field. Decoded content is one slice of the frame. Content to encode may have
-/// any number of pieces.
+/// The content of a `records` field. Decoded content is one slice of the frame. Content to encode
+/// may have any number of pieces.
 #[derive(Clone, Debug, Default)]
 pub struct Records {
     content: Content,
@@ -54,7 +54,8 @@ pub(crate) enum Content {
     Pieces(Pieces),
 }
 
-/// Several pieces. This is rare, so that dropping them is kept out of the drop code of structs with records.
+/// Several pieces. This is rare, so that dropping them is kept out of the drop code of structs with
+/// records.
 #[derive(Clone, Debug)]
 pub(crate) struct Pieces(Vec<Piece>);
 
@@ -131,8 +132,8 @@ impl Records {
         &self.content
     }
 
-    /// The bytes, copied only if there are several pieces. Decoded records always have one piece. `None` if
-    /// there is a hole.
+    /// The bytes, copied only if there are several pieces. Decoded records always have one piece.
+    /// `None` if there is a hole.
     pub fn into_bytes(self) -> Option<Bytes> {
         let pieces = match self.content {
             Content::Whole(bytes) => return Some(bytes),

@@ -9,7 +9,8 @@ use milena_types::TopicName;
 
 /// Immutable UTF-8 text, usually a slice of a frame. Cloning only increments a reference count.
 ///
-/// A small `Str` keeps its whole frame in memory. Use [`Str::detached`] for text that outlives the request.
+/// A small `Str` keeps its whole frame in memory. Use [`Str::detached`] for text that outlives the
+/// request.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Str(Bytes);
 
@@ -54,9 +55,9 @@ impl Str {
     }
 }
 
-/// Converts invalid UTF-8 to text. Each invalid sequence becomes one U+FFFD, as in Java's `String`. For half
-/// of a surrogate pair, Java counts two or three bytes as one invalid sequence, while the standard library
-/// counts each byte.
+/// Converts invalid UTF-8 to text. Each invalid sequence becomes one U+FFFD, as in Java's `String`.
+/// For half of a surrogate pair, Java counts two or three bytes as one invalid sequence, while the
+/// standard library counts each byte.
 pub(crate) struct Replaced<'a> {
     bytes: &'a [u8],
     len: usize,
@@ -206,7 +207,8 @@ mod tests {
             (b"\xe0\x80\x80", "???"),
             (b"\xf0\x90\x80a", "?a"),
             (b"\xf5\x80", "??"),
-            // halves of surrogate pairs: complete, truncated by text, truncated by the end, and a pair
+            // halves of surrogate pairs: complete, truncated by text, truncated by the end, and a
+            // pair
             (b"\xed\xa0\x80", "?"),
             (b"\xed\xbf\xbf\xbf", "??"),
             (b"\xed\xa0a", "?a"),

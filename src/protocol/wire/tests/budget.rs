@@ -1,6 +1,7 @@
-//! No input may use more memory than the budget of its frame, for any message at any version. A counting
-//! allocator measures the memory of this thread. The input is: lengths that claim gigabytes, alone and at
-//! every position of otherwise valid messages, and messages that need as much memory as possible.
+//! No input may use more memory than the budget of its frame, for any message at any version. A
+//! counting allocator measures the memory of this thread. The input is: lengths that claim
+//! gigabytes, alone and at every position of otherwise valid messages, and messages that need as
+//! much memory as possible.
 #![allow(clippy::disallowed_macros, reason = "a test prints what it measured")]
 
 use std::collections::BTreeMap;
@@ -72,7 +73,8 @@ impl MessageVisitor for FiveBytes {
         for version in M::VERSIONS {
             self.versions += 1;
 
-            // zeroes stand for the fields before the first array, whose number depends on the message
+            // zeroes stand for the fields before the first array, whose number depends on the
+            // message
             for zeroes in 0..64 {
                 for bomb in BOMBS {
                     let mut bytes = vec![0; zeroes];

@@ -1,4 +1,5 @@
-//! The texts of errors, which contain the message, its version, the field, the position and the reason.
+//! The texts of errors, which contain the message, its version, the field, the position and the
+//! reason.
 
 use bytes::Bytes;
 use milena_wire::group_record::GroupRecord;

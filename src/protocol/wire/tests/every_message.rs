@@ -1,6 +1,6 @@
-//! Checks every message at every version against random bytes that are written directly from Kafka's
-//! definitions. Decoding and encoding must give the same bytes again, and damaged bytes must not cause a
-//! panic.
+//! Checks every message at every version against random bytes that are written directly from
+//! Kafka's definitions. Decoding and encoding must give the same bytes again, and damaged bytes
+//! must not cause a panic.
 
 use std::collections::BTreeMap;
 
@@ -155,7 +155,8 @@ impl MessageVisitor for Defaults {
     fn visit<M: Message>(&mut self) {
         let message = M::default();
         for version in M::VERSIONS {
-            // a default value may be null, or records may be missing, which some versions do not allow
+            // a default value may be null, or records may be missing, which some versions do not
+            // allow
             let Ok(bytes) = encode(&message, version) else {
                 continue;
             };

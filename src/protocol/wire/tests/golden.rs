@@ -1,6 +1,6 @@
-//! Compares every message at every version with Kafka 4.4.0. `tests/golden/Golden.java` wrote the file with
-//! Kafka's classes. Its bytes must be decoded to the same values, field by field, and encoded to the same
-//! bytes.
+//! Compares every message at every version with Kafka 4.4.0. `tests/golden/Golden.java` wrote the
+//! file with Kafka's classes. Its bytes must be decoded to the same values, field by field, and
+//! encoded to the same bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,8 +22,8 @@ struct Golden {
     lines: Vec<Line>,
 }
 
-/// Encoded bytes, the versions at which Kafka writes them, and the values that Kafka decodes from them. The
-/// values include fields that these versions do not have.
+/// Encoded bytes, the versions at which Kafka writes them, and the values that Kafka decodes from
+/// them. The values include fields that these versions do not have.
 struct Line {
     first: i16,
     last: i16,
@@ -211,8 +211,8 @@ fn structs<'a>(
     }
 }
 
-/// The test data must have different values in every field. Otherwise the comparison would not notice two
-/// swapped fields, or a lost field with a default value.
+/// The test data must have different values in every field. Otherwise the comparison would not
+/// notice two swapped fields, or a lost field with a default value.
 #[test]
 fn the_test_data_distinguishes_all_fields() {
     let golden = golden();

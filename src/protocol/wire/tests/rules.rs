@@ -1,4 +1,5 @@
-//! Tests Kafka's rules for fields that a version does not have, and the records of the metadata log.
+//! Tests Kafka's rules for fields that a version does not have, and the records of the metadata
+//! log.
 
 use bytes::Bytes;
 use milena_types::Uuid;

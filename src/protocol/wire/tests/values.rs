@@ -1,6 +1,6 @@
-//! The values of a message as a tree, either from Kafka's own classes (`tests/golden/Golden.java`) or from
-//! the derived `Debug` output of Milena's structs. Neither uses the tested code, which encodes and decodes
-//! bytes.
+//! The values of a message as a tree, either from Kafka's own classes (`tests/golden/Golden.java`)
+//! or from the derived `Debug` output of Milena's structs. Neither uses the tested code, which
+//! encodes and decodes bytes.
 
 use std::fmt::Debug;
 

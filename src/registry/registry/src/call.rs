@@ -177,7 +177,8 @@ impl Call {
         self.target.value(name).unwrap_or_default()
     }
 
-    /// Whether the parameters `deleted` and `deletedOnly` select something that is, or is not, soft-deleted.
+    /// Whether the parameters `deleted` and `deletedOnly` select something that is, or is not,
+    /// soft-deleted.
     pub fn shows(&self, is_deleted: bool) -> bool {
         if self.flag("deletedOnly") {
             is_deleted

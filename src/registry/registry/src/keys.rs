@@ -1,5 +1,6 @@
-//! The core for `/dek-registry`: key encryption keys (KEKs), which name a key in a key management service, and
-//! data encryption keys (DEKs), which clients have encrypted with one. The registry never sees a plain key.
+//! The core for `/dek-registry`: key encryption keys (KEKs), which name a key in a key management
+//! service, and data encryption keys (DEKs), which clients have encrypted with one. The registry
+//! never sees a plain key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -227,7 +228,8 @@ impl Core for Keys {
 }
 
 impl Keys {
-    /// Whether a request to create a key may replace, delete or restore one, which can make records unreadable.
+    /// Whether a request to create a key may replace, delete or restore one, which can make records
+    /// unreadable.
     fn changes_a_key(&self, call: &Call) -> bool {
         let restores = |asked: &Dek| {
             self.deks.values().any(|old| {

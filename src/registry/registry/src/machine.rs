@@ -14,7 +14,8 @@ pub(crate) trait Core: Send + 'static {
     fn rule(&self, call: &Call) -> Rule;
     fn decide(&self, call: &Call) -> Result<Decision>;
 
-    /// Checks the permissions against the same state that the decision sees, since aliases and references change.
+    /// Checks the permissions against the same state that the decision sees, since aliases and
+    /// references change.
     fn decide_if_allowed(&self, call: &Call) -> Result<Decision> {
         if !call.grants.is_unlimited() {
             self.rule(call).check(call)?;

@@ -9,7 +9,8 @@ use crate::error::{Code, Result};
 pub(crate) enum Rule {
     /// Each of these. With none, every user may.
     All(Vec<Need>),
-    /// One of these, which are described by the text. The answer shows only subjects that the user may read.
+    /// One of these, which are described by the text. The answer shows only subjects that the user
+    /// may read.
     Any(Vec<Need>, String),
     /// Every user may, and sees only the subjects for which these are granted.
     Filter(Vec<Need>),

@@ -32,7 +32,8 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// An instance for `cluster`: its addresses, or a login. Requests wait until it has read its topic to the end.
+    /// An instance for `cluster`: its addresses, or a login. Requests wait until it has read its
+    /// topic to the end.
     pub fn start(
         runtime: &Runtime,
         cluster: impl Into<ClusterLogin>,
@@ -74,8 +75,8 @@ impl Registry {
         registry
     }
 
-    /// Creates the topic if necessary and reads it to its end. Waits for the brokers as long as it takes,
-    /// unless they refuse the registry's login or deny it the topic.
+    /// Creates the topic if necessary and reads it to its end. Waits for the brokers as long as it
+    /// takes, unless they refuse the registry's login or deny it the topic.
     pub fn load(&self) -> BoxFuture<'_, Result<(), UnusableTopic>> {
         Box::pin(async move {
             let mut retry = LoadRetry::new(

@@ -1,7 +1,7 @@
 //! Runs a core over its topic: read to the end, decide, append, read back, reply.
 //!
-//! Every future here may be dropped. The state follows only what was read, and an abandoned append either
-//! lands at the offset for which it was decided or is refused.
+//! Every future here may be dropped. The state follows only what was read, and an abandoned append
+//! either lands at the offset for which it was decided or is refused.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ use crate::error::{ApiError, Code};
 use crate::machine::Core;
 use crate::topic::{Topic, TopicError};
 
-/// How long a request waits for the end of the topic before it is answered from memory, if it can be.
+/// How long a request waits for the end of the topic before it is answered from memory, if it can
+/// be.
 const READ_PATIENCE: Duration = Duration::from_secs(2);
 /// The time limit of a request that needs the brokers.
 const WRITE_PATIENCE: Duration = Duration::from_secs(15);
@@ -134,7 +135,8 @@ impl<C: Core> Store<C> {
                 decision if health == Health::Current => {
                     decided = Some((state.position, decision?))
                 }
-                // serialisers probe paths that are not served, and must not stall on that in an outage
+                // serialisers probe paths that are not served, and must not stall on that in an
+                // outage
                 Err(error) if error.code == Code::NotFound => return Err(error),
                 // clients take "not found" as final, so old state never refuses a request
                 _ => {}
@@ -152,7 +154,8 @@ impl<C: Core> Store<C> {
             })?
     }
 
-    /// Decides again until a decision is stored. `decided` was made when the topic ended at that offset.
+    /// Decides again until a decision is stored. `decided` was made when the topic ended at that
+    /// offset.
     async fn commit(
         &self,
         call: &Call,
@@ -233,7 +236,8 @@ impl<C: Core> Store<C> {
         Ok(())
     }
 
-    /// Catches up without a request, so that no tombstone expires unseen and the end of an outage is noticed.
+    /// Catches up without a request, so that no tombstone expires unseen and the end of an outage
+    /// is noticed.
     pub async fn follow(&self) {
         let health = self.state.lock().await.health;
         if health != Health::Loading

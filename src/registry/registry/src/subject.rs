@@ -1,5 +1,6 @@
-//! Names of subjects and contexts. A full name is `:.context:subject`, or only `subject` in the default
-//! context. A *scope* is a full name whose subject may be empty; it then stands for the whole context.
+//! Names of subjects and contexts. A full name is `:.context:subject`, or only `subject` in the
+//! default context. A *scope* is a full name whose subject may be empty; it then stands for the
+//! whole context.
 
 use crate::error::{Code, Result};
 

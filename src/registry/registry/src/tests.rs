@@ -1,9 +1,10 @@
-//! The cores, driven by the conversations in `tests/`. After every step, the compacted topic must give the same
-//! answer as the whole one.
+//! The cores, driven by the conversations in `tests/`. After every step, the compacted topic must
+//! give the same answer as the whole one.
 //!
-//! A line is `METHOD TARGET [BODY] => EXPECTED`. `EXPECTED` is `!CODE [part of the message]`, or JSON whose
-//! objects list only the fields that matter. `TOPIC KEY [VALUE]` adds a record of another registry, and
-//! `WROTE KEY [VALUE]` expects one. Text between backticks becomes a JSON string.
+//! A line is `METHOD TARGET [BODY] => EXPECTED`. `EXPECTED` is `!CODE [part of the message]`, or
+//! JSON whose objects list only the fields that matter. `TOPIC KEY [VALUE]` adds a record of
+//! another registry, and `WROTE KEY [VALUE]` expects one. Text between backticks becomes a JSON
+//! string.
 
 use std::collections::BTreeSet;
 
@@ -165,7 +166,8 @@ fn conversations_about_keys() {
     play::<Keys>(KEYS);
 }
 
-/// Each request of the first paragraph with its whole answer. The conversations name only the fields that matter.
+/// Each request of the first paragraph with its whole answer. The conversations name only the
+/// fields that matter.
 fn transcript<C: Core + Default>(text: &str) -> String {
     let mut world = World::<C>::default();
     let mut transcript = String::new();

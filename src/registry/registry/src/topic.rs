@@ -1,4 +1,5 @@
-//! A compacted topic with one partition, and an append that succeeds for only one writer at each offset.
+//! A compacted topic with one partition, and an append that succeeds for only one writer at each
+//! offset.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use milena_wire::{Records, Str};
 use crate::call::Entry;
 
 const PARTITION: PartitionIndex = PartitionIndex(0);
-/// Far above the producer ids that a controller assigns. All versions that share a topic must agree on it.
+/// Far above the producer ids that a controller assigns. All versions that share a topic must agree
+/// on it.
 const FIRST_PRODUCER_ID: i64 = 1 << 62;
 const READ_WAIT: Duration = Duration::from_millis(100);
 const PRODUCE_TIMEOUT_MS: i32 = 3000;
@@ -61,7 +63,8 @@ impl Topic {
         &self.topic.name
     }
 
-    /// Creates the topic if it is missing, and checks that it keeps its records. Returns its id and log start.
+    /// Creates the topic if it is missing, and checks that it keeps its records. Returns its id and
+    /// log start.
     pub async fn prepare(&self) -> Result<(TopicId, Offset), TopicError> {
         if self.topic.find().await?.is_none() {
             let factor = replication_factor(&self.topic.client, self.replication_factor).await?;
@@ -106,9 +109,9 @@ impl Topic {
         self.topic.read(PARTITION, offset, READ_WAIT).await
     }
 
-    /// Tries once to append `records` as one batch at `end`. The producer id is derived from `end`, and a
-    /// leader accepts the first sequence number of a producer only once. It takes a second batch for a retry
-    /// and may acknowledge it, so only a read tells which batch is in the log.
+    /// Tries once to append `records` as one batch at `end`. The producer id is derived from `end`,
+    /// and a leader accepts the first sequence number of a producer only once. It takes a second
+    /// batch for a retry and may acknowledge it, so only a read tells which batch is in the log.
     pub async fn offer(
         &self,
         end: Offset,

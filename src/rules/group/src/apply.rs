@@ -1,4 +1,5 @@
-//! Applies the records of the log. Unknown and odd records change nothing, so that any log can be loaded.
+//! Applies the records of the log. Unknown and odd records change nothing, so that any log can be
+//! loaded.
 
 use milena_probe::sometimes;
 use milena_types::{Offset, ProducerId};

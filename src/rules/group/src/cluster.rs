@@ -125,8 +125,9 @@ impl Cluster for FixedCluster {
     }
 }
 
-/// A number that changes when one of these topics is created or deleted, grows, or moves to other racks (KIP-1101).
-/// 0 if none of them exists. The names must be distinct; their order does not matter.
+/// A number that changes when one of these topics is created or deleted, grows, or moves to other
+/// racks (KIP-1101). 0 if none of them exists. The names must be distinct; their order does not
+/// matter.
 pub(crate) fn metadata_hash<'a>(
     cluster: &dyn Cluster,
     names: impl Iterator<Item = &'a Str>,

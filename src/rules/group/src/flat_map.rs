@@ -1,13 +1,14 @@
-//! A map in a sorted vector. Most groups have few members and partitions, for which the nodes of a `BTreeMap`
-//! would be mostly empty. The crate `litemap` keeps the same order, but its vector starts with room for four
-//! entries, doubles, and never shrinks. This one has at most a quarter to spare while it grows.
+//! A map in a sorted vector. Most groups have few members and partitions, for which the nodes of a
+//! `BTreeMap` would be mostly empty. The crate `litemap` keeps the same order, but its vector
+//! starts with room for four entries, doubles, and never shrinks. This one has at most a quarter to
+//! spare while it grows.
 
-/// Room for further entries, as a fraction of the length: less than `Vec` reserves, since most maps stop
-/// growing.
+/// Room for further entries, as a fraction of the length: less than `Vec` reserves, since most maps
+/// stop growing.
 const GROWTH: usize = 4;
 
-/// Entries sorted by their keys, which are unique. Insertion and removal move all later entries, so the
-/// values should be small.
+/// Entries sorted by their keys, which are unique. Insertion and removal move all later entries, so
+/// the values should be small.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct FlatMap<K, V>(Vec<(K, V)>);
 

@@ -1,5 +1,5 @@
-//! Tells which group a record is about, and keeps groups of types that this coordinator does not serve. Their records
-//! stay in the log as they are. In memory are only their keys.
+//! Tells which group a record is about, and keeps groups of types that this coordinator does not
+//! serve. Their records stay in the log as they are. In memory are only their keys.
 
 use milena_types::{ErrorCode, Instant};
 use milena_wire::group_record::GroupRecord;

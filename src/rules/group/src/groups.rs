@@ -15,11 +15,12 @@ use crate::group::Group;
 use crate::group::offsets::EXPIRED_RECORDS_MAX;
 use crate::{Cluster, FixedCluster, Record, Reply, Request, Settings};
 
-/// The most groups whose deadlines, or whose offsets, are checked at once. Requests are served in between.
+/// The most groups whose deadlines, or whose offsets, are checked at once. Requests are served in
+/// between.
 const CHECKED_GROUPS_MAX: usize = 1000;
 
-/// How much of [`Groups::group_bytes`] requests may use up: about 60,000 groups with ids of usual length. A log with
-/// more groups is loaded whole.
+/// How much of [`Groups::group_bytes`] requests may use up: about 60,000 groups with ids of usual
+/// length. A log with more groups is loaded whole.
 const GROUP_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// About the memory of an empty group without its id.
@@ -33,8 +34,8 @@ type TransactionalOffset = (Str, Str, i32);
 
 /// The groups of one partition of `__consumer_offsets`.
 ///
-/// The shell applies all records of the log in order, then calls [`Groups::activate`] once, and then sends
-/// requests.
+/// The shell applies all records of the log in order, then calls [`Groups::activate`] once, and
+/// then sends requests.
 #[derive(Clone, Debug)]
 pub struct Groups {
     pub(crate) settings: Settings,
@@ -77,14 +78,14 @@ impl Groups {
         }
     }
 
-    /// Sets the metadata for the following decisions. `None` releases them, so that an idle coordinator does not keep
-    /// old metadata in memory.
+    /// Sets the metadata for the following decisions. `None` releases them, so that an idle
+    /// coordinator does not keep old metadata in memory.
     pub fn set_cluster(&mut self, cluster: Option<Arc<dyn Cluster>>) {
         self.cluster = cluster.unwrap_or_else(|| self.empty_cluster.clone());
     }
 
-    /// Begins to serve requests. All members get a full session, since their heartbeats went to another
-    /// broker.
+    /// Begins to serve requests. All members get a full session, since their heartbeats went to
+    /// another broker.
     pub fn activate(&mut self, now: Now) -> GroupsOutcome {
         let mut outcome = Outcome::nothing();
         self.expiry_at = now
@@ -121,8 +122,8 @@ impl Groups {
         outcome
     }
 
-    /// Whether deciding `request` changes nothing but the records of its outcome, so that the outcome can be
-    /// dropped if its records cannot be written.
+    /// Whether deciding `request` changes nothing but the records of its outcome, so that the
+    /// outcome can be dropped if its records cannot be written.
     pub fn only_writes(request: &Request) -> bool {
         match request {
             // a commit also renews the member's session, but so would the refused request
@@ -171,8 +172,8 @@ impl Groups {
         Some(result)
     }
 
-    /// Checks the invariants of all groups and of the indexes. Returns the first contradiction. Takes time in
-    /// proportion to the whole state, so it is for tests and the simulator.
+    /// Checks the invariants of all groups and of the indexes. Returns the first contradiction.
+    /// Takes time in proportion to the whole state, so it is for tests and the simulator.
     pub fn check(&self) -> Result<(), String> {
         for group in self.groups.values() {
             group.check()?;
@@ -218,7 +219,8 @@ impl Groups {
         }
     }
 
-    /// Creates the group of a new member if it does not exist. The error has a message for the client.
+    /// Creates the group of a new member if it does not exist. The error has a message for the
+    /// client.
     pub(crate) fn create_for_member(&mut self, group_id: &Str) -> Result<(), (ErrorCode, String)> {
         self.check_room(group_id)
             .map_err(|code| (code, "The coordinator has too many groups.".to_owned()))?;

@@ -1,10 +1,11 @@
 //! The rules of group coordinators: membership, generations and committed offsets. Pure.
 //!
-//! One [`Groups`] value holds the groups of one partition of `__consumer_offsets`. Its *hard* state is what
-//! the records in that partition add up to. Pending joins, deadlines and heartbeats are *soft* state: after
-//! a failover, members join again.
+//! One [`Groups`] value holds the groups of one partition of `__consumer_offsets`. Its *hard* state
+//! is what the records in that partition add up to. Pending joins, deadlines and heartbeats are
+//! *soft* state: after a failover, members join again.
 //!
-//! Requests and replies are Kafka's own messages. The shell resolves topic ids and checks that topics exist.
+//! Requests and replies are Kafka's own messages. The shell resolves topic ids and checks that
+//! topics exist.
 
 mod answer;
 mod apply;

@@ -31,8 +31,8 @@ pub enum Record {
 }
 
 impl Record {
-    /// The version in which Kafka 4.4 writes the record's value, so that all brokers of a cluster can read
-    /// it.
+    /// The version in which Kafka 4.4 writes the record's value, so that all brokers of a cluster
+    /// can read it.
     pub fn value_version(&self) -> i16 {
         match self {
             Record::Plain(record) | Record::Transactional(_, record) => value_version(record),

@@ -45,8 +45,8 @@ pub struct Caller {
 
 /// A request about one group, or about all groups of the partition.
 ///
-/// In requests about offsets, the shell has set both the name and the id of each topic, and answers itself
-/// for topics that do not exist.
+/// In requests about offsets, the shell has set both the name and the id of each topic, and answers
+/// itself for topics that do not exist.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Request {
     /// Joins a group. Answered when the group has all its members.
@@ -87,14 +87,16 @@ pub enum Request {
         /// The request.
         request: OffsetCommitRequest,
     },
-    /// Commits offsets as a part of a transaction, which the shell has verified with its coordinator (KIP-447).
+    /// Commits offsets as a part of a transaction, which the shell has verified with its
+    /// coordinator (KIP-447).
     TransactionalCommit {
         /// The transaction.
         transaction: Transaction,
         /// The request, in the form of an ordinary commit.
         request: OffsetCommitRequest,
     },
-    /// Ends a transaction. Its marker is a record like all others, so that the reply comes when it is committed.
+    /// Ends a transaction. Its marker is a record like all others, so that the reply comes when it
+    /// is committed.
     EndTransaction {
         /// The transaction, with the epoch of the marker.
         transaction: Transaction,
@@ -132,8 +134,8 @@ pub enum Request {
     ListGroups(ListGroupsRequest),
     /// Deletes one group.
     DeleteGroup(Str),
-    /// Deletes the offsets of topics that were deleted. The ids keep the offsets of topics that were created
-    /// again under the same names.
+    /// Deletes the offsets of topics that were deleted. The ids keep the offsets of topics that
+    /// were created again under the same names.
     TopicsDeleted(Vec<(TopicName, TopicId)>),
 }
 

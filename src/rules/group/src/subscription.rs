@@ -7,8 +7,8 @@ use milena_wire::{Str, decode_prefix};
 /// The version in front of a subscription.
 const VERSION_BYTES: usize = 2;
 
-/// The topics of a subscription. `None` if it cannot be read. Each version begins like version 0, also those
-/// that this release does not know.
+/// The topics of a subscription. `None` if it cannot be read. Each version begins like version 0,
+/// also those that this release does not know.
 pub(crate) fn subscribed_topics(metadata: &Bytes) -> Option<Vec<Str>> {
     let version = i16::from_be_bytes(metadata.first_chunk::<VERSION_BYTES>().copied()?);
     if version < 0 {

@@ -1,5 +1,5 @@
-//! A small test world: one partition with its log, and a clock. Tests may look at everything; the core gets only
-//! requests, records and times.
+//! A small test world: one partition with its log, and a clock. Tests may look at everything; the
+//! core gets only requests, records and times.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -7,12 +7,14 @@ use bytes::Bytes;
 /// The most characters of a client's text in a log message.
 const QUOTED_MAX: usize = 200;
 
-/// Copies `bytes` to their own memory, so that they do not keep a request or a piece of the log in memory.
+/// Copies `bytes` to their own memory, so that they do not keep a request or a piece of the log in
+/// memory.
 pub(crate) fn detached(bytes: &Bytes) -> Bytes {
     Bytes::copy_from_slice(bytes)
 }
 
-/// Text of a client for a log message: in quotes, with line breaks escaped, and not longer than useful.
+/// Text of a client for a log message: in quotes, with line breaks escaped, and not longer than
+/// useful.
 pub(crate) struct Quoted<'a>(pub &'a str);
 
 impl fmt::Display for Quoted<'_> {

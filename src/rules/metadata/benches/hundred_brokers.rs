@@ -1,6 +1,6 @@
-//! Measures the decisions of the active controller for a cluster of 100 brokers and 200,000 partitions with
-//! three replicas, without network or disk: `cargo bench -p milena-metadata --bench hundred_brokers [--
-//! PARTITIONS]`. Each line is a single run. The benchmark asserts no time.
+//! Measures the decisions of the active controller for a cluster of 100 brokers and 200,000
+//! partitions with three replicas, without network or disk: `cargo bench -p milena-metadata --bench
+//! hundred_brokers [-- PARTITIONS]`. Each line is a single run. The benchmark asserts no time.
 
 #![allow(
     clippy::disallowed_methods,

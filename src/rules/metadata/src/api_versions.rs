@@ -1,5 +1,5 @@
-//! The parts of ApiVersions that brokers and controllers share (KIP-511, KIP-584): features and client names.
-//! Each listener adds the APIs that it serves.
+//! The parts of ApiVersions that brokers and controllers share (KIP-511, KIP-584): features and
+//! client names. Each listener adds the APIs that it serves.
 
 use milena_types::Offset;
 use milena_wire::Str;
@@ -27,8 +27,8 @@ fn is_software_name(name: &str) -> bool {
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-'))
 }
 
-/// Adds the supported and the finalized feature levels to `response`. The level of `kraft.version` is not in
-/// the image: the quorum stores it.
+/// Adds the supported and the finalized feature levels to `response`. The level of `kraft.version`
+/// is not in the image: the quorum stores it.
 pub fn add_features(
     version: i16,
     image: &Image,

@@ -1,5 +1,5 @@
-//! Describes the changes that a client's request caused, for the audit log. It must never show a credential
-//! or the value of a configuration key, which may be a password.
+//! Describes the changes that a client's request caused, for the audit log. It must never show a
+//! credential or the value of a configuration key, which may be a password.
 
 use milena_security::acl::AclBinding;
 use milena_security::sasl::ScramMechanism;

@@ -1,5 +1,5 @@
-//! ListConfigResources (KIP-1142; version 0 lists client metrics only): the resources whose configurations
-//! can be described.
+//! ListConfigResources (KIP-1142; version 0 lists client metrics only): the resources whose
+//! configurations can be described.
 
 use milena_types::ErrorCode;
 use milena_wire::Str;

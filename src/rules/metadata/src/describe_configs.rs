@@ -1,5 +1,6 @@
-//! DescribeConfigs (KIP-133, KIP-226, KIP-569) of brokers and controllers: the effective configuration of a
-//! topic, a group or the node itself, and its sources. It must never show a password.
+//! DescribeConfigs (KIP-133, KIP-226, KIP-569) of brokers and controllers: the effective
+//! configuration of a topic, a group or the node itself, and its sources. It must never show a
+//! password.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,21 +1,21 @@
-//! The feature levels that this version supports and that a new cluster starts with (KIP-584, KIP-1022). The
-//! list must equal that of Kafka 4.4.
+//! The feature levels that this version supports and that a new cluster starts with (KIP-584,
+//! KIP-1022). The list must equal that of Kafka 4.4.
 
 use std::ops::RangeInclusive;
 
 /// The feature that defines the format of metadata records.
 pub const METADATA_VERSION: &str = "metadata.version";
 
-/// The first level of [`METADATA_VERSION`] at which partitions store the log directories of their replicas
-/// (KIP-858).
+/// The first level of [`METADATA_VERSION`] at which partitions store the log directories of their
+/// replicas (KIP-858).
 pub(crate) const DIRECTORIES_SINCE: i16 = 17;
 
 /// At level 1 an ISR may become empty, and its last members are remembered (KIP-966).
 pub(crate) const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 
-/// A feature with which a broker declares that it syncs records before it acknowledges them, except for
-/// topics with another `flush.messages`. Such a broker loses no acknowledged records in a crash (decision
-/// 0015). Kafka's controllers store it as an unknown feature.
+/// A feature with which a broker declares that it syncs records before it acknowledges them, except
+/// for topics with another `flush.messages`. Such a broker loses no acknowledged records in a crash
+/// (decision 0015). Kafka's controllers store it as an unknown feature.
 pub const SYNCS_BEFORE_ACK: &str = "milena.syncs.first";
 
 /// The first level of [`METADATA_VERSION`] that can store eligible leader replicas.
@@ -30,7 +30,8 @@ pub(crate) const SCRAM_SINCE: i16 = 11;
 /// The first level of [`METADATA_VERSION`] with delegation tokens.
 pub(crate) const TOKENS_SINCE: i16 = 14;
 
-/// The first level of [`METADATA_VERSION`] at which the host of an ACL can be a CIDR range (KIP-1276).
+/// The first level of [`METADATA_VERSION`] at which the host of an ACL can be a CIDR range
+/// (KIP-1276).
 pub(crate) const CIDR_ACLS_SINCE: i16 = 32;
 
 /// The first level of [`METADATA_VERSION`] with cordoned log directories (KIP-1066).
@@ -45,8 +46,8 @@ const CHANGED_METADATA: [i16; 10] = [8, 11, 13, 14, 15, 17, 23, 30, 32, 33];
 /// The feature whose level is stored in the quorum's control records, not in metadata records.
 pub const KRAFT_VERSION: &str = "kraft.version";
 
-/// All features of Kafka 4.4 with the levels that this version supports, in the order of a new cluster's log.
-/// A new cluster starts at the highest levels.
+/// All features of Kafka 4.4 with the levels that this version supports, in the order of a new
+/// cluster's log. A new cluster starts at the highest levels.
 static SUPPORTED: &[(&str, RangeInclusive<i16>)] = &[
     (METADATA_VERSION, 7..=33),
     (ELIGIBLE_LEADER_REPLICAS, 0..=1),
@@ -70,15 +71,17 @@ pub(crate) fn supported_levels(name: &str) -> Option<RangeInclusive<i16>> {
         .map(|(_, levels)| levels.clone())
 }
 
-/// Whether `newer` may have written records that the level `older` of [`METADATA_VERSION`] cannot read.
+/// Whether `newer` may have written records that the level `older` of [`METADATA_VERSION`] cannot
+/// read.
 pub(crate) fn changes_metadata(older: i16, newer: i16) -> bool {
     CHANGED_METADATA
         .iter()
         .any(|level| older < *level && *level <= newer)
 }
 
-/// The Kafka releases with which a new cluster can start, with the levels that differ from the newest ones
-/// (`kafka-storage version-mapping`). Older releases cannot read the metadata that this version writes.
+/// The Kafka releases with which a new cluster can start, with the levels that differ from the
+/// newest ones (`kafka-storage version-mapping`). Older releases cannot read the metadata that this
+/// version writes.
 const RELEASES: [(&str, &[(&str, i16)]); 5] = [
     ("4.4", &[]),
     ("4.3", &[(METADATA_VERSION, 30), ("share.version", 1)]),
@@ -128,7 +131,8 @@ pub fn levels_of_release(release: &str) -> Result<Vec<(String, i16)>, String> {
     Ok(initial_levels().into_iter().map(level).collect())
 }
 
-/// Checks the feature levels that formatting chose for a new cluster, with this version or with Kafka's tool.
+/// Checks the feature levels that formatting chose for a new cluster, with this version or with
+/// Kafka's tool.
 pub fn check_initial_levels(levels: &[(String, i16)]) -> Result<(), String> {
     for (name, level) in levels {
         let known = supported_levels(name).unwrap_or(0..=0);

@@ -1,24 +1,26 @@
 //! The decisions of the active controller, and the image of the cluster that they change. Pure.
 //!
-//! [`Image`] is *hard* state: brokers, topics, partitions, configurations, features, producer ids, ACLs,
-//! credentials and quotas. Only [`Image::apply`] changes it, one metadata record at a time. It makes no
-//! decisions and never fails, so all nodes that apply the same records have the same image. Brokers build
-//! theirs from committed records.
+//! [`Image`] is *hard* state: brokers, topics, partitions, configurations, features, producer ids,
+//! ACLs, credentials and quotas. Only [`Image::apply`] changes it, one metadata record at a time.
+//! It makes no decisions and never fails, so all nodes that apply the same records have the same
+//! image. Brokers build theirs from committed records.
 //!
-//! [`Metadata`] is the active controller: an image that may be ahead of the committed records, the brokers'
-//! sessions (*soft* state, lost at a failover), and the decision for each request
+//! [`Metadata`] is the active controller: an image that may be ahead of the committed records, the
+//! brokers' sessions (*soft* state, lost at a failover), and the decision for each request
 //! ([`Metadata::decide`](milena_machine::Decide::decide)): the records to log and Kafka's response.
 //!
 //! Guarantees, with their numbers in `docs/guarantees.md`:
 //! - C9: a fenced broker leads no partition, and a partition with an eligible replica has a leader;
 //! - C10: each change of a partition raises its partition epoch by one;
-//! - C11: the same records give the same image, and replaying [`Image::to_records`] gives an equal image;
+//! - C11: the same records give the same image, and replaying [`Image::to_records`] gives an equal
+//!   image;
 //! - L12: ISR and ELR are disjoint subsets of the replicas, and the leader is in the ISR;
-//! - a new incarnation of a broker never leads in a leader epoch in which an earlier incarnation led;
+//! - a new incarnation of a broker never leads in a leader epoch in which an earlier incarnation
+//!   led;
 //! - I3: each block of producer ids is allocated once.
 //!
-//! This crate must never do I/O, read a clock or draw a random number: time and entropy are parameters. Its
-//! only side effect is the audit log.
+//! This crate must never do I/O, read a clock or draw a random number: time and entropy are
+//! parameters. Its only side effect is the audit log.
 
 mod acls;
 mod api_error;

@@ -58,8 +58,8 @@ impl<'a> MutationQuota<'a> {
         }
     }
 
-    /// Counts the partitions of one topic, or rejects its change. As in Kafka, a request that only validates
-    /// counts as well.
+    /// Counts the partitions of one topic, or rejects its change. As in Kafka, a request that only
+    /// validates counts as well.
     pub(crate) fn take(&mut self, partitions: usize) -> Result<(), ApiError> {
         let Some((limit, overdraft)) = &self.limit else {
             return Ok(());

@@ -1,5 +1,6 @@
-//! The permissions that requests to a controller need, and Kafka's errors for missing ones. Requests about
-//! topics, configurations and tokens are checked in their decisions, for each resource.
+//! The permissions that requests to a controller need, and Kafka's errors for missing ones.
+//! Requests about topics, configurations and tokens are checked in their decisions, for each
+//! resource.
 
 use milena_security::acl::{Access, CLUSTER_NAME, Operation, ResourceType};
 use milena_types::ErrorCode;
@@ -8,7 +9,8 @@ use milena_wire::ApiKey;
 use crate::api_error::ApiError;
 use crate::image::ConfigResource;
 
-/// The operation on the cluster that every request of this API needs at a controller, if there is one.
+/// The operation on the cluster that every request of this API needs at a controller, if there is
+/// one.
 pub fn cluster_operation(key: ApiKey) -> Option<Operation> {
     Some(match key {
         ApiKey::ApiVersions
@@ -63,8 +65,8 @@ pub fn check_api(access: &Access, key: ApiKey) -> Result<(), ApiError> {
     })
 }
 
-/// Checks `operation` on the resource that has a configuration of this type and name. That is the cluster
-/// for all types but topics and groups.
+/// Checks `operation` on the resource that has a configuration of this type and name. That is the
+/// cluster for all types but topics and groups.
 pub fn check_config(
     access: &Access,
     operation: Operation,

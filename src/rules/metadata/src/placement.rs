@@ -1,6 +1,6 @@
-//! Places the replicas of new partitions like Kafka's `StripedReplicaPlacer`: racks take turns, and each rack
-//! uses its unfenced brokers first, so that leaders spread as well. It must never place two replicas of a
-//! partition on one broker, and its only randomness is the given seed.
+//! Places the replicas of new partitions like Kafka's `StripedReplicaPlacer`: racks take turns, and
+//! each rack uses its unfenced brokers first, so that leaders spread as well. It must never place
+//! two replicas of a partition on one broker, and its only randomness is the given seed.
 
 use std::collections::BTreeMap;
 
@@ -29,8 +29,8 @@ impl Usable {
     }
 }
 
-/// The brokers of one rack that are fenced, or those that are not. They take turns, from an offset that moves
-/// with each partition.
+/// The brokers of one rack that are fenced, or those that are not. They take turns, from an offset
+/// that moves with each partition.
 #[derive(Default)]
 struct Ring {
     brokers: Vec<NodeId>,
@@ -124,7 +124,8 @@ impl Racks {
         }
     }
 
-    /// The replicas of the next partition. There must be at least `replicas` brokers, one of them unfenced.
+    /// The replicas of the next partition. There must be at least `replicas` brokers, one of them
+    /// unfenced.
     fn place(&mut self, replicas: usize) -> Vec<NodeId> {
         if self.round - self.shuffled_at == self.unfenced && self.unfenced > 1 {
             // every unfenced broker has led once: shuffle, so that the assignments do not repeat

@@ -7,8 +7,8 @@ use milena_types::NodeId;
 pub struct Quorum {
     /// The level of `kraft.version`.
     pub kraft_version: i16,
-    /// Voters that prevent a higher level: the leader does not know their directory ids, or they do not
-    /// support it.
+    /// Voters that prevent a higher level: the leader does not know their directory ids, or they do
+    /// not support it.
     pub unready: Vec<NodeId>,
     /// The active controller.
     pub own: NodeId,

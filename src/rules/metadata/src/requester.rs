@@ -1,5 +1,6 @@
-//! The client behind a request to the controller, which authorizes the request and counts it against the
-//! client's quota. A request without one is the node's own, in the same process, and may do anything.
+//! The client behind a request to the controller, which authorizes the request and counts it
+//! against the client's quota. A request without one is the node's own, in the same process, and
+//! may do anything.
 
 use std::net::IpAddr;
 
@@ -16,8 +17,8 @@ pub struct Requester {
     pub address: IpAddr,
     /// The client id in the request's header; empty if it has none.
     pub client_id: String,
-    /// The version of its request. Only newer versions are rejected if they exceed a quota (KIP-599). A higher
-    /// number than the controller supports stands for the newest version.
+    /// The version of its request. Only newer versions are rejected if they exceed a quota
+    /// (KIP-599). A higher number than the controller supports stands for the newest version.
     pub version: i16,
 }
 

@@ -167,7 +167,8 @@ requests! {
 }
 
 impl Request {
-    /// How many random numbers the decision needs; see [`RequestInput::entropy`](crate::RequestInput::entropy).
+    /// How many random numbers the decision needs; see
+    /// [`RequestInput::entropy`](crate::RequestInput::entropy).
     pub fn entropy_needed(&self) -> usize {
         match self {
             // a topic id takes two numbers, and the placement of a topic one

@@ -1,5 +1,5 @@
-//! DescribeUserScramCredentials (KIP-554): the caller checks the permission. It must never show more than
-//! mechanism and iterations.
+//! DescribeUserScramCredentials (KIP-554): the caller checks the permission. It must never show
+//! more than mechanism and iterations.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
-//! The brokers' sessions: when the controller last heard from each broker. Soft state: after a failover,
-//! every unfenced broker gets a full session timeout, except the previous controller, whose silence is
-//! already known. Sessions must never influence an image directly.
+//! The brokers' sessions: when the controller last heard from each broker. Soft state: after a
+//! failover, every unfenced broker gets a full session timeout, except the previous controller,
+//! whose silence is already known. Sessions must never influence an image directly.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,8 +10,8 @@ use milena_types::{BrokerEpoch, Instant, NodeId, Offset, Uuid};
 
 use crate::image::{Broker, Image};
 
-/// Sessions that end within this fraction of the session timeout end together. By default it is longer than a
-/// heartbeat interval and shorter than what remains of a live broker's session.
+/// Sessions that end within this fraction of the session timeout end together. By default it is
+/// longer than a heartbeat interval and shorter than what remains of a live broker's session.
 const JOINT_END_DIVISOR: u32 = 4;
 
 /// What the controller knows about one registration of a broker.
@@ -19,8 +19,8 @@ const JOINT_END_DIVISOR: u32 = 4;
 pub(crate) struct Session {
     /// The registration.
     pub epoch: BrokerEpoch,
-    /// The last heartbeat; `None` if the broker has only registered. For a broker that an earlier controller
-    /// left unfenced, it starts with the activation of this controller.
+    /// The last heartbeat; `None` if the broker has only registered. For a broker that an earlier
+    /// controller left unfenced, it starts with the activation of this controller.
     pub last_contact: Option<Instant>,
     /// Whether this controller got a heartbeat from it.
     pub has_heartbeat: bool,
@@ -30,8 +30,8 @@ pub(crate) struct Session {
     pub has_successor: bool,
     /// The metadata offset in its last heartbeat; -1 if unknown.
     pub metadata_offset: Offset,
-    /// The end of the batch that began its controlled shutdown. Brokers that have read that far know the new
-    /// leaders.
+    /// The end of the batch that began its controlled shutdown. Brokers that have read that far
+    /// know the new leaders.
     pub shutdown_offset: Option<Offset>,
 }
 
@@ -54,16 +54,16 @@ impl Sessions {
         }
     }
 
-    /// Remembers a rejected registration. Returns whether it is new, because a rejected broker repeats its
-    /// request.
+    /// Remembers a rejected registration. Returns whether it is new, because a rejected broker
+    /// repeats its request.
     pub(crate) fn reject(&mut self, id: NodeId, incarnation: Uuid) -> bool {
         self.rejected.replace((id, incarnation)) != Some((id, incarnation))
     }
 
-    /// Starts over at `now`, when this controller becomes active: every unfenced broker counts as just heard
-    /// from. Only the silence of `predecessor`, the previous controller, is known, so its session continues.
-    /// At least a quarter of it remains, because that node may be alive and must find the new controller
-    /// first.
+    /// Starts over at `now`, when this controller becomes active: every unfenced broker counts as
+    /// just heard from. Only the silence of `predecessor`, the previous controller, is known, so
+    /// its session continues. At least a quarter of it remains, because that node may be alive and
+    /// must find the new controller first.
     pub(crate) fn restart(
         &mut self,
         image: &Image,
@@ -87,8 +87,8 @@ impl Sessions {
         }
     }
 
-    /// Starts a session for a registration, unless it has one. It replaces the session of an earlier
-    /// registration.
+    /// Starts a session for a registration, unless it has one. It replaces the session of an
+    /// earlier registration.
     pub(crate) fn register(&mut self, id: NodeId, epoch: BrokerEpoch) {
         if self
             .brokers
@@ -128,19 +128,19 @@ impl Sessions {
         contact.is_some_and(|contact| now <= contact.after(self.timeout))
     }
 
-    /// Whether this controller itself got a heartbeat of that registration within the session timeout. The
-    /// grace period after a failover does not count: it keeps a broker unfenced, but must not keep out its
-    /// next incarnation when broker and controller restarted together.
+    /// Whether this controller itself got a heartbeat of that registration within the session
+    /// timeout. The grace period after a failover does not count: it keeps a broker unfenced, but
+    /// must not keep out its next incarnation when broker and controller restarted together.
     pub(crate) fn is_confirmed_alive(&self, id: NodeId, epoch: BrokerEpoch, now: Instant) -> bool {
         self.get(id, epoch)
             .is_some_and(|session| session.has_heartbeat)
             && self.is_alive(id, epoch, now)
     }
 
-    /// Reports that the process of that registration seems to have ended; this was observed from `since`. Its
-    /// session then ends after a quarter of the timeout without a heartbeat, because an unreachable broker
-    /// may still be alive. A heartbeat after `since` proves that the process lives. Returns whether the
-    /// report is new.
+    /// Reports that the process of that registration seems to have ended; this was observed from
+    /// `since`. Its session then ends after a quarter of the timeout without a heartbeat, because
+    /// an unreachable broker may still be alive. A heartbeat after `since` proves that the process
+    /// lives. Returns whether the report is new.
     pub(crate) fn process_ended(&mut self, id: NodeId, epoch: BrokerEpoch, since: Instant) -> bool {
         let known = self
             .brokers
@@ -168,13 +168,14 @@ impl Sessions {
             .is_some_and(|session| session.has_heartbeat)
     }
 
-    /// Reports that another incarnation of that broker has tried to register. Returns whether the report is
-    /// new.
+    /// Reports that another incarnation of that broker has tried to register. Returns whether the
+    /// report is new.
     pub(crate) fn add_successor(&mut self, id: NodeId, epoch: BrokerEpoch) -> bool {
         !std::mem::replace(&mut self.get_mut(id, epoch).has_successor, true)
     }
 
-    /// Whether the process of that registration may be alive: its session is valid and it has no successor.
+    /// Whether the process of that registration may be alive: its session is valid and it has no
+    /// successor.
     pub(crate) fn may_be_alive(&self, id: NodeId, epoch: BrokerEpoch, now: Instant) -> bool {
         self.is_alive(id, epoch, now)
             && self
@@ -187,8 +188,8 @@ impl Sessions {
         self.get_mut(id, epoch).last_contact = None;
     }
 
-    /// The lowest metadata offset of the unfenced brokers that are not shutting down. `None` if there are
-    /// none.
+    /// The lowest metadata offset of the unfenced brokers that are not shutting down. `None` if
+    /// there are none.
     pub(crate) fn lowest_active_offset(&self, image: &Image) -> Option<Offset> {
         let active = image.brokers().filter(|broker| !broker.fenced);
         let sessions = active.filter_map(|broker| self.get(broker.id, broker.epoch));
@@ -214,10 +215,10 @@ impl Sessions {
             .collect()
     }
 
-    /// When the next sessions of unfenced brokers end. Sessions that end soon after the first one end
-    /// together with it: brokers that lost power at the same moment sent their last heartbeats within one
-    /// heartbeat interval, and if they were fenced one by one, the last of them would be the only eligible
-    /// leader (decision 0020).
+    /// When the next sessions of unfenced brokers end. Sessions that end soon after the first one
+    /// end together with it: brokers that lost power at the same moment sent their last heartbeats
+    /// within one heartbeat interval, and if they were fenced one by one, the last of them would be
+    /// the only eligible leader (decision 0020).
     pub(crate) fn next_deadline(&self, image: &Image) -> Option<Instant> {
         let unfenced = || image.brokers().filter(|broker| !broker.fenced);
         let first = unfenced().min_by_key(|broker| self.end_of(broker))?;

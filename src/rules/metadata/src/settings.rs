@@ -1,5 +1,5 @@
-//! The controller's settings, and the interface for the rules of configurations. This file must never read a
-//! configuration.
+//! The controller's settings, and the interface for the rules of configurations. This file must
+//! never read a configuration.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,19 +23,19 @@ pub struct Settings {
     pub default_partitions: i32,
     /// `default.replication.factor`: the replication factor of a topic that is created without one.
     pub default_replication_factor: i16,
-    /// `min.insync.replicas` of this node. A new log gets it as the cluster's default, because eligible
-    /// leader replicas need one value that all nodes know (KIP-966).
+    /// `min.insync.replicas` of this node. A new log gets it as the cluster's default, because
+    /// eligible leader replicas need one value that all nodes know (KIP-966).
     pub min_insync_replicas: i32,
     /// `unclean.leader.election.enable` of this node, the default for topics and the cluster.
     pub unclean_leader_election: bool,
-    /// `unclean.leader.election.interval.ms`: how often partitions without a leader get an unclean election,
-    /// if allowed.
+    /// `unclean.leader.election.interval.ms`: how often partitions without a leader get an unclean
+    /// election, if allowed.
     pub unclean_election_interval: Duration,
-    /// `leader.imbalance.check.interval.seconds`: how often preferred leaders are elected. `None` leaves that
-    /// to operators (`auto.leader.rebalance.enable`).
+    /// `leader.imbalance.check.interval.seconds`: how often preferred leaders are elected. `None`
+    /// leaves that to operators (`auto.leader.rebalance.enable`).
     pub balance_interval: Option<Duration>,
-    /// The feature levels for a new cluster: [`initial_levels`](crate::initial_levels), or those that
-    /// formatting chose.
+    /// The feature levels for a new cluster: [`initial_levels`](crate::initial_levels), or those
+    /// that formatting chose.
     pub initial_levels: Vec<(String, i16)>,
     /// `delete.topic.enable`.
     pub delete_topics: bool,
@@ -45,7 +45,8 @@ pub struct Settings {
     pub security: SecuritySettings,
 }
 
-/// The controller's settings for security. By default everything is allowed, and tokens are disabled.
+/// The controller's settings for security. By default everything is allowed, and tokens are
+/// disabled.
 #[derive(Clone, Default)]
 pub struct SecuritySettings {
     /// `None` without `authorizer.class.name`.
@@ -85,8 +86,8 @@ pub trait ConfigRules: Send + Sync + fmt::Debug {
     /// Checks the overrides of a new topic. The error is Kafka's message for `INVALID_CONFIG`.
     fn check_topic(&self, overrides: &BTreeMap<String, String>) -> Result<(), String>;
 
-    /// Checks a change of a topic's overrides. Stored values that this version cannot read must not prevent
-    /// the change of other keys.
+    /// Checks a change of a topic's overrides. Stored values that this version cannot read must not
+    /// prevent the change of other keys.
     fn check_topic_change(
         &self,
         _before: &BTreeMap<String, String>,
@@ -95,8 +96,8 @@ pub trait ConfigRules: Send + Sync + fmt::Debug {
         self.check_topic(after)
     }
 
-    /// Checks a change of a group's overrides; by default against the limits of a node without settings. The error is
-    /// Kafka's message for `INVALID_CONFIG`.
+    /// Checks a change of a group's overrides; by default against the limits of a node without
+    /// settings. The error is Kafka's message for `INVALID_CONFIG`.
     fn check_group_change(
         &self,
         before: &BTreeMap<String, String>,
@@ -105,14 +106,15 @@ pub trait ConfigRules: Send + Sync + fmt::Debug {
         GroupConfig::check_change(&Default::default(), before, after)
     }
 
-    /// Checks changed keys of one broker or of all. The error is Kafka's message for `INVALID_REQUEST`.
+    /// Checks changed keys of one broker or of all. The error is Kafka's message for
+    /// `INVALID_REQUEST`.
     fn check_broker(&self, changed: &BTreeMap<String, String>) -> Result<(), String>;
 
     /// The default of a key of type LIST, with commas between the items. `None` for other types.
     fn list_default(&self, name: &str) -> Option<String>;
 
-    /// The effective configuration of a topic with these overrides and the cluster's dynamic broker defaults,
-    /// sorted by name.
+    /// The effective configuration of a topic with these overrides and the cluster's dynamic broker
+    /// defaults, sorted by name.
     fn effective_topic(
         &self,
         overrides: &BTreeMap<String, String>,

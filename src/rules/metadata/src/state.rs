@@ -1,5 +1,5 @@
-//! The active controller: its image, which may be ahead of the committed records, and its soft state. This
-//! file authorizes and dispatches each request to its decision in `decide/`.
+//! The active controller: its image, which may be ahead of the committed records, and its soft
+//! state. This file authorizes and dispatches each request to its decision in `decide/`.
 
 use milena_machine::{Decide, Note, Now, Outcome};
 use milena_probe::{always, expensive, sometimes};
@@ -54,7 +54,8 @@ pub struct Metadata {
     pub(crate) sessions: Sessions,
     /// The next election of preferred leaders.
     balance_at: Option<Instant>,
-    /// The next unclean election for partitions without a leader, where the configuration allows it.
+    /// The next unclean election for partitions without a leader, where the configuration allows
+    /// it.
     unclean_at: Option<Instant>,
     /// The next removal of expired delegation tokens.
     token_check_at: Option<Instant>,
@@ -89,9 +90,9 @@ impl Metadata {
         }
     }
 
-    /// Makes this the active controller at `now`. Returns the first records if the log is new. Every broker
-    /// gets a full session, except `predecessor`, the previous controller, with the time of its last sign of
-    /// life.
+    /// Makes this the active controller at `now`. Returns the first records if the log is new.
+    /// Every broker gets a full session, except `predecessor`, the previous controller, with the
+    /// time of its last sign of life.
     pub fn activate(
         &mut self,
         now: Now,
@@ -113,9 +114,9 @@ impl Metadata {
         }
     }
 
-    /// Reports that the process of that registration seems to have ended; this was observed from `since`.
-    /// Unless a heartbeat follows soon, [`Decide::expire`] fences the broker. Returns whether the report is
-    /// new.
+    /// Reports that the process of that registration seems to have ended; this was observed from
+    /// `since`. Unless a heartbeat follows soon, [`Decide::expire`] fences the broker. Returns
+    /// whether the report is new.
     pub fn process_ended(&mut self, broker: NodeId, epoch: BrokerEpoch, since: Instant) -> bool {
         let is_unfenced = self
             .image
@@ -129,8 +130,8 @@ impl Metadata {
         &self.image
     }
 
-    /// Applies the records of one decision, the first of which is at `base_offset`. Like `apply` for each
-    /// record, with a check of the whole image from time to time.
+    /// Applies the records of one decision, the first of which is at `base_offset`. Like `apply`
+    /// for each record, with a check of the whole image from time to time.
     pub fn apply_batch(&mut self, records: &[MetadataRecord], base_offset: Offset) {
         for (offset, record) in (base_offset.0..).zip(records) {
             self.apply(record, Offset(offset));
@@ -347,12 +348,13 @@ impl Decide for Metadata {
         }
     }
 
-    /// Fences the brokers whose sessions are over. If there are none, runs the periodic work that is due.
+    /// Fences the brokers whose sessions are over. If there are none, runs the periodic work that
+    /// is due.
     fn expire(&mut self, now: Now) -> MetadataOutcome {
         let mut expired = self.sessions.expired(&self.image, now.monotonic);
         if self.image.feature(ELIGIBLE_LEADER_REPLICAS) == 0 {
-            // without ELR, the ISR never becomes empty, so brokers must leave it one by one: the last one
-            // stays
+            // without ELR, the ISR never becomes empty, so brokers must leave it one by one: the
+            // last one stays
             expired.truncate(1);
         }
 

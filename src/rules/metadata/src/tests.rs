@@ -1,5 +1,5 @@
-//! A small test world: a controller with its log, and a second image that only replays the log. Tests may
-//! look at everything; the controller gets only requests.
+//! A small test world: a controller with its log, and a second image that only replays the log.
+//! Tests may look at everything; the controller gets only requests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,8 +49,8 @@ const BALANCE: Duration = Duration::from_secs(60);
 /// The interval of unclean elections.
 const UNCLEAN: Duration = Duration::from_secs(300);
 
-/// Simple rules: the key `unknown.key` is invalid for topics, and `num.partitions` cannot change for running
-/// brokers.
+/// Simple rules: the key `unknown.key` is invalid for topics, and `num.partitions` cannot change
+/// for running brokers.
 #[derive(Debug)]
 struct Rules;
 

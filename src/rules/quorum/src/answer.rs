@@ -1,6 +1,6 @@
-//! Answers to other replicas. An answer reports this replica's epoch and leader, so it is sent only after
-//! that state is durable. Otherwise a crash could take back what a peer already relies on (KIP-595: a vote is
-//! persisted before it is granted).
+//! Answers to other replicas. An answer reports this replica's epoch and leader, so it is sent only
+//! after that state is durable. Otherwise a crash could take back what a peer already relies on
+//! (KIP-595: a vote is persisted before it is granted).
 
 use milena_probe::{always, reachable};
 use milena_types::{ErrorCode, NodeId};
@@ -9,9 +9,9 @@ use crate::role::Role;
 use crate::state::waiting::{Held, Parked};
 use crate::{Action, Body, Endpoint, Quorum, Response};
 
-/// Upper limit for answers that wait for the disk, and for fetches that wait for new records. Each peer sends
-/// one request at a time, so a working quorum never reaches it. A peer whose request is dropped sends it
-/// again.
+/// Upper limit for answers that wait for the disk, and for fetches that wait for new records. Each
+/// peer sends one request at a time, so a working quorum never reaches it. A peer whose request is
+/// dropped sends it again.
 const WAITING_MAX: usize = 1024;
 
 impl Quorum {
@@ -60,8 +60,8 @@ impl Quorum {
         }
     }
 
-    /// Sends the answers whose election state is durable now. An answer that depends on an earlier state may
-    /// be sent too, because the durable state does not contradict it.
+    /// Sends the answers whose election state is durable now. An answer that depends on an earlier
+    /// state may be sent too, because the durable state does not contradict it.
     pub(crate) fn release_held(&mut self, actions: &mut Vec<Action>) {
         let durable = self.durable;
         for held in std::mem::take(&mut self.held) {

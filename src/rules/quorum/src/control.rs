@@ -18,8 +18,8 @@ pub enum ControlRecord {
     Voters(VotersRecord),
 }
 
-/// The first batch of a new leader: LeaderChange, and also the voter set when only the bootstrap checkpoint
-/// holds it, so that replication carries it to every replica (KIP-853).
+/// The first batch of a new leader: LeaderChange, and also the voter set when only the bootstrap
+/// checkpoint holds it, so that replication carries it to every replica (KIP-853).
 pub(crate) fn epoch_start(
     leader: NodeId,
     granting: impl Iterator<Item = NodeId>,

@@ -11,12 +11,13 @@ use crate::{Quorum, ReplicaKey};
 pub struct Description {
     /// The leader's epoch.
     pub epoch: LeaderEpoch,
-    /// The high watermark that a majority confirmed; `None` until a record of this epoch is committed.
+    /// The high watermark that a majority confirmed; `None` until a record of this epoch is
+    /// committed.
     pub high_watermark: Option<HighWatermark>,
     /// The `kraft.version` in force.
     pub kraft_version: i16,
-    /// Voters that block a higher `kraft.version`: the leader does not know their directory ids, or they do
-    /// not support it.
+    /// Voters that block a higher `kraft.version`: the leader does not know their directory ids, or
+    /// they do not support it.
     pub unready: Vec<NodeId>,
     /// All voters, including this replica.
     pub voters: Vec<ReplicaProgress>,

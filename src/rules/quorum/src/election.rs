@@ -1,5 +1,5 @@
-//! The election state that a replica keeps across restarts: Kafka's `QuorumStateData`. It is made durable
-//! before the replica acts on it.
+//! The election state that a replica keeps across restarts: Kafka's `QuorumStateData`. It is made
+//! durable before the replica acts on it.
 
 use milena_types::{LeaderEpoch, NodeId, Uuid};
 use milena_wire::messages::quorum_state_data::QuorumStateData;
@@ -13,8 +13,8 @@ pub struct ElectionState {
     pub epoch: LeaderEpoch,
     /// The leader of `epoch`, once known.
     pub leader: Option<NodeId>,
-    /// The candidate that this replica voted for in `epoch`. Never changes within an epoch. It is cleared
-    /// once the leader is known, because no more votes are granted in that epoch.
+    /// The candidate that this replica voted for in `epoch`. Never changes within an epoch. It is
+    /// cleared once the leader is known, because no more votes are granted in that epoch.
     pub voted: Option<ReplicaKey>,
 }
 
@@ -70,8 +70,8 @@ impl ElectionState {
         })
     }
 
-    /// Whether a replica may replace the stored state `self` with `next`: epochs never fall, and within an
-    /// epoch neither the leader nor the vote changes to a different replica.
+    /// Whether a replica may replace the stored state `self` with `next`: epochs never fall, and
+    /// within an epoch neither the leader nor the vote changes to a different replica.
     pub fn may_become(&self, next: &ElectionState) -> bool {
         fn kept<T: PartialEq>(before: Option<T>, after: Option<T>) -> bool {
             before.is_none() || before == after

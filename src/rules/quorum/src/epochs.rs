@@ -1,4 +1,5 @@
-//! The start offset of each epoch in the local log. It tells where two logs diverge (KIP-101, KIP-595).
+//! The start offset of each epoch in the local log. It tells where two logs diverge (KIP-101,
+//! KIP-595).
 
 use std::collections::BTreeMap;
 
@@ -15,8 +16,8 @@ pub struct LogEnd {
 }
 
 impl LogEnd {
-    /// Whether a log that ends here has every record that a log ending at `other` can have committed: the
-    /// higher last epoch wins, then the longer log (Raft §5.4.1).
+    /// Whether a log that ends here has every record that a log ending at `other` can have
+    /// committed: the higher last epoch wins, then the longer log (Raft §5.4.1).
     pub(crate) fn is_up_to_date_with(self, other: LogEnd) -> bool {
         (self.epoch, self.end) >= (other.epoch, other.end)
     }
@@ -69,8 +70,8 @@ impl EpochStarts {
             .map_or(LeaderEpoch(0), |(epoch, _)| *epoch)
     }
 
-    /// The last epoch of the log that is not above `epoch`, and its end offset, in a log that ends at `log`.
-    /// When `epoch` is above every epoch of the log, this is the end of the log.
+    /// The last epoch of the log that is not above `epoch`, and its end offset, in a log that ends
+    /// at `log`. When `epoch` is above every epoch of the log, this is the end of the log.
     pub(crate) fn end_of(&self, epoch: LeaderEpoch, log: LogEnd) -> LogEnd {
         let above = self.0.range(epoch.next()..).next();
         match (self.0.range(..=epoch).next_back(), above) {

@@ -2,7 +2,8 @@
 
 use milena_types::{LeaderEpoch, NodeId, Offset};
 
-/// Another replica violated the protocol, or a disk lost its state. The message changed nothing here.
+/// Another replica violated the protocol, or a disk lost its state. The message changed nothing
+/// here.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Fault {
     /// Two nodes lead in the same epoch.

@@ -1,5 +1,5 @@
-//! Random numbers from a seed that the shell provides. The same seed and events give the same waits, so a run
-//! can be replayed. Not for secrets.
+//! Random numbers from a seed that the shell provides. The same seed and events give the same
+//! waits, so a run can be replayed. Not for secrets.
 
 use std::time::Duration;
 
@@ -19,8 +19,8 @@ impl Jitter {
         self.0.next_u64() % bound.max(1)
     }
 
-    /// A wait between `base` and twice `base`, so that voters whose waits start together do not end them
-    /// together.
+    /// A wait between `base` and twice `base`, so that voters whose waits start together do not end
+    /// them together.
     pub(crate) fn election(&mut self, base: Duration) -> Duration {
         let nanos = u64::try_from(base.as_nanos()).unwrap_or(u64::MAX);
         base + Duration::from_nanos(self.below(nanos))

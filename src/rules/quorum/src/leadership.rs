@@ -1,4 +1,5 @@
-//! The leadership as this node reports it. It never claims that this node leads before the node may append.
+//! The leadership as this node reports it. It never claims that this node leads before the node may
+//! append.
 
 use std::fmt;
 

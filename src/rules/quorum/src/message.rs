@@ -1,6 +1,6 @@
-//! The messages between replicas: Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot and the voter
-//! changes (KIP-595, KIP-630, KIP-853, KIP-996). The shell converts them to and from the wire format and
-//! handles cluster id, topic and authorization.
+//! The messages between replicas: Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch, FetchSnapshot and
+//! the voter changes (KIP-595, KIP-630, KIP-853, KIP-996). The shell converts them to and from the
+//! wire format and handles cluster id, topic and authorization.
 
 use milena_types::{ErrorCode, HighWatermark, LeaderEpoch, NodeId, Offset};
 
@@ -44,8 +44,8 @@ pub enum Request {
 /// Asks for a vote.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct VoteRequest {
-    /// The intended receiver. The same node with another disk must reject the request, because that disk does
-    /// not know its votes. `None` before version 1.
+    /// The intended receiver. The same node with another disk must reject the request, because that
+    /// disk does not know its votes. `None` before version 1.
     pub voter: Option<ReplicaKey>,
     /// The candidate.
     pub candidate: ReplicaKey,
@@ -119,14 +119,16 @@ pub struct ChangeVotersRequest {
     pub change: Change,
     /// The sender's epoch. On the wire only UpdateRaftVoter carries it.
     pub epoch: Option<LeaderEpoch>,
-    /// Whether to answer only after the change is committed (KIP-1186). Updates are always answered at once.
+    /// Whether to answer only after the change is committed (KIP-1186). Updates are always answered
+    /// at once.
     pub ack_when_committed: bool,
 }
 
 /// A change of one voter.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Change {
-    /// Adds a voter that has caught up. The shell has asked it for its `kraft.version` range (ApiVersions).
+    /// Adds a voter that has caught up. The shell has asked it for its `kraft.version` range
+    /// (ApiVersions).
     Add(Voter),
     /// Removes a voter.
     Remove(ReplicaKey),
@@ -188,17 +190,17 @@ pub enum Body {
 pub enum FetchOutcome {
     /// Nothing new.
     Nothing,
-    /// Records. In an answer of the leader's core: the range from which the shell may send whole batches,
-    /// starting at `base`. In an answer given to a follower's core: the range that the answer holds, every
-    /// batch of it validated.
+    /// Records. In an answer of the leader's core: the range from which the shell may send whole
+    /// batches, starting at `base`. In an answer given to a follower's core: the range that the
+    /// answer holds, every batch of it validated.
     Records {
         /// The first offset.
         base: Offset,
         /// The offset after the last record.
         end: Offset,
     },
-    /// The logs diverge. This is the end of the last epoch that the leader has in common with the replica
-    /// (KIP-595).
+    /// The logs diverge. This is the end of the last epoch that the leader has in common with the
+    /// replica (KIP-595).
     Diverging(LogEnd),
     /// The requested offset is only available in a snapshot (KIP-630).
     Snapshot(SnapshotId),

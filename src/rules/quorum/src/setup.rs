@@ -15,10 +15,11 @@ pub struct Setup {
     pub endpoints: Vec<Endpoint>,
     /// The voter set, from log, checkpoint or configuration.
     pub voters: Voters,
-    /// Earlier voter sets, the oldest first, starting with the last one that is known to be committed. One of
-    /// them comes back into force when the record of a later set is truncated.
+    /// Earlier voter sets, the oldest first, starting with the last one that is known to be
+    /// committed. One of them comes back into force when the record of a later set is truncated.
     pub earlier_voters: Vec<Voters>,
-    /// The servers that may know the leader: `controller.quorum.bootstrap.servers`, or the static voters.
+    /// The servers that may know the leader: `controller.quorum.bootstrap.servers`, or the static
+    /// voters.
     pub bootstrap: Vec<Endpoint>,
     /// The lowest and highest supported `kraft.version`.
     pub kraft_versions: (i16, i16),
@@ -32,8 +33,8 @@ pub struct Setup {
     pub log_start: Offset,
     /// The start offset of each epoch in the log.
     pub epochs: EpochStarts,
-    /// The oldest and newest snapshot on disk, without the checkpoint written by formatting. If the log does
-    /// not start at 0, a snapshot ends at its start.
+    /// The oldest and newest snapshot on disk, without the checkpoint written by formatting. If the
+    /// log does not start at 0, a snapshot ends at its start.
     pub snapshots: Option<(SnapshotId, SnapshotId)>,
     /// All timeouts.
     pub timeouts: Timeouts,

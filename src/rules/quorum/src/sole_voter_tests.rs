@@ -1,6 +1,6 @@
-//! Tests of a sole voter that is restarted again and again on one disk. A crash loses part of the unsynced
-//! data. Random events check the invariants of `lib.rs` after each step, and transcripts show the requested
-//! actions in readable form. `simulation/` tests several replicas.
+//! Tests of a sole voter that is restarted again and again on one disk. A crash loses part of the
+//! unsynced data. Random events check the invariants of `lib.rs` after each step, and transcripts
+//! show the requested actions in readable form. `simulation/` tests several replicas.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write;

@@ -10,21 +10,22 @@ pub(crate) const OBSERVER_SESSION: Duration = Duration::from_secs(300);
 /// The timeouts of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Timeouts {
-    /// `controller.quorum.election.timeout.ms`: a voter without a leader starts an election after a random
-    /// time between this and twice this.
+    /// `controller.quorum.election.timeout.ms`: a voter without a leader starts an election after a
+    /// random time between this and twice this.
     pub election: Duration,
-    /// `controller.quorum.election.backoff.max.ms`: how long the last preferred successor of a resigned
-    /// leader waits.
+    /// `controller.quorum.election.backoff.max.ms`: how long the last preferred successor of a
+    /// resigned leader waits.
     pub election_backoff_max: Duration,
-    /// `controller.quorum.fetch.timeout.ms`: a voter without a successful fetch for this long starts a
-    /// pre-vote.
+    /// `controller.quorum.fetch.timeout.ms`: a voter without a successful fetch for this long
+    /// starts a pre-vote.
     pub fetch: Duration,
-    /// `controller.quorum.request.timeout.ms`: a request without an answer for this long has failed.
+    /// `controller.quorum.request.timeout.ms`: a request without an answer for this long has
+    /// failed.
     pub request: Duration,
     /// `controller.quorum.retry.backoff.ms`: the pause after a failed request.
     pub retry_backoff: Duration,
-    /// How long the leader may delay the answer to a fetch when there is nothing new (500 ms in Kafka, not
-    /// configurable).
+    /// How long the leader may delay the answer to a fetch when there is nothing new (500 ms in
+    /// Kafka, not configurable).
     pub fetch_wait: Duration,
 }
 
@@ -43,26 +44,27 @@ impl Default for Timeouts {
 }
 
 impl Timeouts {
-    /// A leader resigns when no majority has fetched from it for this long (KAFKA-15489). This is 1.5 times
-    /// the fetch timeout, to allow for network delays.
+    /// A leader resigns when no majority has fetched from it for this long (KAFKA-15489). This is
+    /// 1.5 times the fetch timeout, to allow for network delays.
     pub(crate) fn check_quorum(&self) -> Duration {
         self.fetch * 3 / 2
     }
 
-    /// The leader sends BeginQuorumEpoch to a voter that has not fetched for this long, and sooner right
-    /// after an election.
+    /// The leader sends BeginQuorumEpoch to a voter that has not fetched for this long, and sooner
+    /// right after an election.
     pub(crate) fn begin_quorum_epoch(&self) -> Duration {
         self.fetch / 2
     }
 
-    /// The extra delay from one voter to the next when all lose their leader at once: enough for an election.
+    /// The extra delay from one voter to the next when all lose their leader at once: enough for an
+    /// election.
     pub(crate) fn election_delay(&self) -> Duration {
         self.election / 20
     }
 
-    /// How long the successor at `position` of `count` waits before it starts an election. The first does not
-    /// wait, each further one waits twice as long as the one before it, and a voter that is not in the list
-    /// waits as long as the last (KIP-595).
+    /// How long the successor at `position` of `count` waits before it starts an election. The
+    /// first does not wait, each further one waits twice as long as the one before it, and a voter
+    /// that is not in the list waits as long as the last (KIP-595).
     pub(crate) fn succession(&self, position: usize, count: usize) -> Duration {
         match position {
             0 => Duration::ZERO,

@@ -1,5 +1,5 @@
-//! The voter set (KIP-853). A voter is a node together with its directory id. All majorities are computed
-//! here.
+//! The voter set (KIP-853). A voter is a node together with its directory id. All majorities are
+//! computed here.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,8 +8,8 @@ use milena_types::{DirectoryId, NodeId, Offset, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::voters_record::{self, KRaftVersionFeature, VotersRecord};
 
-/// A replica of the metadata log, identified by node id and directory id. A node that returns with another
-/// disk is a different replica, because that disk does not know its votes (KIP-853).
+/// A replica of the metadata log, identified by node id and directory id. A node that returns with
+/// another disk is a different replica, because that disk does not know its votes (KIP-853).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct ReplicaKey {
     /// The node.
@@ -71,8 +71,8 @@ pub enum InvalidVoters {
 /// The source of a voter set.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum VotersOrigin {
-    /// The configuration (`kraft.version` 0), or the checkpoint written by formatting (`0-0`). The first
-    /// leader copies the checkpoint's set into the log, so that every replica gets it.
+    /// The configuration (`kraft.version` 0), or the checkpoint written by formatting (`0-0`). The
+    /// first leader copies the checkpoint's set into the log, so that every replica gets it.
     Bootstrap,
     /// The record at this offset of the log.
     Log(Offset),
@@ -113,8 +113,8 @@ impl VoterSet {
         }
     }
 
-    /// The empty set of a replica that does not know any voter yet: its directory was formatted to join a
-    /// running quorum (KIP-853). The replica is an observer and asks the bootstrap servers.
+    /// The empty set of a replica that does not know any voter yet: its directory was formatted to
+    /// join a running quorum (KIP-853). The replica is an observer and asks the bootstrap servers.
     pub fn unknown() -> VoterSet {
         VoterSet(BTreeMap::new())
     }
@@ -133,7 +133,8 @@ impl VoterSet {
         (!set.is_empty()).then_some(VoterSet(set))
     }
 
-    /// How many voters differ between the two sets, where another directory id counts as a difference.
+    /// How many voters differ between the two sets, where another directory id counts as a
+    /// difference.
     pub(crate) fn difference(&self, other: &VoterSet) -> usize {
         let lacks = |set: &VoterSet, voter: &Voter| {
             set.get(voter.key.id)

@@ -1,5 +1,5 @@
-//! Decides when a produce request is answered, and with which error code. A success must never cover records
-//! that can still be lost under the acks that the request asked for.
+//! Decides when a produce request is answered, and with which error code. A success must never
+//! cover records that can still be lost under the acks that the request asked for.
 
 use milena_probe::{always, sometimes};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset};
@@ -14,8 +14,8 @@ pub enum Acks {
     None,
     /// acks=1: the leader has the records, on its disk if acknowledgements are durable.
     Leader,
-    /// acks=all (-1): every in-sync replica has the records, and there are at least `min.insync.replicas` of
-    /// them.
+    /// acks=all (-1): every in-sync replica has the records, and there are at least
+    /// `min.insync.replicas` of them.
     All,
 }
 
@@ -43,7 +43,8 @@ pub struct AckWait {
     pub acks: Acks,
     /// The leader epoch of the append, as returned by [`Replica::check_append`].
     pub leader_epoch: LeaderEpoch,
-    /// The offset after its last record. For a duplicate, the offset after the original's last record.
+    /// The offset after its last record. For a duplicate, the offset after the original's last
+    /// record.
     pub required: LogEndOffset,
 }
 
@@ -52,9 +53,9 @@ pub struct AckWait {
 pub enum Acknowledgement {
     /// It must still wait.
     Wait,
-    /// It can be answered with this code: `NONE`, `NOT_ENOUGH_REPLICAS_AFTER_APPEND` (committed, but the ISR
-    /// has since shrunk below the minimum) or `NOT_LEADER_OR_FOLLOWER` (this node stopped leading at least
-    /// for a while, so the records may be lost).
+    /// It can be answered with this code: `NONE`, `NOT_ENOUGH_REPLICAS_AFTER_APPEND` (committed,
+    /// but the ISR has since shrunk below the minimum) or `NOT_LEADER_OR_FOLLOWER` (this node
+    /// stopped leading at least for a while, so the records may be lost).
     Done(ErrorCode),
 }
 

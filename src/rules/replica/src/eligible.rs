@@ -1,6 +1,6 @@
-//! Decides which replicas may be in the ISR: the broker must be active, and have the broker epoch in which it
-//! fetched. A broker that is fenced or shutting down is never eligible (KIP-841), nor one that has restarted
-//! since, because its disk may be empty (KIP-903).
+//! Decides which replicas may be in the ISR: the broker must be active, and have the broker epoch
+//! in which it fetched. A broker that is fenced or shutting down is never eligible (KIP-841), nor
+//! one that has restarted since, because its disk may be empty (KIP-903).
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,8 @@ pub type ActiveBrokers = BTreeMap<NodeId, BrokerEpoch>;
 /// An unknown broker epoch.
 pub(crate) const UNKNOWN: BrokerEpoch = BrokerEpoch(-1);
 
-/// Whether `replica`, which fetched with the broker epoch `seen` (-1: unknown), may join the ISR as far as
-/// this node knows. The controller checks it again.
+/// Whether `replica`, which fetched with the broker epoch `seen` (-1: unknown), may join the ISR as
+/// far as this node knows. The controller checks it again.
 pub(crate) fn is_eligible(active: &ActiveBrokers, replica: NodeId, seen: BrokerEpoch) -> bool {
     active
         .get(&replica)

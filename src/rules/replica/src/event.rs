@@ -15,7 +15,8 @@ use crate::eligible::ActiveBrokers;
 pub struct ReplicaConfig {
     /// `min.insync.replicas`, at least 1. Capped at the number of replicas (KIP-966).
     pub min_insync_replicas: u32,
-    /// Whether only durable offsets count: true if `flush.messages` is 1, and always for internal topics.
+    /// Whether only durable offsets count: true if `flush.messages` is 1, and always for internal
+    /// topics.
     pub durable_acks: bool,
     /// `replica.lag.time.max.ms`: a follower that has not been caught up for longer leaves the ISR.
     pub lag_time_max: Duration,
@@ -26,8 +27,8 @@ pub struct ReplicaConfig {
 pub struct OpenedLog {
     /// The log end offset. Everything below is durable, because recovery syncs the log.
     pub log_end: LogEndOffset,
-    /// The last known high watermark (Kafka's `replication-offset-checkpoint`), or zero. Capped at the log
-    /// end offset.
+    /// The last known high watermark (Kafka's `replication-offset-checkpoint`), or zero. Capped at
+    /// the log end offset.
     pub high_watermark: HighWatermark,
 }
 
@@ -51,8 +52,8 @@ pub struct FollowerFetch {
     pub replica: NodeId,
     /// Its broker epoch; -1 when unknown.
     pub broker_epoch: BrokerEpoch,
-    /// Its fetch offset: its log end offset. If acknowledgements are durable, everything below is on its
-    /// disk.
+    /// Its fetch offset: its log end offset. If acknowledgements are durable, everything below is
+    /// on its disk.
     pub log_end: LogEndOffset,
     /// Its log start offset, which can differ from the leader's; -1 when unknown.
     pub log_start: LogStartOffset,
@@ -72,10 +73,11 @@ pub struct Altered {
 /// An event for the replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Event {
-    /// According to the metadata, this node leads the partition, or the registration that it leads under has
-    /// changed.
+    /// According to the metadata, this node leads the partition, or the registration that it leads
+    /// under has changed.
     BecomeLeader(Leadership),
-    /// According to the metadata, this node does not lead in this epoch, or the partition is being deleted.
+    /// According to the metadata, this node does not lead in this epoch, or the partition is being
+    /// deleted.
     Follow {
         /// The leader epoch.
         leader_epoch: LeaderEpoch,
@@ -92,8 +94,8 @@ pub enum Event {
         /// The end of the durable part, at most the log end offset.
         log_end: LogEndOffset,
     },
-    /// The log was durably truncated because it diverged from the leader's. No sync of truncated records is
-    /// in progress.
+    /// The log was durably truncated because it diverged from the leader's. No sync of truncated
+    /// records is in progress.
     Truncated {
         /// The new log end offset.
         log_end: LogEndOffset,
@@ -103,7 +105,8 @@ pub enum Event {
         /// The new log start and log end offset.
         at: Offset,
     },
-    /// All records of a fetch response were appended. This is the high watermark from the same response.
+    /// All records of a fetch response were appended. This is the high watermark from the same
+    /// response.
     LeaderHighWatermark {
         /// The leader epoch of the fetch.
         leader_epoch: LeaderEpoch,
@@ -127,23 +130,24 @@ pub enum Event {
     ConfigChanged(ReplicaConfig),
 }
 
-/// A new ISR, to be requested from the controller with AlterPartition. Until the request is settled, the
-/// leader assumes the larger of the old and the new ISR (KIP-497).
+/// A new ISR, to be requested from the controller with AlterPartition. Until the request is
+/// settled, the leader assumes the larger of the old and the new ISR (KIP-497).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Alteration {
     /// The leader epoch of the sender.
     pub leader_epoch: LeaderEpoch,
     /// The partition epoch that the change is based on.
     pub partition_epoch: PartitionEpoch,
-    /// The members of the new ISR with the broker epochs that the leader knows; -1 matches any (KIP-903).
+    /// The members of the new ISR with the broker epochs that the leader knows; -1 matches any
+    /// (KIP-903).
     pub isr: Vec<(NodeId, BrokerEpoch)>,
 }
 
 /// An action for the shell.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Action {
-    /// Record in the log's epoch cache that `leader_epoch` starts at `start`, before any record of that epoch
-    /// is appended. Otherwise a follower may get a wrong truncation point (KAFKA-7415).
+    /// Record in the log's epoch cache that `leader_epoch` starts at `start`, before any record of
+    /// that epoch is appended. Otherwise a follower may get a wrong truncation point (KAFKA-7415).
     AssignEpochStart {
         /// The new epoch.
         leader_epoch: LeaderEpoch,
@@ -159,8 +163,8 @@ pub enum Action {
     },
     /// Waiting produce requests may be complete: check each of them again.
     ReviewWaiters,
-    /// Send this AlterPartition request and report the answer. Only one per partition is in progress; when
-    /// this action is repeated, it repeats the same request.
+    /// Send this AlterPartition request and report the answer. Only one per partition is in
+    /// progress; when this action is repeated, it repeats the same request.
     AlterPartition(Alteration),
     /// The result of [`crate::Replica::next_fetch`] has changed.
     ReviewFetch,

@@ -1,12 +1,12 @@
-//! Compares the leader epoch in a request with the known one (KIP-320). An older epoch means that the sender
-//! has missed a leader change, a newer one that this node has. A request without an epoch is never rejected
-//! here.
+//! Compares the leader epoch in a request with the known one (KIP-320). An older epoch means that
+//! the sender has missed a leader change, a newer one that this node has. A request without an
+//! epoch is never rejected here.
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, LeaderEpoch};
 
-/// Compares `requested` (-1 if the request has no epoch) with `known`. `FENCED_LEADER_EPOCH`: the sender's
-/// epoch is older. `UNKNOWN_LEADER_EPOCH`: it is newer.
+/// Compares `requested` (-1 if the request has no epoch) with `known`. `FENCED_LEADER_EPOCH`: the
+/// sender's epoch is older. `UNKNOWN_LEADER_EPOCH`: it is newer.
 pub fn check_leader_epoch(known: LeaderEpoch, requested: LeaderEpoch) -> Result<(), ErrorCode> {
     if requested.get() < 0 || requested == known {
         return Ok(());

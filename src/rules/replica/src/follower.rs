@@ -1,6 +1,6 @@
-//! The follower's side of replication: what it fetches next, and what it does with the answer. It must ignore
-//! answers to fetches that are out of date (KAFKA-7786), and must not use the records of an answer that
-//! reports a divergence (KAFKA-14704).
+//! The follower's side of replication: what it fetches next, and what it does with the answer. It
+//! must ignore answers to fetches that are out of date (KAFKA-7786), and must not use the records
+//! of an answer that reports a divergence (KAFKA-14704).
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
@@ -16,8 +16,8 @@ pub struct NextFetch {
     pub leader_epoch: LeaderEpoch,
     /// The fetch offset: the end of the log that counts as replicated.
     pub from: Offset,
-    /// How often the log was truncated before. An answer from before a truncation may report the same
-    /// divergence again.
+    /// How often the log was truncated before. An answer from before a truncation may report the
+    /// same divergence again.
     pub truncations: u64,
 }
 
@@ -37,7 +37,8 @@ pub enum Verdict {
     Stale,
     /// Retry later: the metadata is about to change, or the leader has a problem.
     Retry,
-    /// Truncate the log to [`crate::truncation_point`] and fetch again. Ignore the records of the answer.
+    /// Truncate the log to [`crate::truncation_point`] and fetch again. Ignore the records of the
+    /// answer.
     Diverges(EpochEnd),
     /// Ask the leader for its log start and log end offset, and follow [`crate::reset`].
     OutOfRange,

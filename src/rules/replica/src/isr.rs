@@ -1,6 +1,6 @@
-//! Decides the ISR: caught-up followers join, lagging followers leave (KIP-497). Only one change is in
-//! progress at a time. A follower must not join if it may lack records that were committed before this
-//! leader's epoch (KAFKA-7128).
+//! Decides the ISR: caught-up followers join, lagging followers leave (KIP-497). Only one change is
+//! in progress at a time. A follower must not join if it may lack records that were committed
+//! before this leader's epoch (KAFKA-7128).
 
 use std::time::Duration;
 
@@ -11,8 +11,9 @@ use crate::eligible::{ActiveBrokers, UNKNOWN, is_eligible};
 use crate::leader::Leader;
 use crate::{Alteration, Altered};
 
-/// The ISR with `replica` added, if it may join now. It must have all committed records, and everything that
-/// was in the log when this leader's epoch began, because earlier leaders may have committed that.
+/// The ISR with `replica` added, if it may join now. It must have all committed records, and
+/// everything that was in the log when this leader's epoch began, because earlier leaders may have
+/// committed that.
 pub(crate) fn with_joined(
     leader: &Leader,
     replica: NodeId,
@@ -60,8 +61,8 @@ pub(crate) fn without_lagging(
     (kept.len() < isr.len()).then_some(kept)
 }
 
-/// Adds the known broker epochs to the members of `isr`. Retries of the request keep them, because a broker
-/// that has registered again may have lost its log (KIP-903).
+/// Adds the known broker epochs to the members of `isr`. Retries of the request keep them, because
+/// a broker that has registered again may have lost its log (KIP-903).
 pub(crate) fn with_epochs(
     leader: &Leader,
     node: NodeId,
@@ -99,11 +100,11 @@ pub(crate) enum Answer {
     Accepted(Altered),
     /// The change was rejected. The leader may propose a new one.
     Rejected,
-    /// The registration has changed in the meantime. The leader keeps the proposal until it sees the new
-    /// registration in the metadata.
+    /// The registration has changed in the meantime. The leader keeps the proposal until it sees
+    /// the new registration in the metadata.
     Overtaken,
-    /// The change was rejected, but an earlier copy of the request may still be accepted: send the same
-    /// request again.
+    /// The change was rejected, but an earlier copy of the request may still be accepted: send the
+    /// same request again.
     RetryRejected,
     /// The outcome is unknown: send the same request again.
     Unknown,
@@ -111,9 +112,10 @@ pub(crate) enum Answer {
 
 /// Evaluates the controller's answer to an AlterPartition request for the current registration.
 ///
-/// A rejection settles only the request that it answers. An earlier copy, sent over a connection that broke,
-/// may still arrive and be accepted once the replica is active. So the leader repeats the request until
-/// `replica.lag.time.max.ms` after the connection broke: no request arrives later than that.
+/// A rejection settles only the request that it answers. An earlier copy, sent over a connection
+/// that broke, may still arrive and be accepted once the replica is active. So the leader repeats
+/// the request until `replica.lag.time.max.ms` after the connection broke: no request arrives later
+/// than that.
 pub(crate) fn judge(
     leader: &Leader,
     outcome: Result<Altered, ErrorCode>,

@@ -60,8 +60,8 @@ impl Follower {
         }
     }
 
-    /// Records a fetch at `now`, when the leader's log ended at `leader_end`. If the follower now has
-    /// everything that existed at its previous fetch, it was caught up at that time.
+    /// Records a fetch at `now`, when the leader's log ended at `leader_end`. If the follower now
+    /// has everything that existed at its previous fetch, it was caught up at that time.
     fn fetched(&mut self, fetch: &FollowerFetch, leader_end: LogEndOffset, now: Instant) {
         let caught_up = match self.last_fetch {
             _ if fetch.log_end >= leader_end => Some(now),
@@ -110,8 +110,8 @@ pub(crate) fn check_registration(leadership: &Leadership, node: NodeId) {
 }
 
 impl Leader {
-    /// Starts an epoch. `before` is the leadership that directly precedes this one on the same node, if any.
-    /// Members of the ISR get the full lag time for their first fetch.
+    /// Starts an epoch. `before` is the leadership that directly precedes this one on the same
+    /// node, if any. Members of the ISR get the full lag time for their first fetch.
     pub(crate) fn start(
         leadership: Leadership,
         before: Option<Leader>,
@@ -146,8 +146,8 @@ impl Leader {
         }
     }
 
-    /// Applies a newer registration of the same leader epoch, and returns whether it is newer. It settles the
-    /// proposed ISR, whatever the outcome was.
+    /// Applies a newer registration of the same leader epoch, and returns whether it is newer. It
+    /// settles the proposed ISR, whatever the outcome was.
     pub(crate) fn update(&mut self, leadership: Leadership, node: NodeId, now: Instant) -> bool {
         always!(leadership.leader_epoch == self.leadership.leader_epoch);
         if leadership.partition_epoch <= self.leadership.partition_epoch {
@@ -158,8 +158,8 @@ impl Leader {
         let before = std::mem::replace(&mut self.leadership, leadership);
         self.proposed = None;
 
-        // A replica that the controller removed may have lost its log. Its earlier progress must not bring it
-        // back into the ISR.
+        // A replica that the controller removed may have lost its log. Its earlier progress must
+        // not bring it back into the ISR.
         for replica in before
             .isr
             .iter()
@@ -172,7 +172,8 @@ impl Leader {
         true
     }
 
-    /// The controller accepted the proposed ISR. The partition epoch may be unchanged (KAFKA-12751).
+    /// The controller accepted the proposed ISR. The partition epoch may be unchanged
+    /// (KAFKA-12751).
     pub(crate) fn accepted(&mut self, partition_epoch: PartitionEpoch, isr: Vec<NodeId>) {
         always!(
             partition_epoch >= self.leadership.partition_epoch,
@@ -204,8 +205,9 @@ impl Leader {
         self.proposed.as_ref()?.unknown_since
     }
 
-    /// The proposal was rejected and cannot be accepted any more. The progress of a follower that may not join is
-    /// forgotten: if its log directory has failed, it fetches no more, and would hold back the high watermark.
+    /// The proposal was rejected and cannot be accepted any more. The progress of a follower that
+    /// may not join is forgotten: if its log directory has failed, it fetches no more, and would
+    /// hold back the high watermark.
     pub(crate) fn withdraw(&mut self) {
         for (replica, _) in self
             .proposed
@@ -282,8 +284,8 @@ impl Leader {
         self.leading_since
     }
 
-    /// Whether the ISR is smaller than `min.insync.replicas`, capped at the number of replicas. A proposed
-    /// ISR does not count.
+    /// Whether the ISR is smaller than `min.insync.replicas`, capped at the number of replicas. A
+    /// proposed ISR does not count.
     pub(crate) fn is_under_min_isr(&self, config: ReplicaConfig) -> bool {
         let effective = usize::try_from(config.min_insync_replicas)
             .unwrap_or(usize::MAX)

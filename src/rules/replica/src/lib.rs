@@ -1,40 +1,43 @@
-//! A replica of one partition, as a pure state machine. It decides what may be read, what is committed, when
-//! a produce request is acknowledged, which replicas are in sync, and what a follower fetches and truncates.
-//! It does no I/O: the shell reports events ([`Event`]) and executes actions ([`Action`]).
+//! A replica of one partition, as a pure state machine. It decides what may be read, what is
+//! committed, when a produce request is acknowledged, which replicas are in sync, and what a
+//! follower fetches and truncates. It does no I/O: the shell reports events ([`Event`]) and
+//! executes actions ([`Action`]).
 //!
 //! Invariants (with their numbers in `docs/guarantees.md`):
-//! - L6: the high watermark never passes the log end offset. It falls only when the log is truncated to match
-//!   another leader.
-//! - L13: acks=all is rejected below `min.insync.replicas`, before or after the append, never confirmed.
-//! - With `durable_acks` this replica counts only what its disk has synced, for itself and towards its
-//!   leader.
+//! - L6: the high watermark never passes the log end offset. It falls only when the log is
+//!   truncated to match another leader.
+//! - L13: acks=all is rejected below `min.insync.replicas`, before or after the append, never
+//!   confirmed.
+//! - With `durable_acks` this replica counts only what its disk has synced, for itself and towards
+//!   its leader.
 //! - L5: the ISR that the leader assumes contains the ISR of the controller.
 //! - L10: a follower truncates its log only where leader epochs prove a divergence.
-//! - L11: a request with another leader epoch is rejected, older or newer; so is a request of a follower's
-//!   earlier incarnation.
+//! - L11: a request with another leader epoch is rejected, older or newer; so is a request of a
+//!   follower's earlier incarnation.
 //!
 //! Usage, with one value per partition and events in the order in which they happened:
 //! 1. [`Replica::new`] after the log was opened and recovered. The replica has no leader yet.
-//! 2. [`Event::BecomeLeader`] when this node leads according to the metadata, and again on each change of the
-//!    registration; duplicates and older ones are ignored. [`Event::Follow`] when another node leads.
-//!    [`Event::BrokersChanged`] before either, when the active brokers changed.
-//! 3. A produce request: [`Replica::check_leader`] with the epoch of the request (a produce request has
-//!    none), [`Replica::check_append`] with its acks, then append to the log, then [`Event::Appended`]. All
-//!    three run under the partition's writer lock. Then keep an [`AckWait`] until
-//!    [`Replica::acknowledgement`] returns [`Acknowledgement::Done`].
-//! 4. [`Event::Durable`] when the log was synced up to an offset. Late and repeated events are ignored.
+//! 2. [`Event::BecomeLeader`] when this node leads according to the metadata, and again on each
+//!    change of the registration; duplicates and older ones are ignored. [`Event::Follow`] when
+//!    another node leads. [`Event::BrokersChanged`] before either, when the active brokers changed.
+//! 3. A produce request: [`Replica::check_leader`] with the epoch of the request (a produce request
+//!    has none), [`Replica::check_append`] with its acks, then append to the log, then
+//!    [`Event::Appended`]. All three run under the partition's writer lock. Then keep an
+//!    [`AckWait`] until [`Replica::acknowledgement`] returns [`Acknowledgement::Done`].
+//! 4. [`Event::Durable`] when the log was synced up to an offset. Late and repeated events are
+//!    ignored.
 //! 5. After each event, execute the actions in order. On [`Action::ReviewWaiters`] call
 //!    [`Replica::acknowledgement`] again for every waiting request of this partition. On
 //!    [`Action::AlterPartition`] send the request to the controller and report its answer
 //!    ([`Event::Altered`]).
-//! 6. A consumer's fetch: [`Replica::check_leader`], then read below [`Replica::high_watermark`]. ListOffsets
-//!    LATEST: [`Replica::latest_for_client`] (KIP-207).
+//! 6. A consumer's fetch: [`Replica::check_leader`], then read below [`Replica::high_watermark`].
+//!    ListOffsets LATEST: [`Replica::latest_for_client`] (KIP-207).
 //! 7. A follower's fetch: [`Replica::check_follower`], then [`divergence`]. If the logs agree, send
 //!    [`Event::Fetched`] and read up to the log end offset, durable or not.
 //! 8. On a follower: send the fetch that [`Replica::next_fetch`] returns, pass the answer to
-//!    [`Replica::check_answer`] under the partition's writer lock, and follow the verdict. Either append the records
-//!    and report [`Event::Appended`] and [`Event::LeaderHighWatermark`], or truncate the log and report
-//!    [`Event::Truncated`].
+//!    [`Replica::check_answer`] under the partition's writer lock, and follow the verdict. Either
+//!    append the records and report [`Event::Appended`] and [`Event::LeaderHighWatermark`], or
+//!    truncate the log and report [`Event::Truncated`].
 
 mod acknowledgement;
 mod eligible;
@@ -164,15 +167,15 @@ impl Replica {
         self.leader().map(Leader::leadership)
     }
 
-    /// Whether `replica` is in the current ISR or in the proposed one. Always false if this node does not
-    /// lead.
+    /// Whether `replica` is in the current ISR or in the proposed one. Always false if this node
+    /// does not lead.
     pub fn may_be_in_sync(&self, replica: NodeId) -> bool {
         self.leader()
             .is_some_and(|leader| leader.may_be_in_sync(replica))
     }
 
-    /// The next fetch. `None` if this node does not follow a leader, or if fetched records are not durable
-    /// yet: a fetch acknowledges everything below its offset.
+    /// The next fetch. `None` if this node does not follow a leader, or if fetched records are not
+    /// durable yet: a fetch acknowledges everything below its offset.
     pub fn next_fetch(&self) -> Option<NextFetch> {
         let Role::Follows { leader, .. } = self.role else {
             return None;
@@ -188,8 +191,8 @@ impl Replica {
         (self.own_end() == self.log_end).then_some(fetch)
     }
 
-    /// Whether all fetched records count as replicated, so that the next fetch can be sent. Always true if
-    /// this node does not follow a leader.
+    /// Whether all fetched records count as replicated, so that the next fetch can be sent. Always
+    /// true if this node does not follow a leader.
     pub fn is_synced(&self) -> bool {
         !matches!(self.role, Role::Follows { .. }) || self.own_end() == self.log_end
     }
@@ -204,9 +207,9 @@ impl Replica {
         self.config
     }
 
-    /// Checks that this node leads and that the request's leader epoch `current` (-1: none) is the known one.
-    /// Otherwise returns `FENCED_LEADER_EPOCH`, `UNKNOWN_LEADER_EPOCH` or `NOT_LEADER_OR_FOLLOWER`, in
-    /// Kafka's order.
+    /// Checks that this node leads and that the request's leader epoch `current` (-1: none) is the
+    /// known one. Otherwise returns `FENCED_LEADER_EPOCH`, `UNKNOWN_LEADER_EPOCH` or
+    /// `NOT_LEADER_OR_FOLLOWER`, in Kafka's order.
     pub fn check_leader(&self, current: LeaderEpoch) -> Result<LeaderEpoch, ErrorCode> {
         check_leader_epoch(self.leader_epoch, current)?;
         match self.role {
@@ -215,8 +218,8 @@ impl Replica {
         }
     }
 
-    /// Like [`Replica::check_leader`], for a consumer. With `from_followers` it may also read from a follower
-    /// (KIP-392).
+    /// Like [`Replica::check_leader`], for a consumer. With `from_followers` it may also read from
+    /// a follower (KIP-392).
     pub fn check_reader(
         &self,
         current: LeaderEpoch,
@@ -233,8 +236,8 @@ impl Replica {
         }
     }
 
-    /// The in-sync followers from which a consumer can continue at `offset`, with their log end offsets:
-    /// `offset` lies within their logs. Empty if this node does not lead.
+    /// The in-sync followers from which a consumer can continue at `offset`, with their log end
+    /// offsets: `offset` lies within their logs. Empty if this node does not lead.
     pub fn in_sync_at(&self, offset: Offset) -> Vec<(NodeId, LogEndOffset)> {
         let Some(leader) = self.leader() else {
             return Vec::new();
@@ -252,9 +255,9 @@ impl Replica {
         leader.followers().filter_map(holds).collect()
     }
 
-    /// The low watermark (KIP-107): the lowest log start offset of all active replicas, where `own` is this
-    /// replica's. It is -1 until all of them have reported theirs. `NOT_LEADER_OR_FOLLOWER` if this node does
-    /// not lead.
+    /// The low watermark (KIP-107): the lowest log start offset of all active replicas, where `own`
+    /// is this replica's. It is -1 until all of them have reported theirs. `NOT_LEADER_OR_FOLLOWER`
+    /// if this node does not lead.
     pub fn low_watermark(&self, own: LogStartOffset) -> Result<LogStartOffset, ErrorCode> {
         let leader = self.leader().ok_or(ErrorCode::NotLeaderOrFollower)?;
         let living = leader
@@ -266,8 +269,8 @@ impl Replica {
     }
 
     /// Like [`Replica::check_leader`], for a fetch by `replica` with `broker_epoch` (-1: unknown).
-    /// `UNKNOWN_LEADER_EPOCH` if this leader does not know the replica yet, `NOT_LEADER_OR_FOLLOWER` for an
-    /// earlier incarnation of it (KIP-903).
+    /// `UNKNOWN_LEADER_EPOCH` if this leader does not know the replica yet,
+    /// `NOT_LEADER_OR_FOLLOWER` for an earlier incarnation of it (KIP-903).
     pub fn check_follower(
         &self,
         current: LeaderEpoch,
@@ -285,8 +288,8 @@ impl Replica {
     }
 
     /// Checks before an append whether it is allowed with these acks. Returns the leader epoch, or
-    /// `NOT_LEADER_OR_FOLLOWER`, or for acks=all `NOT_ENOUGH_REPLICAS` while the ISR is below the effective
-    /// `min.insync.replicas`.
+    /// `NOT_LEADER_OR_FOLLOWER`, or for acks=all `NOT_ENOUGH_REPLICAS` while the ISR is below the
+    /// effective `min.insync.replicas`.
     pub fn check_append(&self, acks: Acks) -> Result<LeaderEpoch, ErrorCode> {
         let leader = self.leader().ok_or(ErrorCode::NotLeaderOrFollower)?;
         if acks == Acks::All && leader.is_under_min_isr(self.config) {
@@ -301,9 +304,10 @@ impl Replica {
         acknowledgement::decide(self, self.leader(), wait)
     }
 
-    /// The answer to ListOffsets LATEST under read_uncommitted. `OFFSET_NOT_AVAILABLE` until the high
-    /// watermark reaches the start of this leader's epoch: before that, it may be below the value that an
-    /// earlier leader reported (KIP-207). `NOT_LEADER_OR_FOLLOWER` if this node does not lead.
+    /// The answer to ListOffsets LATEST under read_uncommitted. `OFFSET_NOT_AVAILABLE` until the
+    /// high watermark reaches the start of this leader's epoch: before that, it may be below the
+    /// value that an earlier leader reported (KIP-207). `NOT_LEADER_OR_FOLLOWER` if this node does
+    /// not lead.
     pub fn latest_for_client(&self) -> Result<HighWatermark, ErrorCode> {
         let leader = self.leader().ok_or(ErrorCode::NotLeaderOrFollower)?;
         if self.high_watermark.offset() < leader.epoch_start().offset() {

@@ -1,5 +1,6 @@
-//! Selects the replica from which a consumer with a rack reads (KIP-392): a follower in the same rack, unless
-//! the leader is there too. The follower must be in the ISR and have the requested offset.
+//! Selects the replica from which a consumer with a rack reads (KIP-392): a follower in the same
+//! rack, unless the leader is there too. The follower must be in the ISR and have the requested
+//! offset.
 
 use milena_types::{LogEndOffset, NodeId};
 
@@ -14,8 +15,8 @@ pub struct Candidate<'a> {
     pub log_end: LogEndOffset,
 }
 
-/// The follower in `rack` with the highest log end offset. `None` means that the consumer reads from the
-/// leader, whose rack is `own`.
+/// The follower in `rack` with the highest log end offset. `None` means that the consumer reads
+/// from the leader, whose rack is `own`.
 pub fn nearest<'a>(
     rack: &str,
     own: Option<&str>,

@@ -1,5 +1,5 @@
-//! Handles the events. The high watermark must never fall unless the log is truncated, and the leader epoch
-//! never falls.
+//! Handles the events. The high watermark must never fall unless the log is truncated, and the
+//! leader epoch never falls.
 
 use std::sync::Arc;
 
@@ -30,7 +30,8 @@ impl Replica {
 
         match &mut self.role {
             Role::Leads(leader) if !newer => {
-                // a newer registration of the current epoch; metadata may arrive twice (KAFKA-12751)
+                // a newer registration of the current epoch; metadata may arrive twice
+                // (KAFKA-12751)
                 if !leader.update(leadership, node, now) {
                     return;
                 }
@@ -408,7 +409,8 @@ impl React for Replica {
         always!(self.high_watermark.offset() <= self.log_end.offset());
     }
 
-    /// `None`: lag is checked on [`Event::CheckFollowerLag`], which one task sends to all partitions.
+    /// `None`: lag is checked on [`Event::CheckFollowerLag`], which one task sends to all
+    /// partitions.
     fn next_deadline(&self) -> Option<Instant> {
         None
     }

@@ -1,6 +1,6 @@
-//! A simulation for tests: three replicas of one partition, a controller, disks that lose unsynced data, and
-//! a network that delays, reorders, duplicates and drops messages. The invariants are checked after every
-//! step (`invariants.rs`).
+//! A simulation for tests: three replicas of one partition, a controller, disks that lose unsynced
+//! data, and a network that delays, reorders, duplicates and drops messages. The invariants are
+//! checked after every step (`invariants.rs`).
 
 mod controller;
 mod disk;
@@ -50,11 +50,11 @@ struct Simulation {
     messages: Vec<Message>,
     invariants: Invariants,
     values: u64,
-    /// Whether acknowledgements wait for disks. If not, crashes end only the process, and its unsynced data
-    /// survives in the page cache.
+    /// Whether acknowledgements wait for disks. If not, crashes end only the process, and its
+    /// unsynced data survives in the page cache.
     durable_acks: bool,
-    /// Whether a disk was already replaced by an empty one. This happens at most once per run, because
-    /// `min.insync.replicas` is 2.
+    /// Whether a disk was already replaced by an empty one. This happens at most once per run,
+    /// because `min.insync.replicas` is 2.
     wiped: bool,
 }
 

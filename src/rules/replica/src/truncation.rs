@@ -1,5 +1,5 @@
-//! Computes where a follower truncates its log (KIP-101, KIP-279, KIP-320, and the diverging epoch in Fetch).
-//! Only leader epochs decide this, never the high watermark.
+//! Computes where a follower truncates its log (KIP-101, KIP-279, KIP-320, and the diverging epoch
+//! in Fetch). Only leader epochs decide this, never the high watermark.
 
 use milena_probe::always;
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, Offset};
@@ -13,10 +13,10 @@ pub struct EpochEnd {
     pub end: Offset,
 }
 
-/// Checks whether a follower's log diverges from the leader's. The follower fetches from `from`, and its last
-/// record has the epoch `last_fetched` (-1: unknown). `known` is the leader's largest epoch that is not above
-/// `last_fetched`. Returns the diverging epoch if there is one, and `OFFSET_OUT_OF_RANGE` if the leader knows
-/// no such epoch.
+/// Checks whether a follower's log diverges from the leader's. The follower fetches from `from`,
+/// and its last record has the epoch `last_fetched` (-1: unknown). `known` is the leader's largest
+/// epoch that is not above `last_fetched`. Returns the diverging epoch if there is one, and
+/// `OFFSET_OUT_OF_RANGE` if the leader knows no such epoch.
 pub fn divergence(
     last_fetched: LeaderEpoch,
     from: Offset,
@@ -29,9 +29,9 @@ pub fn divergence(
     Ok((known.epoch < last_fetched || known.end < from).then_some(known))
 }
 
-/// The offset to which a follower truncates its log. `leader` is the diverging epoch from the leader's
-/// answer, `own` this log's largest epoch that is not above it, and `log_end` the log end offset. If `own` is
-/// older, the next fetch continues the search from there (KIP-279).
+/// The offset to which a follower truncates its log. `leader` is the diverging epoch from the
+/// leader's answer, `own` this log's largest epoch that is not above it, and `log_end` the log end
+/// offset. If `own` is older, the next fetch continues the search from there (KIP-279).
 pub fn truncation_point(leader: EpochEnd, own: Option<EpochEnd>, log_end: LogEndOffset) -> Offset {
     let point = match own {
         Some(own) if own.epoch == leader.epoch => own.end.min(leader.end),
@@ -46,14 +46,15 @@ pub fn truncation_point(leader: EpochEnd, own: Option<EpochEnd>, log_end: LogEnd
 pub enum Reset {
     /// Truncate to the leader's log end offset: the leader was elected uncleanly.
     Truncate(Offset),
-    /// Empty the log and restart at the leader's log start offset: the leader has deleted the records in
-    /// between.
+    /// Empty the log and restart at the leader's log start offset: the leader has deleted the
+    /// records in between.
     RestartAt(Offset),
     /// Keep the log: the leader's log has changed in the meantime.
     Keep,
 }
 
-/// Compares the follower's log end offset with the leader's log, from `leader_start` to `leader_end`.
+/// Compares the follower's log end offset with the leader's log, from `leader_start` to
+/// `leader_end`.
 pub fn reset(leader_start: Offset, leader_end: Offset, log_end: LogEndOffset) -> Reset {
     always!(leader_start <= leader_end, "a log starts before its end");
     if leader_end < log_end.offset() {

@@ -1,5 +1,5 @@
-//! Computes the high watermark: the offset that every replica has reached which may be in sync. It must never
-//! count records that a replica may still lose.
+//! Computes the high watermark: the offset that every replica has reached which may be in sync. It
+//! must never count records that a replica may still lose.
 
 use milena_probe::always;
 use milena_types::{HighWatermark, Instant, LogEndOffset};
@@ -7,13 +7,14 @@ use milena_types::{HighWatermark, Instant, LogEndOffset};
 use crate::eligible::{ActiveBrokers, is_eligible};
 use crate::{ReplicaConfig, leader::Leader};
 
-/// The offset that every member of the current and the proposed ISR has reached (KIP-497). `None` while it is
-/// unknown or must not be used. `own_end` is the offset up to which the leader counts its own log: the end of
-/// its durable part if acknowledgements are durable. `log_end` is its log end offset.
+/// The offset that every member of the current and the proposed ISR has reached (KIP-497). `None`
+/// while it is unknown or must not be used. `own_end` is the offset up to which the leader counts
+/// its own log: the end of its durable part if acknowledgements are durable. `log_end` is its log
+/// end offset.
 ///
-/// Below the effective `min.insync.replicas` nothing becomes committed (KIP-966), because the few in-sync
-/// replicas could be lost together. A caught-up follower that may join the ISR counts too. Otherwise it might
-/// never catch up with a leader that commits alone.
+/// Below the effective `min.insync.replicas` nothing becomes committed (KIP-966), because the few
+/// in-sync replicas could be lost together. A caught-up follower that may join the ISR counts too.
+/// Otherwise it might never catch up with a leader that commits alone.
 pub(crate) fn reached(
     leader: &Leader,
     own_end: LogEndOffset,

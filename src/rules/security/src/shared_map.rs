@@ -1,8 +1,8 @@
-//! An ordered map whose clones share their entries. The metadata image is cloned for each batch of records,
-//! so neither a clone nor the next change may copy all ACLs, users or quotas.
+//! An ordered map whose clones share their entries. The metadata image is cloned for each batch of
+//! records, so neither a clone nor the next change may copy all ACLs, users or quotas.
 //!
-//! `imbl::OrdMap` has the same order and needs no random hashing, but the crate has 18,000 lines, and always brings
-//! its hash maps and vectors with their libraries for SIMD and random numbers.
+//! `imbl::OrdMap` has the same order and needs no random hashing, but the crate has 18,000 lines,
+//! and always brings its hash maps and vectors with their libraries for SIMD and random numbers.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;

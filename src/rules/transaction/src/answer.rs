@@ -31,8 +31,8 @@ pub(crate) fn transactional_id(request: &Request) -> Option<Str> {
     }
 }
 
-/// Whether the request may wait for the end of a transaction whose markers are being written. Then the client
-/// need not send it again.
+/// Whether the request may wait for the end of a transaction whose markers are being written. Then
+/// the client need not send it again.
 pub(crate) fn may_wait(request: &Request) -> bool {
     !matches!(request, Request::AddPartitions { transaction, .. } if transaction.verify_only)
 }

@@ -17,9 +17,9 @@ pub(crate) struct Entry {
     pub state: Transaction,
     /// The offset of its last record.
     offset: Offset,
-    /// The offset of the record before that one. It identifies a decision, since the decision is made when
-    /// that record is the last one. After compaction it may be unknown; then it is the offset of the decision
-    /// itself.
+    /// The offset of the record before that one. It identifies a decision, since the decision is
+    /// made when that record is the last one. After compaction it may be unknown; then it is the
+    /// offset of the decision itself.
     pub decision: Offset,
     /// The partitions that have the marker of the current decision.
     pub marked: Partitions,
@@ -70,7 +70,8 @@ impl Entries {
         }
     }
 
-    /// Sets the time, from which new deadlines are computed. The first call sets the deadlines of all ids.
+    /// Sets the time, from which new deadlines are computed. The first call sets the deadlines of
+    /// all ids.
     pub(crate) fn set_time(&mut self, now: Now) {
         if self.now.replace(now).is_some() {
             return;

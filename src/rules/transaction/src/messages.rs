@@ -15,10 +15,12 @@ use milena_wire::messages::init_producer_id_response::InitProducerIdResponse;
 
 use crate::rules::Producer;
 
-/// The version of AddPartitionsToTxn from which it has several transactions, and only brokers send it.
+/// The version of AddPartitionsToTxn from which it has several transactions, and only brokers send
+/// it.
 const BATCHED_VERSION: i16 = 4;
 
-/// The transactions of a request, for one [`Request::AddPartitions`](crate::Request::AddPartitions) each.
+/// The transactions of a request, for one [`Request::AddPartitions`](crate::Request::AddPartitions)
+/// each.
 pub fn transactions_of(
     request: AddPartitionsToTxnRequest,
     version: i16,
@@ -58,8 +60,8 @@ pub fn response_with(
     }
 }
 
-/// Refuses the whole transaction if `check` finds an error for one of its partitions. The other partitions
-/// get `OPERATION_NOT_ATTEMPTED`. `None` if there is no error.
+/// Refuses the whole transaction if `check` finds an error for one of its partitions. The other
+/// partitions get `OPERATION_NOT_ATTEMPTED`. `None` if there is no error.
 pub fn refuse_partitions(
     transaction: &AddPartitionsToTxnTransaction,
     check: impl Fn(&str, i32) -> ErrorCode,

@@ -79,7 +79,8 @@ impl Partitions {
             .sum()
     }
 
-    /// Reads the partitions of a record. A topic whose name is invalid cannot exist, so it is skipped.
+    /// Reads the partitions of a record. A topic whose name is invalid cannot exist, so it is
+    /// skipped.
     pub(crate) fn from_record(topics: &[PartitionsSchema]) -> Partitions {
         let mut partitions = Partitions::default();
         for topic in topics {

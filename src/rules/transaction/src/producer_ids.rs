@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use milena_types::{ErrorCode, ProducerId};
 
-/// The most ids that are kept. One is needed when the epochs of a producer are exhausted, after 32,766 of
-/// them.
+/// The most ids that are kept. One is needed when the epochs of a producer are exhausted, after
+/// 32,766 of them.
 const KEPT_MAX: usize = 16;
 
 /// Producer ids for the next producers. Each is given out once.
@@ -23,7 +23,8 @@ impl ProducerIds {
         }
     }
 
-    /// Takes an id. Without one, it fails with Kafka's code for this, and a later attempt may succeed.
+    /// Takes an id. Without one, it fails with Kafka's code for this, and a later attempt may
+    /// succeed.
     pub(crate) fn take(&mut self) -> Result<ProducerId, ErrorCode> {
         let id = self.kept.pop_front();
         self.lacked |= id.is_none();

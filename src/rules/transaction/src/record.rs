@@ -9,8 +9,8 @@ use milena_wire::{DecodeError, EncodeError, KeyValue};
 pub struct Record {
     /// The record.
     pub record: TransactionRecord,
-    /// The version in which its value is written. Brokers cannot read version 1 before the cluster has
-    /// `transaction.version` 1.
+    /// The version in which its value is written. Brokers cannot read version 1 before the cluster
+    /// has `transaction.version` 1.
     pub value_version: i16,
 }
 

@@ -16,11 +16,11 @@ use milena_wire::messages::list_transactions_request::ListTransactionsRequest;
 use milena_wire::messages::list_transactions_response::ListTransactionsResponse;
 use milena_wire::messages::write_txn_markers_request::WritableTxnMarker;
 
-/// A request about one transactional id, or about all of the partition. The shell has checked authorization,
-/// and that topics exist.
+/// A request about one transactional id, or about all of the partition. The shell has checked
+/// authorization, and that topics exist.
 ///
-/// While the markers of a transaction are written, the producer's next request waits up to 100 ms. After that
-/// it gets `CONCURRENT_TRANSACTIONS`, and the client sends it again.
+/// While the markers of a transaction are written, the producer's next request waits up to 100 ms.
+/// After that it gets `CONCURRENT_TRANSACTIONS`, and the client sends it again.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Request {
     /// Gives a producer with a transactional id its producer id and epoch.
@@ -66,8 +66,8 @@ pub enum Request {
         transactional_id: Str,
         /// Copied from the job.
         decision: Offset,
-        /// The partitions whose marker is committed, and those that need none because they were deleted.
-        /// Partitions without a leader are not deleted.
+        /// The partitions whose marker is committed, and those that need none because they were
+        /// deleted. Partitions without a leader are not deleted.
         partitions: Vec<TopicPartition>,
     },
     /// Brings new producer ids, unique in the cluster, after [`Job::AllocateProducerIds`].
@@ -95,13 +95,14 @@ pub enum Reply {
     Done,
 }
 
-/// Work for the shell. It starts when the records of its decision are committed: a marker must never be
-/// written for a decision that may get lost.
+/// Work for the shell. It starts when the records of its decision are committed: a marker must
+/// never be written for a decision that may get lost.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Job {
-    /// Writes the markers that end a transaction. The shell sends them to the leaders of the partitions,
-    /// tries again until each is committed, and reports them with [`Request::MarkersWritten`], at once or bit
-    /// by bit. It stops when this coordinator resigns: the next one starts the job again.
+    /// Writes the markers that end a transaction. The shell sends them to the leaders of the
+    /// partitions, tries again until each is committed, and reports them with
+    /// [`Request::MarkersWritten`], at once or bit by bit. It stops when this coordinator resigns:
+    /// the next one starts the job again.
     WriteMarkers {
         /// The transactional id.
         transactional_id: Str,

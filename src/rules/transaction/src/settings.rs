@@ -7,13 +7,14 @@ use std::time::Duration;
 pub struct Settings {
     /// `transaction.max.timeout.ms`: the longest timeout that a producer may ask for.
     pub max_timeout: Duration,
-    /// `transactional.id.expiration.ms`: how long the coordinator keeps a transactional id that is not used.
+    /// `transactional.id.expiration.ms`: how long the coordinator keeps a transactional id that is
+    /// not used.
     pub id_expiration: Duration,
-    /// `transaction.two.phase.commit.enable`: whether producers may ask for transactions without a timeout
-    /// (KIP-939).
+    /// `transaction.two.phase.commit.enable`: whether producers may ask for transactions without a
+    /// timeout (KIP-939).
     pub allows_two_phase_commit: bool,
-    /// The level of the feature `transaction.version` at the start. [`Request::TransactionVersion`] changes
-    /// it.
+    /// The level of the feature `transaction.version` at the start. [`Request::TransactionVersion`]
+    /// changes it.
     ///
     /// [`Request::TransactionVersion`]: crate::Request::TransactionVersion
     pub transaction_version: i16,

@@ -1,7 +1,7 @@
 //! The state of one transactional id, and its transitions.
 //!
-//! A transition returns the new state and changes nothing. The whole state is in each record, so applying the
-//! record gives the same state again.
+//! A transition returns the new state and changes nothing. The whole state is in each record, so
+//! applying the record gives the same state again.
 
 use bytes::Bytes;
 use milena_probe::{always, sometimes};
@@ -21,7 +21,8 @@ pub(crate) const CLIENT_WITH_EPOCH_BUMP: i16 = 2;
 /// The timeout of transactions that never time out (KIP-939).
 pub(crate) const NO_TIMEOUT_MS: i32 = i32::MAX;
 
-/// The tag of `LastProducerEpoch` in records, which Kafka writes since 4.5. Older versions ignore it.
+/// The tag of `LastProducerEpoch` in records, which Kafka writes since 4.5. Older versions ignore
+/// it.
 const LAST_PRODUCER_EPOCH_TAG: u32 = 4;
 
 /// The state of a transactional id.
@@ -33,8 +34,8 @@ pub(crate) struct Transaction {
     pub producer_epoch: ProducerEpoch,
     /// The producer id before the last transition.
     pub previous_producer_id: ProducerId,
-    /// The producer id that replaces the current one when the transaction is complete, if its epochs are
-    /// exhausted.
+    /// The producer id that replaces the current one when the transaction is complete, if its
+    /// epochs are exhausted.
     pub next_producer_id: ProducerId,
     /// The epoch that the producer had before the current one. None if another producer had it.
     pub last_producer_epoch: ProducerEpoch,
@@ -89,8 +90,8 @@ impl Transaction {
         }
     }
 
-    /// Initialized by a producer, which gets `producer_id` and `producer_epoch`. `last_producer_epoch` is its
-    /// epoch before, or none for a new producer.
+    /// Initialized by a producer, which gets `producer_id` and `producer_epoch`.
+    /// `last_producer_epoch` is its epoch before, or none for a new producer.
     pub(crate) fn initialized(
         &self,
         (producer_id, producer_epoch): (ProducerId, ProducerEpoch),
@@ -134,9 +135,10 @@ impl Transaction {
         }
     }
 
-    /// Ended by its producer, or by the coordinator under version 2. Under version 2, the markers and the
-    /// producer's next transaction have the next epoch; the producer id changes to `next_producer_id` if that
-    /// was the last one. Without partitions, the transaction is complete at once.
+    /// Ended by its producer, or by the coordinator under version 2. Under version 2, the markers
+    /// and the producer's next transaction have the next epoch; the producer id changes to
+    /// `next_producer_id` if that was the last one. Without partitions, the transaction is complete
+    /// at once.
     pub(crate) fn ended(
         &self,
         is_committed: bool,

@@ -43,8 +43,9 @@ pub struct Transactions {
 }
 
 impl Transactions {
-    /// A coordinator without transactional ids, in the leader epoch `coordinator_epoch` of its partition.
-    /// Call `apply` for each record of the log next, and then [`Transactions::activate`].
+    /// A coordinator without transactional ids, in the leader epoch `coordinator_epoch` of its
+    /// partition. Call `apply` for each record of the log next, and then
+    /// [`Transactions::activate`].
     pub fn new(settings: Settings, coordinator_epoch: LeaderEpoch) -> Transactions {
         Transactions {
             settings,
@@ -56,8 +57,8 @@ impl Transactions {
         }
     }
 
-    /// Begins to serve. Completes the transactions that an earlier coordinator has decided: their markers are
-    /// written again.
+    /// Begins to serve. Completes the transactions that an earlier coordinator has decided: their
+    /// markers are written again.
     pub fn activate(&mut self, now: Now) -> Changes {
         self.entries.set_time(now);
         let mut outcome = Outcome::nothing();
@@ -81,14 +82,14 @@ impl Transactions {
         outcome
     }
 
-    /// Whether deciding `request` changes nothing but the records in its outcome, so that the outcome can be
-    /// dropped.
+    /// Whether deciding `request` changes nothing but the records in its outcome, so that the
+    /// outcome can be dropped.
     pub fn only_writes(request: &Request) -> bool {
         !matches!(request, Request::MarkersWritten { .. })
     }
 
-    /// Decides the requests of producers about `id`, one after the other. `changed` is its state if `outcome`
-    /// changes it already.
+    /// Decides the requests of producers about `id`, one after the other. `changed` is its state if
+    /// `outcome` changes it already.
     fn serve(
         &mut self,
         id: &Str,
@@ -156,7 +157,8 @@ impl Transactions {
             *changed = Some(next);
 
             match decision.answer {
-                // a transaction without partitions is aborted at once, so the producer need not ask again
+                // a transaction without partitions is aborted at once, so the producer need not ask
+                // again
                 Err(ErrorCode::ConcurrentTransactions) if is_complete => {}
                 answer => return answer,
             }
@@ -346,8 +348,8 @@ impl Decide for Transactions {
         outcome
     }
 
-    /// Aborts the transactions that timed out, removes the ids that expired, and refuses requests that have
-    /// waited too long.
+    /// Aborts the transactions that timed out, removes the ids that expired, and refuses requests
+    /// that have waited too long.
     fn expire(&mut self, now: Now) -> Changes {
         self.entries.set_time(now);
         let mut outcome = Outcome::nothing();

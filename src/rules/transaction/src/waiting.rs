@@ -8,12 +8,13 @@ use milena_wire::Str;
 
 use crate::request::Request;
 
-/// How long a request waits. Clients retry `CONCURRENT_TRANSACTIONS` after 20 ms or more, so this saves a
-/// pause where markers are written quickly, and a slow partition delays others in the same request only for a
-/// moment.
+/// How long a request waits. Clients retry `CONCURRENT_TRANSACTIONS` after 20 ms or more, so this
+/// saves a pause where markers are written quickly, and a slow partition delays others in the same
+/// request only for a moment.
 const WAIT: Duration = Duration::from_millis(100);
 
-/// The most requests that wait for one transactional id. More than one come only from several producers.
+/// The most requests that wait for one transactional id. More than one come only from several
+/// producers.
 const WAITING_PER_ID_MAX: usize = 8;
 
 /// The requests that wait for the end of a transaction, by transactional id.

@@ -1,5 +1,6 @@
-//! Validates produced batches. Small ones are validated on the lane, others in blocking jobs, so that they do not delay
-//! other connections. The number of jobs and the memory of idle validators are limited.
+//! Validates produced batches. Small ones are validated on the lane, others in blocking jobs, so
+//! that they do not delay other connections. The number of jobs and the memory of idle validators
+//! are limited.
 
 use bytes::Bytes;
 use milena_batch::{
@@ -10,13 +11,15 @@ use milena_runtime::{OffLane, Runtime, Shared};
 
 use crate::work_budget::WorkBudget;
 
-/// The largest uncompressed batch that is validated on the lane: Kafka's default of `max.message.bytes`.
+/// The largest uncompressed batch that is validated on the lane: Kafka's default of
+/// `max.message.bytes`.
 const UNCOMPRESSED_ON_LANE_MAX: usize = 1_048_588;
 
 /// The largest compressed batch that is validated on the lane,
 const COMPRESSED_ON_LANE_MAX: usize = 1024;
 
-/// and the largest size to which it is decompressed there: a kilobyte can expand to tens of mebibytes.
+/// and the largest size to which it is decompressed there: a kilobyte can expand to tens of
+/// mebibytes.
 const DECOMPRESSED_ON_LANE_MAX: usize = 64 * 1024;
 
 /// The most idle validators. Each holds up to a few MiB.
@@ -100,8 +103,8 @@ impl Validators {
     }
 }
 
-/// Batches that are cheap to validate even in the worst case stay on the lane, as long as the request has some budget
-/// left.
+/// Batches that are cheap to validate even in the worst case stay on the lane, as long as the
+/// request has some budget left.
 fn place_of(records: &Bytes, rules: &ProduceRules, budget: &WorkBudget) -> Place {
     let codec = BatchHeader::parse(records).and_then(|header| header.attributes.compression());
     if rules

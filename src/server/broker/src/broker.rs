@@ -1,4 +1,5 @@
-//! The broker: creates its parts, and starts and stops them in order. Only this file and the handlers know all of them.
+//! The broker: creates its parts, and starts and stops them in order. Only this file and the
+//! handlers know all of them.
 
 use std::sync::Arc;
 
@@ -69,8 +70,8 @@ pub struct Broker {
 
 impl Broker {
     /// Starts a broker over its log directories and a metadata log.
-    /// Returns once the controller has unfenced it, so that it can serve. Fails with the reason if the controller
-    /// rejects it for good, or if the log directories cannot be used any more.
+    /// Returns once the controller has unfenced it, so that it can serve. Fails with the reason if
+    /// the controller rejects it for good, or if the log directories cannot be used any more.
     pub async fn start(
         runtime: &Runtime,
         config: BrokerConfig,
@@ -80,7 +81,8 @@ impl Broker {
     ) -> Result<Arc<Broker>, String> {
         let broker = Broker::create(runtime, config, directories, controller).await;
 
-        // a broker that is rejected must not have changed a log, nor fetched with the id of another broker
+        // a broker that is rejected must not have changed a log, nor fetched with the id of another
+        // broker
         broker.lifecycle.register().await?;
         broker.updates.start(metalog);
         broker.lifecycle.until_unfenced().await?;
@@ -240,15 +242,16 @@ impl Broker {
         retention::start_reserves(runtime, directories);
     }
 
-    /// Prepares for a stop: waiting fetches and group members are answered, and heartbeats do not ask to stay active.
+    /// Prepares for a stop: waiting fetches and group members are answered, and heartbeats do not
+    /// ask to stay active.
     pub async fn prepare_to_stop(&self) {
         self.registration.stop().await;
         self.coordinators.stop().await;
         self.purgatory.expire_fetches().await;
     }
 
-    /// Stops the broker after a controlled shutdown, and syncs everything. The listeners must have stopped already.
-    /// Fails with what could not be synced.
+    /// Stops the broker after a controlled shutdown, and syncs everything. The listeners must have
+    /// stopped already. Fails with what could not be synced.
     pub async fn stop(
         self: Arc<Broker>,
         metadata_log: impl Future<Output = Result<(), String>>,
@@ -259,8 +262,8 @@ impl Broker {
                 .await;
         }
 
-        // an update that is opening logs publishes them first, so that they are closed too, and changes nothing after
-        // the clean shutdown
+        // an update that is opening logs publishes them first, so that they are closed too, and
+        // changes nothing after the clean shutdown
         self.updates.close().await;
         checkpoints::note_high_watermarks(&self.directories, &self.metadata).await;
         let closed = self.close_all().await;
@@ -273,7 +276,8 @@ impl Broker {
 
         closed.and(metadata_log)?;
 
-        // a log that was never opened was not synced by this process, so the next start must read it (KAFKA-15375)
+        // a log that was never opened was not synced by this process, so the next start must read
+        // it (KAFKA-15375)
         if !self
             .snapshot()
             .await
@@ -365,8 +369,8 @@ impl Broker {
         )
     }
 
-    /// Waits until the node must stop, and returns the reason. The failure of one of several log directories is not
-    /// one.
+    /// Waits until the node must stop, and returns the reason. The failure of one of several log
+    /// directories is not one.
     pub async fn failed(&self) -> String {
         self.directories.failed().await
     }

@@ -1,8 +1,9 @@
 //! A broker: partitions, replication, and the handlers of requests.
 //!
-//! Guarantees: consumers see nothing above the high watermark, and nothing is acknowledged before it is as durable as
-//! the request asked. Decisions are made by the cores in `replica` and `metadata`. Time, disks and the network are
-//! reached only through `milena_runtime`, and the controller only through [`ControllerPort`].
+//! Guarantees: consumers see nothing above the high watermark, and nothing is acknowledged before
+//! it is as durable as the request asked. Decisions are made by the cores in `replica` and
+//! `metadata`. Time, disks and the network are reached only through `milena_runtime`, and the
+//! controller only through [`ControllerPort`].
 
 mod batch_validation;
 mod broker;

@@ -1,5 +1,5 @@
-//! Registration, heartbeats and controlled shutdown of this broker. Runs on the control lane and must never wait for a
-//! data disk.
+//! Registration, heartbeats and controlled shutdown of this broker. Runs on the control lane and
+//! must never wait for a data disk.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -215,21 +215,22 @@ impl Lifecycle {
         }
     }
 
-    /// The cordoned log directories (KIP-1066); `None` if the cluster does not support them, or the metadata is not
-    /// known yet.
+    /// The cordoned log directories (KIP-1066); `None` if the cluster does not support them, or the
+    /// metadata is not known yet.
     fn cordoned(&self) -> Option<Vec<DirectoryId>> {
         let is_supported = self.metadata.snapshot_now().image.supports_cordoned_dirs();
         is_supported.then(|| self.directories.cordoned_ids())
     }
 
-    /// Sends heartbeats until the controller unfences this broker, which then leads its partitions. Fails if the node
-    /// must stop: without a log directory it would never be unfenced.
+    /// Sends heartbeats until the controller unfences this broker, which then leads its partitions.
+    /// Fails if the node must stop: without a log directory it would never be unfenced.
     pub(crate) async fn until_unfenced(&self) -> Result<(), String> {
         let mut wanted = WantedState::Fenced;
         loop {
             self.check_directories().await?;
 
-            // otherwise it might become leader with an empty log, and the other replicas would truncate theirs
+            // otherwise it might become leader with an empty log, and the other replicas would
+            // truncate theirs
             if wanted == WantedState::Fenced && self.reports.report_lost_logs().await {
                 self.directories.mark_used().await;
                 wanted = WantedState::Active;
@@ -250,8 +251,8 @@ impl Lifecycle {
         }
     }
 
-    /// Sends heartbeats until the process ends, and registers again if the controller does not know this broker any
-    /// more.
+    /// Sends heartbeats until the process ends, and registers again if the controller does not know
+    /// this broker any more.
     pub(crate) fn start_heartbeats(self: &Arc<Lifecycle>) {
         let lifecycle = self.clone();
         self.runtime.spawn(Lane::Control, "heartbeats", async move {
@@ -283,7 +284,8 @@ impl Lifecycle {
         });
     }
 
-    /// Waits for `broker.heartbeat.interval.ms`, or until the controller may have lost track of this broker.
+    /// Waits for `broker.heartbeat.interval.ms`, or until the controller may have lost track of
+    /// this broker.
     async fn until_next_heartbeat(&self) {
         let interval = self.config.server.broker_heartbeat_interval;
         let least = interval.min(HEARTBEAT_INTERVAL_MIN);
@@ -295,8 +297,8 @@ impl Lifecycle {
         }
     }
 
-    /// Controlled shutdown: asks the controller to move leadership away, and waits for it, but not longer than
-    /// `timeout`.
+    /// Controlled shutdown: asks the controller to move leadership away, and waits for it, but not
+    /// longer than `timeout`.
     pub(crate) async fn shut_down(&self, timeout: Duration) {
         let released = async {
             while !self

@@ -5,8 +5,9 @@
 //! 4. start and stop the coordinators;
 //! 5. publish the new snapshot. By then the partitions behave as it says.
 //!
-//! This runs on the data lane, because it waits for logs that are opened or deleted. For logs in use it waits only
-//! briefly (`partition/metadata_changes.rs`). It never publishes a part of a metadata transaction.
+//! This runs on the data lane, because it waits for logs that are opened or deleted. For logs in
+//! use it waits only briefly (`partition/metadata_changes.rs`). It never publishes a part of a
+//! metadata transaction.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,7 +41,8 @@ use crate::replication::replica_repair;
 use crate::replication_throttles::Throttles;
 use crate::snapshot::{Hosted, Snapshot};
 
-/// How many logs are opened, created or closed at the same time. Each waits for the disk several times.
+/// How many logs are opened, created or closed at the same time. Each waits for the disk several
+/// times.
 pub(crate) const LOGS_AT_ONCE: usize = 16;
 
 /// Applies committed metadata.
@@ -55,7 +57,8 @@ pub(crate) struct MetadataUpdates {
     pub(crate) removal: ReplicaRemoval,
     pub(crate) reports: Arc<DirectoryReports>,
     pub(crate) coordinators: Arc<Coordinators>,
-    /// Locked during an update. True once the logs are being closed; then there are no more updates.
+    /// Locked during an update. True once the logs are being closed; then there are no more
+    /// updates.
     pub(crate) is_closed: Mutex<bool>,
 }
 
@@ -70,8 +73,8 @@ struct Unpublished {
 impl MetadataUpdates {
     /// Follows the metadata log from its beginning.
     ///
-    /// Everything that was committed before this start is applied at once. Partitions must not become leader and
-    /// follower in every past epoch, because their logs are newer than that.
+    /// Everything that was committed before this start is applied at once. Partitions must not
+    /// become leader and follower in every past epoch, because their logs are newer than that.
     pub(crate) fn start(self: &Arc<MetadataUpdates>, metalog: &MetaLog) {
         let updates = self.clone();
         let metalog = metalog.clone();
@@ -111,11 +114,12 @@ impl MetadataUpdates {
                     }
                 }
 
-                // the high watermark that the leader reported, not the end of the local log: the whole history must be
-                // known before a log is taken for a stray one
+                // the high watermark that the leader reported, not the end of the local log: the
+                // whole history must be known before a log is taken for a stray one
                 let known = metalog.known_high_watermark().map(HighWatermark::offset);
 
-                // the history includes this registration, and so all partitions that moved to other brokers before it
+                // the history includes this registration, and so all partitions that moved to other
+                // brokers before it
                 let registered = Offset(updates.registration.epoch().get()).next();
                 let known = known.map(|known| known.max(registered));
                 let end = *history_end
@@ -175,8 +179,8 @@ impl MetadataUpdates {
             })
     }
 
-    /// Removes the partitions that had an error of the disk from the snapshot, so that they are opened again. Returns
-    /// their topics.
+    /// Removes the partitions that had an error of the disk from the snapshot, so that they are
+    /// opened again. Returns their topics.
     async fn remove_offline(&self) -> BTreeSet<TopicId> {
         let snapshot = self.metadata.snapshot().await;
         let can_retry = |hosted: &Hosted| matches!(hosted, Hosted::Offline { can_retry: true });
@@ -333,8 +337,8 @@ impl MetadataUpdates {
         }
     }
 
-    /// Tells the partitions of `topic` on this node their settings and their leader. Returns those that were busy and
-    /// apply the change later.
+    /// Tells the partitions of `topic` on this node their settings and their leader. Returns those
+    /// that were busy and apply the change later.
     async fn apply_to_partitions(&self, topic: &Topic, next: &Snapshot) -> Vec<Arc<Partition>> {
         let settings = next
             .settings
@@ -392,8 +396,8 @@ impl MetadataUpdates {
         }
     }
 
-    /// The settings in effect for `topic`: its own, and `settings` of this node for the others. Logs those that are
-    /// ignored if they are new since the image `before`.
+    /// The settings in effect for `topic`: its own, and `settings` of this node for the others.
+    /// Logs those that are ignored if they are new since the image `before`.
     fn topic_settings(
         &self,
         topic: &Topic,
@@ -424,7 +428,8 @@ impl MetadataUpdates {
         stored.config
     }
 
-    /// Removes the partitions of a deleted topic. Their logs are deleted before another topic can have its name (L18).
+    /// Removes the partitions of a deleted topic. Their logs are deleted before another topic can
+    /// have its name (L18).
     async fn remove_topic(&self, id: TopicId, next: &mut Snapshot) {
         next.settings.remove(&id);
         let removed: Vec<TopicIdPartition> = next
@@ -445,7 +450,8 @@ impl MetadataUpdates {
         }
     }
 
-    /// Removes the partitions of `topic` that moved to other brokers, which have all committed records (KIP-455).
+    /// Removes the partitions of `topic` that moved to other brokers, which have all committed
+    /// records (KIP-455).
     async fn remove_moved(&self, topic: &Topic, next: &mut Snapshot) {
         for (index, registered) in &topic.partitions {
             let id = TopicIdPartition {

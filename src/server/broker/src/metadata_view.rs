@@ -1,4 +1,5 @@
-//! The metadata that this broker shows its clients and its own tasks. It must never go back to older metadata.
+//! The metadata that this broker shows its clients and its own tasks. It must never go back to
+//! older metadata.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

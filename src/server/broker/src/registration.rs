@@ -1,4 +1,5 @@
-//! This broker's registration with the controller: its node id, its epoch, and whether it is about to stop.
+//! This broker's registration with the controller: its node id, its epoch, and whether it is about
+//! to stop.
 
 use milena_probe::always;
 use milena_runtime::{Runtime, Shared};
@@ -23,7 +24,8 @@ impl Registration {
         }
     }
 
-    /// The epoch that the controller gave the broker when it registered last; -1 before the first time.
+    /// The epoch that the controller gave the broker when it registered last; -1 before the first
+    /// time.
     pub(crate) fn epoch(&self) -> BrokerEpoch {
         self.epoch.with_now(|epoch| *epoch)
     }

@@ -1,5 +1,6 @@
-//! Replication throttles (KIP-73): limits for the traffic of leaders, of followers, and between log directories, so
-//! that a broker that catches up leaves bandwidth for clients. Replicas in sync are never throttled.
+//! Replication throttles (KIP-73): limits for the traffic of leaders, of followers, and between log
+//! directories, so that a broker that catches up leaves bandwidth for clients. Replicas in sync are
+//! never throttled.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The APIs that this broker serves, and their handlers. ApiVersions returns exactly those in `SERVED`.
+//! The APIs that this broker serves, and their handlers. ApiVersions returns exactly those in
+//! `SERVED`.
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
@@ -101,11 +102,11 @@ impl Service for BrokerService {
     }
 }
 
-/// Each handler gets the request's [`Access`] and checks it, unless its API is open to every client or is authorized by
-/// the controller.
+/// Each handler gets the request's [`Access`] and checks it, unless its API is open to every client
+/// or is authorized by the controller.
 impl BrokerService {
-    /// Produce requests are pipelined. After any other request, the next one of the same connection waits for the
-    /// answer, and sees its effects.
+    /// Produce requests are pipelined. After any other request, the next one of the same connection
+    /// waits for the answer, and sees its effects.
     async fn answer(&self, request: Request) -> Call {
         let broker = &self.0;
         let access = &broker.access(&request);
@@ -120,7 +121,8 @@ impl BrokerService {
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
                 handler::sasl::handle(request).await.into()
             }
-            // Boxed, so that the future of a Produce or Fetch is not as large as that of the largest handler.
+            // Boxed, so that the future of a Produce or Fetch is not as large as that of the
+            // largest handler.
             _ => Box::pin(self.answer_other(access, request)).await.into(),
         }
     }
@@ -270,7 +272,8 @@ mod tests {
         }
     }
 
-    /// A new API needs a decision about its permissions: a row for operators, and a comparison with Kafka.
+    /// A new API needs a decision about its permissions: a row for operators, and a comparison with
+    /// Kafka.
     #[test]
     fn every_served_api_has_documented_and_compared_permissions() {
         let words = |text: &'static str| text.split(|letter: char| !letter.is_ascii_alphanumeric());

@@ -1,5 +1,6 @@
-//! A consistent, immutable view of the cluster for handlers: the metadata image, and the partitions on this node, which
-//! already behave as it says. A handler uses one snapshot for its whole request.
+//! A consistent, immutable view of the cluster for handlers: the metadata image, and the partitions
+//! on this node, which already behave as it says. A handler uses one snapshot for its whole
+//! request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,8 +60,8 @@ impl Snapshot {
         })
     }
 
-    /// The topic called `name`, or `UNKNOWN_TOPIC_OR_PARTITION`. Requests look up a topic once for all its partitions,
-    /// because a name can be as long as a request.
+    /// The topic called `name`, or `UNKNOWN_TOPIC_OR_PARTITION`. Requests look up a topic once for
+    /// all its partitions, because a name can be as long as a request.
     pub fn topic_named(&self, name: &str) -> Result<&Topic, ErrorCode> {
         self.image
             .topic(name)
@@ -77,8 +78,8 @@ impl Snapshot {
         self.image.topic_by_id(id).ok_or(ErrorCode::UnknownTopicId)
     }
 
-    /// As [`Snapshot::topic_named`], for a client that needs `operation` on the topic. Without the permission, the error
-    /// is the same whether the topic exists or not.
+    /// As [`Snapshot::topic_named`], for a client that needs `operation` on the topic. Without the
+    /// permission, the error is the same whether the topic exists or not.
     pub fn allowed_topic_named(
         &self,
         access: &Access,
@@ -89,7 +90,8 @@ impl Snapshot {
         self.topic_named(name)
     }
 
-    /// As [`Snapshot::topic_of_id`], for a client that needs `operation` on the topic. As in Kafka, an id is no secret.
+    /// As [`Snapshot::topic_of_id`], for a client that needs `operation` on the topic. As in Kafka,
+    /// an id is no secret.
     pub fn allowed_topic_of_id(
         &self,
         access: &Access,
@@ -101,8 +103,9 @@ impl Snapshot {
         Ok(topic)
     }
 
-    /// The partition `index` of `topic`. Fails with `UNKNOWN_TOPIC_OR_PARTITION`, with `NOT_LEADER_OR_FOLLOWER` if this
-    /// node has no replica, or with `KAFKA_STORAGE_ERROR` if its log could not be opened.
+    /// The partition `index` of `topic`. Fails with `UNKNOWN_TOPIC_OR_PARTITION`, with
+    /// `NOT_LEADER_OR_FOLLOWER` if this node has no replica, or with `KAFKA_STORAGE_ERROR` if its
+    /// log could not be opened.
     pub fn partition_of(&self, topic: &Topic, index: i32) -> Result<Found, ErrorCode> {
         let partition = PartitionIndex(index);
         topic

@@ -1,14 +1,14 @@
-//! Limits the work of one request on its lane, so that it does not delay all other connections: after some work the
-//! request yields, and it decompresses only a few bytes there.
+//! Limits the work of one request on its lane, so that it does not delay all other connections:
+//! after some work the request yields, and it decompresses only a few bytes there.
 
 use milena_runtime::Runtime;
 
-/// The most bytes that one request decompresses on the lane, for all its partitions together: four batches of the
-/// largest size.
+/// The most bytes that one request decompresses on the lane, for all its partitions together: four
+/// batches of the largest size.
 pub(crate) const INFLATED_MAX: u64 = 256 * 1024;
 
-/// A request yields after so many bytes, between two partitions. With the smallest records, of 7 bytes, that takes
-/// about a millisecond.
+/// A request yields after so many bytes, between two partitions. With the smallest records, of 7
+/// bytes, that takes about a millisecond.
 const YIELD_BYTES: u64 = 64 * 1024;
 
 /// The cost of a partition besides its bytes: finding, rejecting and locking it.

@@ -1,5 +1,5 @@
-//! The state while this node is the active controller: the image that is ahead of the committed records, and
-//! the replies that wait for commits. It must never be used after its epoch.
+//! The state while this node is the active controller: the image that is ahead of the committed
+//! records, and the replies that wait for commits. It must never be used after its epoch.
 
 use std::collections::VecDeque;
 
@@ -96,8 +96,8 @@ impl ActiveController {
 
         match appended {
             Ok(()) => {}
-            // the request is at fault; nothing of an atomic decision was logged, and the logged parts of
-            // others are valid on their own
+            // the request is at fault; nothing of an atomic decision was logged, and the logged
+            // parts of others are valid on their own
             Err(AppendFailed(AppendError::TooLarge { bytes, max })) => {
                 sometimes!("a request was rejected because its records exceed a batch");
                 let message = format!(
@@ -249,9 +249,10 @@ impl ActiveController {
         }
     }
 
-    /// Appends several batches in a metadata transaction (KIP-868), if the cluster supports them: no node
-    /// uses half of the decision, and the next active controller aborts an unfinished one. For example, if
-    /// brokers are fenced together, half of the records would leave partitions without a leader.
+    /// Appends several batches in a metadata transaction (KIP-868), if the cluster supports them:
+    /// no node uses half of the decision, and the next active controller aborts an unfinished one.
+    /// For example, if brokers are fenced together, half of the records would leave partitions
+    /// without a leader.
     async fn append_in_parts(
         &mut self,
         log: &dyn Log,

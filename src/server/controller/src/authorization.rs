@@ -1,6 +1,7 @@
-//! Authorizes requests with the committed ACLs of this node, without waiting for decisions or disks. Until
-//! the node has read the metadata log, its ACLs are incomplete, so it must admit only super users. The
-//! active controller checks the requests that it decides once more, with its own image.
+//! Authorizes requests with the committed ACLs of this node, without waiting for decisions or
+//! disks. Until the node has read the metadata log, its ACLs are incomplete, so it must admit only
+//! super users. The active controller checks the requests that it decides once more, with its own
+//! image.
 
 use milena_metadata::{ApiError, Image, Requester, check_api, cluster_operation};
 use milena_rpc::Request;
@@ -25,8 +26,9 @@ impl Authorization {
         }
     }
 
-    /// Checks the permission that all requests of the API need, and returns the sender's permissions.
-    /// `NOT_CONTROLLER`, which clients retry, if `image` has never reached a `high_watermark`.
+    /// Checks the permission that all requests of the API need, and returns the sender's
+    /// permissions. `NOT_CONTROLLER`, which clients retry, if `image` has never reached a
+    /// `high_watermark`.
     pub(crate) fn admit(
         &mut self,
         (image, high_watermark): (&Image, Option<Offset>),

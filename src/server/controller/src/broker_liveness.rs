@@ -1,9 +1,10 @@
-//! Watches the processes of all unfenced brokers through a connection to each, which carries no data. Every
-//! controller does this. When a process ends, its host closes the connection and refuses new ones, so a
-//! killed broker can be replaced in less than a second instead of after `broker.session.timeout.ms`. A broken
-//! connection alone proves nothing, because the broker may be alive, and neither does an address that was
-//! never reached, because only other nodes may be able to reach it. This file only reports that a process
-//! has ended. The active controller decides about fencing, since it alone knows of newer heartbeats.
+//! Watches the processes of all unfenced brokers through a connection to each, which carries no
+//! data. Every controller does this. When a process ends, its host closes the connection and
+//! refuses new ones, so a killed broker can be replaced in less than a second instead of after
+//! `broker.session.timeout.ms`. A broken connection alone proves nothing, because the broker may be
+//! alive, and neither does an address that was never reached, because only other nodes may be able
+//! to reach it. This file only reports that a process has ended. The active controller decides
+//! about fencing, since it alone knows of newer heartbeats.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -76,8 +77,8 @@ impl BrokerLiveness {
             .brokers()
             .filter(|broker| !broker.fenced && broker.id != self.own)
         {
-            // the listener between brokers; other listeners may have addresses like localhost that lead to
-            // another process here
+            // the listener between brokers; other listeners may have addresses like localhost that
+            // lead to another process here
             let Some(endpoint) = broker.endpoints.first() else {
                 continue;
             };
@@ -128,8 +129,8 @@ impl Watcher {
             drop(connection);
             tracing::debug!(broker = %self.broker, "the liveness connection to a broker was closed");
 
-            // a process that is ending may still accept connections; if a host accepts and closes them again
-            // and again, the attempts become rarer
+            // a process that is ending may still accept connections; if a host accepts and closes
+            // them again and again, the attempts become rarer
             if self.runtime.clock.now().since(opened) < RETRY_MAX {
                 self.runtime
                     .sleep(exponential_backoff(RETRY_MIN, RETRY_MAX, short_connections))
@@ -164,7 +165,8 @@ impl Watcher {
         }
     }
 
-    /// Connects again after a closed connection. Reports the broker when enough connections were refused.
+    /// Connects again after a closed connection. Reports the broker when enough connections were
+    /// refused.
     async fn reconnect(&self) -> Connection {
         let mut refusals = 0;
         let mut failures = 0;
@@ -189,8 +191,8 @@ impl Watcher {
                     epoch: self.epoch,
                     since,
                 };
-                // reported repeatedly, because this node may become the active controller later; a full queue
-                // already has such reports
+                // reported repeatedly, because this node may become the active controller later; a
+                // full queue already has such reports
                 let _ = self.ended.try_send(ended);
             }
 

@@ -1,6 +1,6 @@
-//! The connection to the active controller, in this process or on the node that leads the metadata log. If a
-//! node is not the active controller or does not answer, the request is sent again, as Kafka's brokers do, so
-//! it may take effect twice. No call waits longer than its deadline.
+//! The connection to the active controller, in this process or on the node that leads the metadata
+//! log. If a node is not the active controller or does not answer, the request is sent again, as
+//! Kafka's brokers do, so it may take effect twice. No call waits longer than its deadline.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,8 +39,8 @@ pub struct ChannelConfig {
     pub connect_timeout: Duration,
     /// The maximum wait for a response.
     pub request_timeout: Duration,
-    /// The maximum wait for the response to a registration or heartbeat. It must be shorter than a session,
-    /// so that a dead connection is replaced before the session ends.
+    /// The maximum wait for the response to a registration or heartbeat. It must be shorter than a
+    /// session, so that a dead connection is replaced before the session ends.
     pub liveness_timeout: Duration,
     /// How this node authenticates itself and the controllers.
     pub security: ClientSecurity,
@@ -70,7 +70,8 @@ struct Inner {
     connections: Shared<BTreeMap<Purpose, Connected>>,
 }
 
-/// The purpose of a connection. As in Kafka, requests with different purposes do not wait for each other.
+/// The purpose of a connection. As in Kafka, requests with different purposes do not wait for each
+/// other.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Purpose {
     /// Registrations and heartbeats.
@@ -138,8 +139,8 @@ impl CallError {
 }
 
 impl Channel {
-    /// Creates a channel without connections. `metalog` knows the leader; `local` is the controller in this
-    /// process.
+    /// Creates a channel without connections. `metalog` knows the leader; `local` is the controller
+    /// in this process.
     pub fn new(
         runtime: &Runtime,
         config: ChannelConfig,
@@ -166,8 +167,8 @@ impl Channel {
         }))
     }
 
-    /// Sends `request` to the active controller and waits up to `patience` for its reply. The controller
-    /// checks the permissions of the `client`, or without one those of this node.
+    /// Sends `request` to the active controller and waits up to `patience` for its reply. The
+    /// controller checks the permissions of the `client`, or without one those of this node.
     pub async fn send(
         &self,
         request: Request,
@@ -187,7 +188,8 @@ impl Channel {
 
         let visible_at = match visible_at {
             Some(known) => known,
-            // the controller that decided is unreachable, but every later leader has what it committed
+            // the controller that decided is unreachable, but every later leader has what it
+            // committed
             None => match self.call(&Query::HighWatermark, deadline).await {
                 Ok(QueryAnswer::HighWatermark(end)) => end,
                 _ => Offset(i64::MAX),
@@ -196,7 +198,8 @@ impl Channel {
         Ok(CommittedReply { reply, visible_at })
     }
 
-    /// Forwards a client's request to the active controller and waits up to `patience` for the reply.
+    /// Forwards a client's request to the active controller and waits up to `patience` for the
+    /// reply.
     pub async fn forward(
         &self,
         request: Received,
@@ -211,8 +214,8 @@ impl Channel {
         }
     }
 
-    /// Ready when the active controller may no longer know that this node is alive: the connection for
-    /// heartbeats breaks, or the leader is no longer the one at the time of this call.
+    /// Ready when the active controller may no longer know that this node is alive: the connection
+    /// for heartbeats breaks, or the leader is no longer the one at the time of this call.
     pub fn until_lost(&self) -> impl Future<Output = ()> + Send + use<> {
         let inner = self.0.clone();
         let leadership = self.0.metalog.leadership();

@@ -1,10 +1,10 @@
-//! Rejects a second controller with the same node id while both are running. Otherwise they would replace
-//! each other's registration again and again. Two running controllers are recognized by their directory ids:
-//! both fetch the metadata log at the same time. A controller with a new disk or a new address must never be
-//! rejected. Limits: two copies of one disk cannot be distinguished, nor any disks below `kraft.version` 1,
-//! and at the start of an epoch the second controller may register first. A controller with the same
-//! endpoints as the registered one is the same node after a restart, because a second process could not
-//! listen there.
+//! Rejects a second controller with the same node id while both are running. Otherwise they would
+//! replace each other's registration again and again. Two running controllers are recognized by
+//! their directory ids: both fetch the metadata log at the same time. A controller with a new disk
+//! or a new address must never be rejected. Limits: two copies of one disk cannot be distinguished,
+//! nor any disks below `kraft.version` 1, and at the start of an epoch the second controller may
+//! register first. A controller with the same endpoints as the registered one is the same node
+//! after a restart, because a second process could not listen there.
 
 use std::time::Duration;
 
@@ -19,8 +19,8 @@ use crate::{Controller, NotController};
 /// A running replica fetches at least twice within this time.
 const FETCHED_WITHIN: Duration = Duration::from_millis(1_500);
 
-/// Registers a controller, unless another running one has its id. Milena's controllers fetch the log before
-/// they register.
+/// Registers a controller, unless another running one has its id. Milena's controllers fetch the
+/// log before they register.
 pub(crate) async fn register(
     controller: &Controller,
     metalog: &MetaLog,

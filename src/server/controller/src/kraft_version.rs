@@ -1,7 +1,8 @@
-//! UpdateFeatures with a new level of `kraft.version` (KIP-853), which is stored in the quorum's control
-//! records and not in metadata records. The whole request is authorized and validated first, then the quorum changes its
-//! level, and then the other features are changed. After a failure in between, a repeated request does the
-//! rest. An invalid request must never change the level.
+//! UpdateFeatures with a new level of `kraft.version` (KIP-853), which is stored in the quorum's
+//! control records and not in metadata records. The whole request is authorized and validated
+//! first, then the quorum changes its level, and then the other features are changed. After a
+//! failure in between, a repeated request does the rest. An invalid request must never change the
+//! level.
 
 use milena_metadata::{ApiError, CommittedReply, KRAFT_VERSION, Reply, Request, Requester};
 use milena_metalog::MetaLog;

@@ -1,26 +1,30 @@
 //! The active controller on the metadata log: the shell of [`milena_metadata::Metadata`].
 //!
-//! Every controller node runs one. While another node leads the metadata log, it keeps its committed image up
-//! to date and rejects requests. While this node leads, it is the active controller and makes the decisions:
+//! Every controller node runs one. While another node leads the metadata log, it keeps its
+//! committed image up to date and rejects requests. While this node leads, it is the active
+//! controller and makes the decisions:
 //! 1. *Follow* (`shell.rs`): apply each committed batch to the committed image, active or not.
-//! 2. *Activate*: when the log reports that this node leads, all records of earlier leaders have been
-//!    applied. The active controller starts with the committed image and logs its first records.
-//! 3. *Decide* (`active_controller.rs`): one request at a time, with time and entropy as parameters.
-//! 4. *Append, then apply*: the records of a decision are appended as one batch in the controller's epoch and
-//!    applied to its image before the next decision.
-//! 5. *Acknowledge*: a reply is sent when everything that its decision depends on is committed, even if the
-//!    decision changed nothing.
-//! 6. *Expire*: at the core's deadline, after all earlier requests, fence the brokers whose sessions are
-//!    over.
-//! 7. *Resign*: when an append is rejected or another node leads, drop the image that is ahead of the log,
-//!    and answer all waiting requests with `NOT_CONTROLLER`. Nothing is undone.
+//! 2. *Activate*: when the log reports that this node leads, all records of earlier leaders have
+//!    been applied. The active controller starts with the committed image and logs its first
+//!    records.
+//! 3. *Decide* (`active_controller.rs`): one request at a time, with time and entropy as
+//!    parameters.
+//! 4. *Append, then apply*: the records of a decision are appended as one batch in the controller's
+//!    epoch and applied to its image before the next decision.
+//! 5. *Acknowledge*: a reply is sent when everything that its decision depends on is committed,
+//!    even if the decision changed nothing.
+//! 6. *Expire*: at the core's deadline, after all earlier requests, fence the brokers whose
+//!    sessions are over.
+//! 7. *Resign*: when an append is rejected or another node leads, drop the image that is ahead of
+//!    the log, and answer all waiting requests with `NOT_CONTROLLER`. Nothing is undone.
 //!
-//! The controller must never expose uncommitted state or retry an append: only the log knows whether it took
-//! effect. It runs on the control lane and never waits for a data disk.
+//! The controller must never expose uncommitted state or retry an append: only the log knows
+//! whether it took effect. It runs on the control lane and never waits for a data disk.
 //!
-//! `broker_liveness.rs` watches the brokers' processes through a connection to each. `service.rs` and
-//! `handler/` serve the controller listener, and `channel.rs` connects to the active controller on any node.
-//! `messages.rs` maps Kafka's messages to requests and replies, and `authorization.rs` admits them.
+//! `broker_liveness.rs` watches the brokers' processes through a connection to each. `service.rs`
+//! and `handler/` serve the controller listener, and `channel.rs` connects to the active controller
+//! on any node. `messages.rs` maps Kafka's messages to requests and replies, and `authorization.rs`
+//! admits them.
 
 mod active_controller;
 mod apis;
@@ -60,11 +64,12 @@ use shell::Shell;
 /// The maximum number of requests that wait for a decision. Further callers must wait.
 const CALLS_WAITING_MAX: usize = 256;
 
-/// The maximum number of ended broker processes that wait to be handled. Each is reported repeatedly.
+/// The maximum number of ended broker processes that wait to be handled. Each is reported
+/// repeatedly.
 const ENDED_WAITING_MAX: usize = 16;
 
-/// This node is not the active controller, or was replaced before the request was committed. Then it is
-/// unknown whether the request took effect.
+/// This node is not the active controller, or was replaced before the request was committed. Then
+/// it is unknown whether the request took effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("this node is not the active controller{}", match .leader {
     Some(leader) => format!(": ask node {leader}"),
@@ -97,8 +102,8 @@ pub struct Controller {
 }
 
 impl Controller {
-    /// Starts the controller of node `own`. It follows `metalog` from its start and is active whenever this
-    /// node leads.
+    /// Starts the controller of node `own`. It follows `metalog` from its start and is active
+    /// whenever this node leads.
     pub fn start(
         runtime: &Runtime,
         own: NodeId,
@@ -123,9 +128,9 @@ impl Controller {
         Controller { calls, summary }
     }
 
-    /// Requests a decision, if this node is the active controller. Returns the reply when everything that it
-    /// depends on is committed. Dropping the future does not cancel the request. A request without a
-    /// `requester` is this node's own and needs no permission.
+    /// Requests a decision, if this node is the active controller. Returns the reply when
+    /// everything that it depends on is committed. Dropping the future does not cancel the request.
+    /// A request without a `requester` is this node's own and needs no permission.
     pub async fn call(
         &self,
         request: Request,
@@ -146,8 +151,8 @@ impl Controller {
         answered.await.unwrap_or(Err(stopped))
     }
 
-    /// Reads the committed image, as far as this node has applied the log, active or not. `None` after the
-    /// controller has stopped. Decisions wait meanwhile.
+    /// Reads the committed image, as far as this node has applied the log, active or not. `None`
+    /// after the controller has stopped. Decisions wait meanwhile.
     pub(crate) async fn read<R: Send + 'static>(
         &self,
         read: impl FnOnce(&Image) -> R + Send + 'static,
@@ -159,8 +164,8 @@ impl Controller {
         result.await.ok()
     }
 
-    /// Reads the committed features, controllers, ACLs and credentials, as far as this node has applied the
-    /// log, active or not. Does not wait for decisions or disks.
+    /// Reads the committed features, controllers, ACLs and credentials, as far as this node has
+    /// applied the log, active or not. Does not wait for decisions or disks.
     pub async fn read_summary<R>(&self, read: impl FnOnce(&Image) -> R) -> R {
         self.summary.with(|summary| read(summary)).await
     }

@@ -1,5 +1,5 @@
-//! Maps the controller's requests and replies to Kafka's messages, for both ends of a connection. It must
-//! never look into a message.
+//! Maps the controller's requests and replies to Kafka's messages, for both ends of a connection.
+//! It must never look into a message.
 
 use milena_metadata::{Reply, Request, cluster_operation};
 use milena_rpc::{Reply as Sent, Request as Received, Ticket};
@@ -9,8 +9,8 @@ use milena_wire::messages::delete_topics_response::DeleteTopicsResponse;
 use milena_wire::messages::update_features_response::UpdateFeaturesResponse;
 use milena_wire::{ApiKey, DecodeError, Str};
 
-/// Whether brokers forward this API for clients, in an Envelope (KIP-590): all that the controller decides,
-/// except those of nodes.
+/// Whether brokers forward this API for clients, in an Envelope (KIP-590): all that the controller
+/// decides, except those of nodes.
 pub(crate) fn is_forwarded(key: ApiKey) -> bool {
     Request::KEYS.contains(&key) && cluster_operation(key) != Some(Operation::ClusterAction)
 }

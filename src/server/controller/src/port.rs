@@ -1,5 +1,5 @@
-//! The controller's interfaces to the metadata log and to the local controller, which tests replace. They
-//! must not promise more than `metalog` does.
+//! The controller's interfaces to the metadata log and to the local controller, which tests
+//! replace. They must not promise more than `metalog` does.
 
 use milena_metadata::{Image, Quorum, Request, Requester};
 use milena_metalog::{
@@ -25,8 +25,8 @@ pub(crate) trait Log: Send + Sync + 'static {
     /// Subscribes to committed batches and leadership changes, in order, from the start of the log.
     fn subscribe(&self) -> Box<dyn Subscription>;
 
-    /// Offers the committed `image` for a snapshot. It must be outside a metadata transaction. The last
-    /// record was appended at `newest`.
+    /// Offers the committed `image` for a snapshot. It must be outside a metadata transaction. The
+    /// last record was appended at `newest`.
     fn offer_snapshot(&self, image: &Image, newest: Timestamp);
 
     /// The state of the quorum, while this node leads it.
@@ -90,7 +90,8 @@ impl LocalController for ControllerService {
 
 /// A subscription of the metadata log.
 pub(crate) trait Subscription: Send {
-    /// Waits for the next event. `None` after the log has ended. Dropping the future loses no event.
+    /// Waits for the next event. `None` after the log has ended. Dropping the future loses no
+    /// event.
     fn next(&mut self) -> BoxFuture<'_, Option<MetaEvent>>;
 }
 

@@ -1,4 +1,5 @@
-//! The client in an Envelope (KIP-590): its principal as Kafka's `DefaultPrincipalData`, and its address.
+//! The client in an Envelope (KIP-590): its principal as Kafka's `DefaultPrincipalData`, and its
+//! address.
 
 use std::net::IpAddr;
 

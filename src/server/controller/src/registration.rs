@@ -1,6 +1,6 @@
-//! Registers this controller with the active one (KIP-919), and repeats that regularly: the registration may
-//! have been removed in the meantime (KIP-1312), and a voter without a registration prevents all feature
-//! updates.
+//! Registers this controller with the active one (KIP-919), and repeats that regularly: the
+//! registration may have been removed in the meantime (KIP-1312), and a voter without a
+//! registration prevents all feature updates.
 
 use std::time::Duration;
 
@@ -19,7 +19,8 @@ use crate::{Channel, Unreachable};
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The time until the registration is repeated.
 const REPEAT: Duration = Duration::from_secs(60);
-/// How often the controller checks that it follows the metadata log before it registers, and how many times.
+/// How often the controller checks that it follows the metadata log before it registers, and how
+/// many times.
 const CHECK: Duration = Duration::from_millis(50);
 const CHECKS_MAX: u32 = 200;
 /// The time until the next attempt after a failure.
@@ -36,9 +37,9 @@ pub struct Registration {
     pub listeners: Vec<(String, String, u16, i16)>,
 }
 
-/// Registers over `channel`, in the background, until the metadata log stops. It first waits until this node
-/// follows `metalog`, so that the leader knows its directory id, which distinguishes two nodes with the same
-/// id.
+/// Registers over `channel`, in the background, until the metadata log stops. It first waits until
+/// this node follows `metalog`, so that the leader knows its directory id, which distinguishes two
+/// nodes with the same id.
 pub fn register(runtime: &Runtime, channel: Channel, metalog: MetaLog, registration: Registration) {
     let own = runtime.clone();
     runtime.spawn(Lane::Control, "controller-registration", async move {

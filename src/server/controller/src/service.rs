@@ -1,5 +1,5 @@
-//! The controller listener, for other replicas of the metadata log, brokers and tools. A node that is not the
-//! active controller must never answer in its place.
+//! The controller listener, for other replicas of the metadata log, brokers and tools. A node that
+//! is not the active controller must never answer in its place.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -124,8 +124,8 @@ impl ControllerService {
         })
     }
 
-    /// Answers `request`, whose API and version must be supported, and which must not be an Envelope.
-    /// `client` is its sender if a broker has forwarded it.
+    /// Answers `request`, whose API and version must be supported, and which must not be an
+    /// Envelope. `client` is its sender if a broker has forwarded it.
     pub(crate) async fn outcome(&self, request: Request, client: Option<Requester>) -> Outcome {
         match request.key {
             ApiKey::ApiVersions => {
@@ -285,8 +285,8 @@ impl Service for Served {
         let key = request.key;
         let reply: ReplyFuture = Box::pin(self.0.clone().reply(request));
 
-        // decisions are made in the order of the requests, but their replies may wait for commits at the same
-        // time
+        // decisions are made in the order of the requests, but their replies may wait for commits
+        // at the same time
         let is_decided = Decision::KEYS.contains(&key) || key == ApiKey::Envelope;
         let call = if is_decided {
             Call::pipelined(reply)

@@ -1,5 +1,5 @@
-//! The task of the controller. It follows the metadata log, starts and ends the active controller, and
-//! handles one request at a time. It must never make two decisions at once.
+//! The task of the controller. It follows the metadata log, starts and ends the active controller,
+//! and handles one request at a time. It must never make two decisions at once.
 
 use std::sync::Arc;
 
@@ -99,8 +99,8 @@ impl Shell {
         }
     }
 
-    /// Waits for the next event. The log comes first, so that replies are sent; then requests, so that a
-    /// received heartbeat counts before an ended process or a deadline.
+    /// Waits for the next event. The log comes first, so that replies are sent; then requests, so
+    /// that a received heartbeat counts before an ended process or a deadline.
     async fn wait(
         &mut self,
         subscription: &mut dyn Subscription,
@@ -123,8 +123,8 @@ impl Shell {
         }
     }
 
-    /// Sets the only timer. If the deadline has moved to a later time, it is checked when the old timer
-    /// fires.
+    /// Sets the only timer. If the deadline has moved to a later time, it is checked when the old
+    /// timer fires.
     fn set_timer(&mut self) {
         let Some(deadline) = self
             .active

@@ -1,5 +1,5 @@
-//! Tests of the controller on a log that each test controls: it commits, rejects appends and changes the
-//! leader. Tasks run and time passes only when a test says so.
+//! Tests of the controller on a log that each test controls: it commits, rejects appends and
+//! changes the leader. Tasks run and time passes only when a test says so.
 
 #![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
 

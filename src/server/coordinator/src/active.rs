@@ -1,5 +1,5 @@
-//! The state while requests are served: the core, which is ahead of the committed log, and the replies that wait for
-//! the commit. It must never be used after an error.
+//! The state while requests are served: the core, which is ahead of the committed log, and the
+//! replies that wait for the commit. It must never be used after an error.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -16,8 +16,8 @@ use crate::log::{Log, LogError};
 use crate::rules::{Entry, Job, Outcome, Record, Reply, Request, Rules, Token};
 use crate::{Answer, Coordinator, Settings};
 
-/// The most requests that wait for an event, such as other members of a group. Those whose clients have left do not
-/// count.
+/// The most requests that wait for an event, such as other members of a group. Those whose clients
+/// have left do not count.
 const WAITING_MAX: usize = 100_000;
 
 /// The most replies that wait for a commit. Further requests must wait.
@@ -213,8 +213,8 @@ impl<R: Rules> Active<R> {
         Ok(())
     }
 
-    /// Drops the state and refuses all waiting requests with `NOT_COORDINATOR`: it is unknown whether they take effect.
-    /// Returns those that must not get lost.
+    /// Drops the state and refuses all waiting requests with `NOT_COORDINATOR`: it is unknown
+    /// whether they take effect. Returns those that must not get lost.
     pub(crate) fn resign(self) -> impl DoubleEndedIterator<Item = Request<R>> {
         let replies = self.replies.into_iter().map(|pending| pending.answer);
         let waiting: Vec<Sender<R>> = replies.chain(self.waiting.into_values()).collect();
@@ -235,7 +235,8 @@ impl<R: Rules> Active<R> {
         for record in records {
             entries.push(self.rules.encode(record)?);
             bytes += size_of_all(&entries[entries.len() - 1..]);
-            // each record repeats its key, so the records can be thousands of times larger than the request
+            // each record repeats its key, so the records can be thousands of times larger than the
+            // request
             if is_atomic && bytes > DECISION_BYTES_MAX {
                 return Err(too_large());
             }

@@ -1,5 +1,5 @@
-//! Packs the records of decisions into batches, and reads them back. The records of one request are never split over
-//! two batches, because a crash may keep the first alone. Pure.
+//! Packs the records of decisions into batches, and reads them back. The records of one request are
+//! never split over two batches, because a crash may keep the first alone. Pure.
 
 use milena_batch::{
     Batch, BatchBuilder, BatchError, Compression, EndMarker, Limits, Record, StoredBatch,
@@ -10,21 +10,24 @@ use milena_wire::KeyValue;
 
 use crate::rules::{Entry, Producer};
 
-/// The most bytes of the records of one request. Kafka's limit is the topic's `max.message.bytes`, by default 1 MiB,
-/// which large groups exceed. Followers and consumers get a larger batch alone.
+/// The most bytes of the records of one request. Kafka's limit is the topic's `max.message.bytes`,
+/// by default 1 MiB, which large groups exceed. Followers and consumers get a larger batch alone.
 pub(crate) const DECISION_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The records of several requests share a batch up to this size: the default of `max.message.bytes`.
+/// The records of several requests share a batch up to this size: the default of
+/// `max.message.bytes`.
 pub(crate) const SHARED_BYTES_MAX: usize = 1024 * 1024;
 
-/// The most bytes of a record beside its key and value: lengths, attributes, deltas, and the number of headers.
+/// The most bytes of a record beside its key and value: lengths, attributes, deltas, and the number
+/// of headers.
 const RECORD_OVERHEAD_MAX: usize = 5 + 1 + 10 + 5 + 5 + 5 + 1;
 
 /// The records of a request do not fit in a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct TooLarge;
 
-/// Checks that the records of a decision can be packed. `is_atomic`: they must not be split over several batches.
+/// Checks that the records of a decision can be packed. `is_atomic`: they must not be split over
+/// several batches.
 pub(crate) fn check_size(entries: &[Entry], is_atomic: bool) -> Result<(), TooLarge> {
     if parts(entries, is_atomic).all(|part| size_of_all(part) <= DECISION_BYTES_MAX) {
         Ok(())
@@ -155,7 +158,8 @@ pub(crate) fn size_of_all(entries: &[Entry]) -> usize {
     entries.iter().map(size_of).sum()
 }
 
-/// The records of a stored batch with their offsets. Control records other than the ends of transactions are skipped.
+/// The records of a stored batch with their offsets. Control records other than the ends of
+/// transactions are skipped.
 pub(crate) fn read(batch: &StoredBatch) -> Result<Vec<(Offset, Entry)>, BatchError> {
     let limits = Limits::default();
     batch.check_crc()?;
@@ -198,7 +202,8 @@ pub(crate) fn read(batch: &StoredBatch) -> Result<Vec<(Offset, Entry)>, BatchErr
     Ok(entries)
 }
 
-/// A compacted topic has no records without a key; an empty key has no record type, and cannot be decoded.
+/// A compacted topic has no records without a key; an empty key has no record type, and cannot be
+/// decoded.
 fn plain(record: Record) -> (Offset, Entry) {
     let Record {
         offset, key, value, ..

@@ -10,11 +10,12 @@ use milena_types::ErrorCode;
 use crate::Answer;
 use crate::rules::{Request, Rules};
 
-/// The most requests that wait for a decision. Further ones are refused, so that a slow log does not fill the memory.
+/// The most requests that wait for a decision. Further ones are refused, so that a slow log does
+/// not fill the memory.
 const CALLS_WAITING_MAX: usize = 10_000;
 
-/// A request, and where to send its answer. One without an `answer` has no sender that would retry it, so it is kept
-/// across a reload.
+/// A request, and where to send its answer. One without an `answer` has no sender that would retry
+/// it, so it is kept across a reload.
 pub(crate) struct Call<R: Rules> {
     pub request: Request<R>,
     pub answer: Option<oneshot::Sender<Answer<R>>>,

@@ -1,16 +1,16 @@
-//! Runs a [`Decide`](milena_machine::Decide) core over one partition of a replicated internal topic, while this node
-//! leads it:
-//! 1. *Load* (`load.rs`): replay the log up to its end. Requests are refused with `COORDINATOR_LOAD_IN_PROGRESS`. A
-//!    load that fails is reported and tried again.
-//! 2. *Decide* (`active.rs`): one request after the other. The records of a decision are applied at once, and the
-//!    records of all waiting requests are appended together.
-//! 3. *Reply* when the high watermark covers everything that the reply was computed from, and this node still leads in
-//!    the leader epoch in which it loaded the state.
-//! 4. *Drop the state* when an append fails or another leader epoch begins. All waiting requests are refused with
-//!    `NOT_COORDINATOR`. There is no undo: the state is loaded again.
+//! Runs a [`Decide`](milena_machine::Decide) core over one partition of a replicated internal
+//! topic, while this node leads it:
+//! 1. *Load* (`load.rs`): replay the log up to its end. Requests are refused with
+//!    `COORDINATOR_LOAD_IN_PROGRESS`. A load that fails is reported and tried again.
+//! 2. *Decide* (`active.rs`): one request after the other. The records of a decision are applied at
+//!    once, and the records of all waiting requests are appended together.
+//! 3. *Reply* when the high watermark covers everything that the reply was computed from, and this
+//!    node still leads in the leader epoch in which it loaded the state.
+//! 4. *Drop the state* when an append fails or another leader epoch begins. All waiting requests
+//!    are refused with `NOT_COORDINATOR`. There is no undo: the state is loaded again.
 //!
-//! A [`Coordinator`] lives in one leader epoch of its partition. [`Rules`] connects it with a core, [`Log`] with the
-//! partition.
+//! A [`Coordinator`] lives in one leader epoch of its partition. [`Rules`] connects it with a core,
+//! [`Log`] with the partition.
 
 mod active;
 mod batches;
@@ -85,7 +85,8 @@ impl<R: Rules> Coordinator<R> {
         Coordinator { inbox }
     }
 
-    /// Sends a request at once, before the returned future is polled. Dropping the future does not cancel the request.
+    /// Sends a request at once, before the returned future is polled. Dropping the future does not
+    /// cancel the request.
     pub fn call(&self, request: Request<R>) -> impl Future<Output = Answer<R>> + Send + use<R> {
         let (answer, answered) = oneshot::channel();
         self.inbox.push(Call {
@@ -95,8 +96,8 @@ impl<R: Rules> Coordinator<R> {
         async { answered.await.unwrap_or(Err(ErrorCode::NotCoordinator)) }
     }
 
-    /// Sends a request whose reply is not needed. It is handled before all later requests, even if the state must be
-    /// loaded first, and again if its records were lost.
+    /// Sends a request whose reply is not needed. It is handled before all later requests, even if
+    /// the state must be loaded first, and again if its records were lost.
     pub fn inform(&self, request: Request<R>) {
         self.inbox.push(Call {
             request,
@@ -109,8 +110,8 @@ impl<R: Rules> Coordinator<R> {
         self.inbox.is_stopped()
     }
 
-    /// Ends the coordinator, because this node no longer leads in its epoch. All waiting and later requests are refused
-    /// with `NOT_COORDINATOR`.
+    /// Ends the coordinator, because this node no longer leads in its epoch. All waiting and later
+    /// requests are refused with `NOT_COORDINATOR`.
     pub fn stop(&self) {
         self.inbox.stop();
     }

@@ -1,4 +1,5 @@
-//! The interface to the partition's log, which tests replace. A [`Log`] belongs to one leader epoch.
+//! The interface to the partition's log, which tests replace. A [`Log`] belongs to one leader
+//! epoch.
 
 use bytes::Bytes;
 use milena_batch::Batch;
@@ -30,8 +31,8 @@ pub trait Log: Send + Sync + 'static {
     /// The high watermark.
     fn committed(&self) -> Result<Offset, LogError>;
 
-    /// Waits until the results of the other methods may have changed since this future completed last. Dropping the
-    /// future misses no change.
+    /// Waits until the results of the other methods may have changed since this future completed
+    /// last. Dropping the future misses no change.
     fn changed(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -43,7 +44,7 @@ pub trait History: Send + Sync {
     /// The offset after the last record.
     fn end(&self) -> Offset;
 
-    /// Some complete batches, starting with the one that contains `from` or the next one. Empty if there are none.
-    /// Fails with a sentence.
+    /// Some complete batches, starting with the one that contains `from` or the next one. Empty if
+    /// there are none. Fails with a sentence.
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<Bytes, String>>;
 }

@@ -33,19 +33,20 @@ pub trait Rules: Sized + Send + Sync + 'static {
     /// Called once when all records are applied, before the first request.
     fn activate(&self, core: &mut Self::Core, now: Now) -> Outcome<Self>;
 
-    /// Whether deciding `request` changes nothing but the records in its outcome. Such an outcome can be dropped if its
-    /// records are too large, while the state must be loaded again for others.
+    /// Whether deciding `request` changes nothing but the records in its outcome. Such an outcome
+    /// can be dropped if its records are too large, while the state must be loaded again for
+    /// others.
     fn only_writes(&self, request: &Request<Self>) -> bool;
 
     /// Encodes a record of a decision. Fails with a sentence.
     fn encode(&self, record: &Record<Self>) -> Result<Entry, String>;
 
-    /// Decodes a record of the log. `None` for a record without a meaning for this core. Fails with a sentence; then the
-    /// state cannot be loaded.
+    /// Decodes a record of the log. `None` for a record without a meaning for this core. Fails with
+    /// a sentence; then the state cannot be loaded.
     fn decode(&self, entry: Entry) -> Result<Option<Record<Self>>, String>;
 
-    /// Starts a job. The records of its decision are committed. A job that reports to the core sends its requests to
-    /// `coordinator`, and ends when that is stopped.
+    /// Starts a job. The records of its decision are committed. A job that reports to the core
+    /// sends its requests to `coordinator`, and ends when that is stopped.
     fn start(&self, job: Job<Self>, coordinator: &Coordinator<Self>);
 }
 

@@ -79,7 +79,8 @@ impl<R: Rules> Shell<R> {
         Ok(loaded)
     }
 
-    /// Waits before the next attempt. A node that does not lead yet tries again as soon as it may lead.
+    /// Waits before the next attempt. A node that does not lead yet tries again as soon as it may
+    /// lead.
     async fn pause(&self, pause: Duration, error: &LogError) {
         select! {
             () = self.refuse_until_stopped() => {}

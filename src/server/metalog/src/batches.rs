@@ -1,5 +1,5 @@
-//! Converts records to and from batches of the metadata log: one batch per decision, and the quorum's control
-//! batches. Pure.
+//! Converts records to and from batches of the metadata log: one batch per decision, and the
+//! quorum's control batches. Pure.
 
 use bytes::Bytes;
 use milena_batch::{
@@ -17,8 +17,8 @@ use milena_wire::{DecodeError, EncodeError, Message};
 /// The version of control record values. Kafka writes 0 under any `kraft.version`.
 const CONTROL_VERSION: i16 = 0;
 
-/// The maximum size of a record in a batch without its value: record length, attributes, deltas, no key,
-/// value length, no headers.
+/// The maximum size of a record in a batch without its value: record length, attributes, deltas, no
+/// key, value length, no headers.
 const RECORD_OVERHEAD_MAX: usize = 5 + 1 + 10 + 5 + 1 + 5 + 1;
 
 /// A batch is not valid in the metadata log.
@@ -32,8 +32,8 @@ pub(crate) enum BadBatch {
     NoValue,
 }
 
-/// Encodes a record. Unless it uses newer fields, the version is one that every Kafka 4 can read, because a
-/// cluster may have nodes of several releases (KIP-1066).
+/// Encodes a record. Unless it uses newer fields, the version is one that every Kafka 4 can read,
+/// because a cluster may have nodes of several releases (KIP-1066).
 pub(crate) fn encode(record: &MetadataRecord) -> Result<Bytes, EncodeError> {
     let version = match record {
         MetadataRecord::RegisterBroker(record) if record.cordoned_log_dirs.is_none() => 3,
@@ -108,8 +108,8 @@ pub(crate) fn read_data(batch: &Batch) -> Result<Vec<MetadataRecord>, BadBatch> 
     Ok(records)
 }
 
-/// Decodes the quorum's records of a control batch, with their offsets. Other control records are skipped:
-/// the header and footer of a snapshot, and types of newer versions.
+/// Decodes the quorum's records of a control batch, with their offsets. Other control records are
+/// skipped: the header and footer of a snapshot, and types of newer versions.
 pub(crate) fn read_control_batch(batch: &Batch) -> Result<Vec<(Offset, ControlRecord)>, BadBatch> {
     let mut records = Vec::new();
     for record in batch.records(&Limits::default())? {

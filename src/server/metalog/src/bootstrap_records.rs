@@ -1,7 +1,7 @@
 //! The records with which the first controller of a cluster starts the log, as chosen at formatting
-//! (KIP-778). They are in `bootstrap.checkpoint` in the root of the log directory, as `kafka-storage format`
-//! writes it, or, with newer Kafka versions, in the bootstrap checkpoint of the voters. They must never be
-//! used once the log holds records.
+//! (KIP-778). They are in `bootstrap.checkpoint` in the root of the log directory, as
+//! `kafka-storage format` writes it, or, with newer Kafka versions, in the bootstrap checkpoint of
+//! the voters. They must never be used once the log holds records.
 
 use std::sync::Arc;
 
@@ -22,7 +22,8 @@ const EMPTY: SnapshotId = SnapshotId {
     epoch: LeaderEpoch(0),
 };
 
-/// Stores `records` for the first controller. Without records, removes the file of an interrupted formatting.
+/// Stores `records` for the first controller. Without records, removes the file of an interrupted
+/// formatting.
 pub(crate) async fn store(
     disk: &Arc<dyn Disk>,
     records: &[MetadataRecord],
@@ -83,8 +84,8 @@ mod tests {
 
     #[test]
     fn the_file_of_kafkas_formatter_is_read() {
-        // written by `kafka-storage format --release-version 4.2 --feature share.version=0` of Apache Kafka
-        // 4.3.1
+        // written by `kafka-storage format --release-version 4.2 --feature share.version=0` of
+        // Apache Kafka 4.3.1
         let kafkas = include_bytes!("../tests/golden/kafka-4.3.1/bootstrap.checkpoint");
         let read = contents::decode(EMPTY, kafkas.as_slice().to_vec().into()).unwrap();
         let levels: Vec<(&str, i16)> = read

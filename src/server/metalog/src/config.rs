@@ -1,4 +1,5 @@
-//! Settings and limits of the metadata log. Values are already validated; this file reads no configuration.
+//! Settings and limits of the metadata log. Values are already validated; this file reads no
+//! configuration.
 
 use milena_log::LogConfig;
 use milena_quorum::ReplicaKey;
@@ -21,15 +22,16 @@ pub struct MetaLogConfig {
     pub fetch_bytes_max: usize,
     /// When snapshots are taken, and how many are retained.
     pub snapshots: SnapshotConfig,
-    /// How many bytes a subscription reads at once and holds in memory. A larger batch is read alone.
+    /// How many bytes a subscription reads at once and holds in memory. A larger batch is read
+    /// alone.
     pub read_bytes_max: usize,
 }
 
 /// How many messages from other replicas may wait for the driver.
 pub(crate) const INCOMING_WAITING_MAX: usize = 256;
 
-/// The maximum number of unanswered requests from other replicas at which the driver accepts another fetch.
-/// Larger than the number of fetches that the core holds back.
+/// The maximum number of unanswered requests from other replicas at which the driver accepts
+/// another fetch. Larger than the number of fetches that the core holds back.
 pub(crate) const FETCHES_PENDING_MAX: usize = 4096;
 
 /// The maximum number of unanswered requests in total.

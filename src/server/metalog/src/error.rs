@@ -6,8 +6,8 @@ use milena_runtime::io;
 use milena_types::Offset;
 use milena_wire::EncodeError;
 
-/// The metadata log could not be formatted or started, or it failed while running. After a failure the node
-/// must stop.
+/// The metadata log could not be formatted or started, or it failed while running. After a failure
+/// the node must stop.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum MetaLogError {
     /// The directory has no metadata log.
@@ -26,7 +26,8 @@ pub enum MetaLogError {
         /// The log directory.
         directory: String,
     },
-    /// The directory holds the metadata of a cluster. Formatting it would start another cluster over it.
+    /// The directory holds the metadata of a cluster. Formatting it would start another cluster
+    /// over it.
     #[error(
         "`{directory}` has no `meta.properties`, but its metadata log holds records (`{path}`), so it already belongs to a \
          cluster. Nothing was changed; restore `meta.properties`, or give the node an empty directory"
@@ -109,8 +110,8 @@ pub enum AppendError {
     /// This node does not lead in that epoch, or it is stopping.
     #[error(transparent)]
     NotLeader(#[from] NotLeader),
-    /// The records of one decision exceed the maximum batch size. A retry cannot succeed: the decision must
-    /// be smaller.
+    /// The records of one decision exceed the maximum batch size. A retry cannot succeed: the
+    /// decision must be smaller.
     #[error(
         "{bytes} bytes of records do not fit into one metadata batch ({max} bytes): request fewer changes at once"
     )]
@@ -139,7 +140,8 @@ impl MetaLogError {
         }
     }
 
-    /// The log could not be opened. Corruption is distinguished from a disk error, which a retry may fix.
+    /// The log could not be opened. Corruption is distinguished from a disk error, which a retry
+    /// may fix.
     pub(crate) fn log(directory: &str, what: &str, cause: &LogError) -> MetaLogError {
         if let LogError::Damaged {
             offset,

@@ -1,6 +1,6 @@
-//! Formatting: creates the files of a new node. A directory with a `meta.properties` is formatted, so that
-//! file is written last, and a formatting that a crash interrupted is simply repeated. Formatting must never
-//! overwrite the metadata log of a cluster whose `meta.properties` was lost.
+//! Formatting: creates the files of a new node. A directory with a `meta.properties` is formatted,
+//! so that file is written last, and a formatting that a crash interrupted is simply repeated.
+//! Formatting must never overwrite the metadata log of a cluster whose `meta.properties` was lost.
 
 use std::sync::Arc;
 
@@ -23,16 +23,16 @@ pub struct MetaFormat {
     pub cluster_id: String,
     /// The directory's id, which must be new.
     pub directory_id: DirectoryId,
-    /// The first voters of the cluster. Empty if the configuration names them or if the node will join a
-    /// running quorum.
+    /// The first voters of the cluster. Empty if the configuration names them or if the node will
+    /// join a running quorum.
     pub voters: Vec<Voter>,
     /// The records with which the first controller starts the log. Empty for the defaults.
     pub bootstrap_records: Vec<MetadataRecord>,
 }
 
-/// Formats `disk` as a metadata log directory: first the bootstrap checkpoint, then `meta.properties`.
-/// Everything is durable on return. Fails without changes if the directory is already formatted or holds
-/// records.
+/// Formats `disk` as a metadata log directory: first the bootstrap checkpoint, then
+/// `meta.properties`. Everything is durable on return. Fails without changes if the directory is
+/// already formatted or holds records.
 pub async fn format(
     rt: &Runtime,
     disk: &Arc<dyn Disk>,

@@ -16,8 +16,8 @@ use crate::peers::{Incoming, QuorumDescription, Reply};
 use crate::published::Published;
 use crate::{AppendError, MetaLogConfig, MetaLogError, MetaSubscription, Stopped, batches};
 
-/// The running metadata log of this node. It runs until [`MetaLog::shutdown`] or a failure, even when all
-/// handles are dropped.
+/// The running metadata log of this node. It runs until [`MetaLog::shutdown`] or a failure, even
+/// when all handles are dropped.
 #[derive(Clone)]
 pub struct MetaLog {
     pub(crate) published: Arc<Published>,
@@ -73,8 +73,8 @@ impl MetaLog {
             .await
     }
 
-    /// The newest high watermark that this node has heard of. Its own log may end earlier. A reader that
-    /// reaches it has read everything that was committed at that time.
+    /// The newest high watermark that this node has heard of. Its own log may end earlier. A reader
+    /// that reaches it has read everything that was committed at that time.
     pub fn known_high_watermark(&self) -> Option<HighWatermark> {
         self.published
             .read_now(|state| state.high_watermark.max(state.quorum.high_watermark))
@@ -86,8 +86,8 @@ impl MetaLog {
             .read_now(|state| state.quorum.leader_endpoints.clone())
     }
 
-    /// While this node leads: the previous leader that it followed, if any, and since when that node is
-    /// silent.
+    /// While this node leads: the previous leader that it followed, if any, and since when that
+    /// node is silent.
     pub fn predecessor(&self) -> Option<(NodeId, Instant)> {
         self.published.read_now(|state| state.quorum.predecessor)
     }
@@ -102,8 +102,8 @@ impl MetaLog {
         answer.await.ok()?
     }
 
-    /// Whether this node leads and could add the voter `key`, as far as it can tell without contacting that
-    /// node.
+    /// Whether this node leads and could add the voter `key`, as far as it can tell without
+    /// contacting that node.
     pub(crate) async fn may_add(&self, key: ReplicaKey) -> Result<(), ErrorCode> {
         let (reply, answer) = oneshot::channel();
         let stopped = ErrorCode::NotLeaderOrFollower;
@@ -114,8 +114,8 @@ impl MetaLog {
         answer.await.unwrap_or(Err(stopped))
     }
 
-    /// Raises `kraft.version` and waits until the change is committed (KIP-853). The current level changes
-    /// nothing.
+    /// Raises `kraft.version` and waits until the change is committed (KIP-853). The current level
+    /// changes nothing.
     pub async fn upgrade(&self, kraft_version: i16) -> Result<(), ErrorCode> {
         let (reply, answer) = oneshot::channel();
         let stopped = ErrorCode::NotLeaderOrFollower;
@@ -149,9 +149,9 @@ impl MetaLog {
         self.published.read_now(|state| state.quorum.voters.clone())
     }
 
-    /// Appends the records of one decision in `epoch`, atomically, and returns the offset of the last one.
-    /// They are not yet durable or committed. Waits while too many bytes are uncommitted. Dropping the future
-    /// does not cancel the append.
+    /// Appends the records of one decision in `epoch`, atomically, and returns the offset of the
+    /// last one. They are not yet durable or committed. Waits while too many bytes are uncommitted.
+    /// Dropping the future does not cancel the append.
     pub async fn append(
         &self,
         epoch: LeaderEpoch,
@@ -188,8 +188,8 @@ impl MetaLog {
         }
     }
 
-    /// Handles a request from another replica. The answer may wait until there is something to return. `None`
-    /// if there will be no answer. Dropping the future does not cancel the request.
+    /// Handles a request from another replica. The answer may wait until there is something to
+    /// return. `None` if there will be no answer. Dropping the future does not cancel the request.
     pub async fn ask(&self, request: Request) -> Option<Reply> {
         let (reply, answer) = oneshot::channel();
         self.incoming
@@ -199,8 +199,9 @@ impl MetaLog {
         answer.await.ok()
     }
 
-    /// Waits until the record at `offset` is committed, that is, durable on a majority. If a later leader
-    /// truncates the record, this never happens, so the caller must also watch the leadership.
+    /// Waits until the record at `offset` is committed, that is, durable on a majority. If a later
+    /// leader truncates the record, this never happens, so the caller must also watch the
+    /// leadership.
     pub async fn committed_to(&self, offset: Offset) -> Result<(), Stopped> {
         self.published.committed(offset.next()).await
     }
@@ -224,9 +225,9 @@ impl MetaLog {
         self.published.read_now(|state| state.snapshot_due)
     }
 
-    /// Offers the committed state below `end`, which must not split a metadata transaction. The last record
-    /// was appended at `newest`. Ignored unless a snapshot is due. A background task calls `records` and
-    /// writes the file.
+    /// Offers the committed state below `end`, which must not split a metadata transaction. The
+    /// last record was appended at `newest`. Ignored unless a snapshot is due. A background task
+    /// calls `records` and writes the file.
     pub fn offer_snapshot(
         &self,
         end: Offset,
@@ -246,14 +247,14 @@ impl MetaLog {
         self.published.read_now(|state| state.snapshot)
     }
 
-    /// Waits until the log fails, and returns the reason. The node must then stop and report it. Never ready
-    /// after an orderly shutdown.
+    /// Waits until the log fails, and returns the reason. The node must then stop and report it.
+    /// Never ready after an orderly shutdown.
     pub async fn failed(&self) -> MetaLogError {
         self.published.wait(|state| state.failed.clone()).await
     }
 
-    /// Rejects new appends, waits until earlier ones are durable, resigns, and closes the log. Returns the
-    /// failure if there was one.
+    /// Rejects new appends, waits until earlier ones are durable, resigns, and closes the log.
+    /// Returns the failure if there was one.
     pub async fn shutdown(&self) -> Result<(), MetaLogError> {
         self.inbox.report(|reports| reports.stop = true);
         self.published

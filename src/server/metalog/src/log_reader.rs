@@ -1,6 +1,6 @@
-//! Reads the local log: batches, and the history of voter sets in the bootstrap checkpoint and the log. The
-//! newest voter set is in force, committed or not. When its record is truncated, the previous one is in force
-//! again (KIP-853).
+//! Reads the local log: batches, and the history of voter sets in the bootstrap checkpoint and the
+//! log. The newest voter set is in force, committed or not. When its record is truncated, the
+//! previous one is in force again (KIP-853).
 
 use std::sync::Arc;
 
@@ -18,8 +18,9 @@ use crate::{MetaLogError, batches, names, snapshot};
 /// The maximum size of a bootstrap checkpoint; enough for thousands of voters.
 const CHECKPOINT_BYTES_MAX: u64 = 1 << 20;
 
-/// Returns all voter sets, oldest first and at least one, and how many bytes were read. `before` is the set
-/// in force before the log. The log is read from `from`; `view` is `None` if there is no log yet.
+/// Returns all voter sets, oldest first and at least one, and how many bytes were read. `before` is
+/// the set in force before the log. The log is read from `from`; `view` is `None` if there is no
+/// log yet.
 pub(crate) async fn voters(
     disk: &Arc<dyn Disk>,
     view: Option<&LogView>,

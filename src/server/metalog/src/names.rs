@@ -14,7 +14,8 @@ pub const BOOTSTRAP_RECORDS: &str = "bootstrap.checkpoint";
 /// The file of the election state.
 pub const QUORUM_STATE: &str = "__cluster_metadata-0/quorum-state";
 
-/// The path of the snapshot that covers everything below `end`. `epoch` is that of the last covered record.
+/// The path of the snapshot that covers everything below `end`. `epoch` is that of the last covered
+/// record.
 pub fn checkpoint(end: Offset, epoch: LeaderEpoch) -> String {
     format!("{DIR}/{:020}-{:010}.checkpoint", end.get(), epoch.get())
 }
@@ -22,7 +23,8 @@ pub fn checkpoint(end: Offset, epoch: LeaderEpoch) -> String {
 /// The suffix of unfinished snapshots. Kafka deletes such files too.
 pub(crate) const PARTIAL_SUFFIX: &str = ".checkpoint.part";
 
-/// The path under which the snapshot `id` is written. `source` distinguishes two writes of the same snapshot.
+/// The path under which the snapshot `id` is written. `source` distinguishes two writes of the same
+/// snapshot.
 pub(crate) fn partial(id: SnapshotId, source: &str) -> String {
     format!(
         "{DIR}/{:020}-{:010}-{source}{PARTIAL_SUFFIX}",

@@ -1,6 +1,6 @@
-//! The interface between the metadata log and other replicas: a port that sends requests, and the messages
-//! for the driver. The port converts the core's messages to and from the wire format and handles cluster id,
-//! topic and authorization. It must never judge a message.
+//! The interface between the metadata log and other replicas: a port that sends requests, and the
+//! messages for the driver. The port converts the core's messages to and from the wire format and
+//! handles cluster id, topic and authorization. It must never judge a message.
 
 use std::sync::Arc;
 
@@ -37,8 +37,8 @@ pub enum SendError {
 
 /// Sends requests to other replicas.
 pub trait QuorumPort: Send + Sync + 'static {
-    /// Sends `request` to `to` at one of `endpoints`, in order of preference. The port must give up after
-    /// `controller.quorum.request.timeout.ms`, because the core ignores later answers.
+    /// Sends `request` to `to` at one of `endpoints`, in order of preference. The port must give up
+    /// after `controller.quorum.request.timeout.ms`, because the core ignores later answers.
     fn ask(
         &self,
         to: Peer,
@@ -54,8 +54,8 @@ pub struct Peers {
     pub port: Arc<dyn QuorumPort>,
     /// The endpoints of this node for them.
     pub endpoints: Vec<Endpoint>,
-    /// `controller.quorum.voters`: the voters if the disk names none (`kraft.version` 0). Their directory ids
-    /// are unknown.
+    /// `controller.quorum.voters`: the voters if the disk names none (`kraft.version` 0). Their
+    /// directory ids are unknown.
     pub configured: Vec<Voter>,
     /// The bootstrap servers, which are asked for the leader.
     pub bootstrap: Vec<Endpoint>,
@@ -87,7 +87,8 @@ pub(crate) enum Incoming {
     Describe {
         reply: oneshot::Sender<Option<QuorumDescription>>,
     },
-    /// Asks whether the leader could add a voter, as far as it can tell without contacting that node.
+    /// Asks whether the leader could add a voter, as far as it can tell without contacting that
+    /// node.
     MayAdd {
         key: ReplicaKey,
         reply: oneshot::Sender<Result<(), ErrorCode>>,

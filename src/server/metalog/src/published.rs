@@ -1,5 +1,5 @@
-//! The published state of the log: leadership, high watermark, a view to read from, and failures. Only the
-//! driver changes it, except that a reader reports corruption.
+//! The published state of the log: leadership, high watermark, a view to read from, and failures.
+//! Only the driver changes it, except that a reader reports corruption.
 
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ pub(crate) struct QuorumInfo {
     pub(crate) high_watermark: Option<HighWatermark>,
     /// The voters and the `kraft.version` in force. `None` before the core has started.
     pub(crate) voters: Option<Voters>,
-    /// While this node leads: the previous leader that it followed, if any, and since when that node is
-    /// silent.
+    /// While this node leads: the previous leader that it followed, if any, and since when that
+    /// node is silent.
     pub(crate) predecessor: Option<(NodeId, Instant)>,
 }
 

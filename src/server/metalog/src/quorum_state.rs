@@ -1,5 +1,6 @@
-//! `quorum-state`: the election state as one line of JSON, in the format of Kafka's `FileQuorumStateStore`.
-//! An unreadable file must be an error, never a fresh start: a node that forgets its vote could vote twice.
+//! `quorum-state`: the election state as one line of JSON, in the format of Kafka's
+//! `FileQuorumStateStore`. An unreadable file must be an error, never a fresh start: a node that
+//! forgets its vote could vote twice.
 
 use std::sync::Arc;
 
@@ -13,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use crate::MetaLogError;
 use crate::names::QUORUM_STATE;
 
-/// The fields of both data versions, in Kafka's order. Version 0 (`kraft.version` 0) has no directory id, and
-/// has other fields that are no longer used.
+/// The fields of both data versions, in Kafka's order. Version 0 (`kraft.version` 0) has no
+/// directory id, and has other fields that are no longer used.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Line {

@@ -1,6 +1,6 @@
-//! Sends the core's requests to other replicas over Kafka's protocol. Each peer has one connection, which is
-//! reused while it works and carries no other request. This file must never judge an answer or wait longer
-//! than configured.
+//! Sends the core's requests to other replicas over Kafka's protocol. Each peer has one connection,
+//! which is reused while it works and carries no other request. This file must never judge an
+//! answer or wait longer than configured.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -101,8 +101,9 @@ impl RpcPort {
         self.0.context()
     }
 
-    /// Asks `voter` which versions of `kraft.version` it supports. Fails if it does not answer or if another
-    /// replica answers at its address. `leader` is this node with its epoch. The connection is not kept.
+    /// Asks `voter` which versions of `kraft.version` it supports. Fails if it does not answer or
+    /// if another replica answers at its address. `leader` is this node with its epoch. The
+    /// connection is not kept.
     pub(crate) async fn kraft_versions(
         &self,
         voter: &Voter,
@@ -204,7 +205,8 @@ impl Inner {
         named.or(endpoints.first())
     }
 
-    /// Logs a warning for the first of several failures in a row, and debug messages for the others.
+    /// Logs a warning for the first of several failures in a row, and debug messages for the
+    /// others.
     async fn log_failure(&self, endpoint: Option<&Endpoint>, reason: &str) {
         let Some(Endpoint { host, port, .. }) = endpoint else {
             tracing::debug!(reason, "a controller has no known endpoint");
@@ -226,9 +228,9 @@ impl Inner {
         }
     }
 
-    /// Takes a connection that carries no other request, or opens one. A server answers requests in order, so
-    /// a request must not wait behind a fetch: a replica that fetches from a node may have to tell it a
-    /// moment later that it leads now.
+    /// Takes a connection that carries no other request, or opens one. A server answers requests in
+    /// order, so a request must not wait behind a fetch: a replica that fetches from a node may
+    /// have to tell it a moment later that it leads now.
     async fn client(&self, endpoint: &Endpoint) -> Result<RpcClient, RpcError> {
         let address = (endpoint.host.clone(), endpoint.port);
         let idle = self.peers.with(|peers| match peers.get(&address) {
@@ -265,8 +267,8 @@ impl Inner {
         RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await
     }
 
-    /// Stores the state of a peer and returns the previous one. If there are too many peers, the first is
-    /// forgotten and gets a new connection next time.
+    /// Stores the state of a peer and returns the previous one. If there are too many peers, the
+    /// first is forgotten and gets a new connection next time.
     async fn remember(&self, address: (String, u16), state: PeerState) -> Option<PeerState> {
         self.peers
             .with(|peers| {
@@ -349,8 +351,9 @@ impl Inner {
         )?)
     }
 
-    /// Whether the peer is `voter`. Sends a pre-vote request that cannot change anything: a replica rejects
-    /// it if it is meant for another one (KIP-853). A peer without pre-votes (KIP-996) is trusted.
+    /// Whether the peer is `voter`. Sends a pre-vote request that cannot change anything: a replica
+    /// rejects it if it is meant for another one (KIP-853). A peer without pre-votes (KIP-996) is
+    /// trusted.
     async fn is_voter(
         &self,
         client: &RpcClient,

@@ -1,5 +1,5 @@
-//! Answers the requests of other replicas with this node's metadata log. The service of the listener passes
-//! them on and checks authorization.
+//! Answers the requests of other replicas with this node's metadata log. The service of the
+//! listener passes them on and checks authorization.
 
 use std::ops::RangeInclusive;
 
@@ -30,8 +30,8 @@ pub fn supports(key: ApiKey) -> Option<RangeInclusive<i16>> {
     }
 }
 
-/// Answers `request`, whose API must be one that [`supports`] accepts. The answer to a fetch may wait for new
-/// records. `port` sends requests to other replicas.
+/// Answers `request`, whose API must be one that [`supports`] accepts. The answer to a fetch may
+/// wait for new records. `port` sends requests to other replicas.
 pub async fn serve(metalog: &MetaLog, port: &RpcPort, request: Request) -> RpcReply {
     let answered = answer(metalog, port, &request).await;
     answered.unwrap_or_else(|error| RpcReply::Close {
@@ -153,9 +153,10 @@ async fn describe(
     }
 }
 
-/// Converts AddRaftVoter for the core. The request does not contain the versions of `kraft.version` that the
-/// voter supports, so this node asks the voter (KIP-853). It connects to an address from the request, so it
-/// does that last, and only if it leads and that replica has already fetched from it.
+/// Converts AddRaftVoter for the core. The request does not contain the versions of `kraft.version`
+/// that the voter supports, so this node asks the voter (KIP-853). It connects to an address from
+/// the request, so it does that last, and only if it leads and that replica has already fetched
+/// from it.
 async fn add_voter_request(
     metalog: &MetaLog,
     port: &RpcPort,
@@ -181,7 +182,8 @@ fn decode<R: WireRequest>(request: &Request) -> Result<R, DecodeError> {
     request.decode::<R>()
 }
 
-/// Passes a valid request to the core and converts its answer. An invalid request gets an error response.
+/// Passes a valid request to the core and converts its answer. An invalid request gets an error
+/// response.
 async fn exchange<M: Message>(
     metalog: &MetaLog,
     ticket: Ticket,

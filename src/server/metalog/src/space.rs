@@ -1,5 +1,5 @@
-//! The metadata log on a full disk: it uses the reserve of the log directory, and then waits for space. A
-//! full disk must not stop a node.
+//! The metadata log on a full disk: it uses the reserve of the log directory, and then waits for
+//! space. A full disk must not stop a node.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Startup: reads the election state, the voters and the log, and checks whether this node may take part in
-//! the quorum. Only then does it change anything: it recovers the log and starts the tasks.
+//! Startup: reads the election state, the voters and the log, and checks whether this node may take
+//! part in the quorum. Only then does it change anything: it recovers the log and starts the tasks.
 
 use std::sync::Arc;
 
@@ -22,9 +22,10 @@ use crate::snapshot::policy::{SnapshotTrigger, StoredSnapshot};
 use crate::{MetaLog, MetaLogConfig, MetaLogError, log_reader, names, quorum_state, space};
 
 impl MetaLog {
-    /// Recovers the metadata log on `disk` and starts a sole voter. `points` are the recovery points of the
-    /// log directory, shared with any data logs in it. `committer` must belong to the metadata log alone and
-    /// run on [`Lane::Control`]. Use [`MetaLog::until_leader`] to wait for leadership.
+    /// Recovers the metadata log on `disk` and starts a sole voter. `points` are the recovery
+    /// points of the log directory, shared with any data logs in it. `committer` must belong to the
+    /// metadata log alone and run on [`Lane::Control`]. Use [`MetaLog::until_leader`] to wait for
+    /// leadership.
     pub async fn start(
         rt: &Runtime,
         disk: &Arc<dyn Disk>,
@@ -35,7 +36,8 @@ impl MetaLog {
         MetaLog::run(rt, disk, points, committer, config, None).await
     }
 
-    /// Like [`MetaLog::start`], but with other replicas: as one of several voters, or as an observer.
+    /// Like [`MetaLog::start`], but with other replicas: as one of several voters, or as an
+    /// observer.
     pub async fn join(
         rt: &Runtime,
         disk: &Arc<dyn Disk>,
@@ -166,8 +168,8 @@ struct DiskState {
     bytes_since: u64,
 }
 
-/// Reads the disk and changes nothing, so that a disk that is mounted in the wrong place or belongs to
-/// another quorum stays as it is.
+/// Reads the disk and changes nothing, so that a disk that is mounted in the wrong place or belongs
+/// to another quorum stays as it is.
 async fn inspect(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
@@ -180,7 +182,8 @@ async fn inspect(
     match disk.list(names::DIR).await {
         Ok(_) => {}
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            // like Kafka's formatter, ours creates no metadata log directory when it names no voters
+            // like Kafka's formatter, ours creates no metadata log directory when it names no
+            // voters
             let Some(voters) = configured else {
                 return Err(MetaLogError::NotFormatted { directory });
             };
@@ -293,8 +296,8 @@ struct ValidSnapshots {
     voters: Option<Voters>,
 }
 
-/// The valid snapshots on the disk that end at or after `start`, the start of the log. A corrupted snapshot
-/// is skipped when an older one and the log hold the same records.
+/// The valid snapshots on the disk that end at or after `start`, the start of the log. A corrupted
+/// snapshot is skipped when an older one and the log hold the same records.
 async fn valid_snapshots(
     disk: &Arc<dyn Disk>,
     start: Offset,
@@ -344,8 +347,8 @@ async fn valid_snapshots(
     })
 }
 
-/// The voters when the disk names none: the configured ones, or an unknown set for a node that will join a
-/// quorum.
+/// The voters when the disk names none: the configured ones, or an unknown set for a node that will
+/// join a quorum.
 fn configured_voters(peers: &Peers) -> Result<Voters, MetaLogError> {
     let set = if peers.configured.is_empty() {
         VoterSet::unknown()
@@ -388,8 +391,8 @@ fn with_peers(setup: Setup, peers: &Peers, rt: &Runtime) -> Setup {
     }
 }
 
-/// Moves the log to `end`, the end of its snapshot. A crash came after that snapshot of the leader was stored
-/// and before the log was moved.
+/// Moves the log to `end`, the end of its snapshot. A crash came after that snapshot of the leader
+/// was stored and before the log was moved.
 async fn restart_at_snapshot(
     rt: &Runtime,
     points: &RecoveryPoints,
@@ -405,8 +408,9 @@ async fn restart_at_snapshot(
     }
 }
 
-/// Rejects a log that recovery opened with another end than `expected`. A corrupted batch in the synced part
-/// of the log keeps its offsets, and the node must not run with some metadata records missing.
+/// Rejects a log that recovery opened with another end than `expected`. A corrupted batch in the
+/// synced part of the log keeps its offsets, and the node must not run with some metadata records
+/// missing.
 fn check_end(log: &Log, expected: LogEnd) -> Result<(), LogError> {
     let view = log.view();
     let end = view.log_end_offset.offset();
@@ -424,8 +428,8 @@ fn check_end(log: &Log, expected: LogEnd) -> Result<(), LogError> {
     }
 
     if opened.end < expected.end {
-        // the kernel may serve pages whose write failed until it drops them: those records were never on the
-        // disk
+        // the kernel may serve pages whose write failed until it drops them: those records were
+        // never on the disk
         let error = io::Error::other(
             "the end of the log has disappeared since the last read: the disk did not store it",
         );
@@ -458,8 +462,8 @@ fn epochs(view: Option<&LogView>, start: Offset, end: Offset) -> EpochStarts {
     )
 }
 
-/// The end of a log that starts at `start`: the end of its snapshot or of its last batch. Batches below the
-/// start do not count.
+/// The end of a log that starts at `start`: the end of its snapshot or of its last batch. Batches
+/// below the start do not count.
 fn log_end(view: Option<&LogView>, start: Offset, snapshots: &[StoredSnapshot]) -> LogEnd {
     let end = view
         .map_or(Offset::ZERO, |view| view.log_end_offset.offset())
@@ -477,8 +481,8 @@ fn log_end(view: Option<&LogView>, start: Offset, snapshots: &[StoredSnapshot]) 
     }
 }
 
-/// Recovers the log, or creates it in a directory that was only formatted. A full disk must not prevent a
-/// start: recovery writes little, can be repeated, and may use the reserve.
+/// Recovers the log, or creates it in a directory that was only formatted. A full disk must not
+/// prevent a start: recovery writes little, can be repeated, and may use the reserve.
 async fn open(
     rt: &Runtime,
     disk: &Arc<dyn Disk>,

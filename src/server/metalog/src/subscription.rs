@@ -1,6 +1,6 @@
-//! Subscriptions: committed batches in order, and leadership changes. A subscriber holds only the batches of
-//! one read and no queue exists for it, so a slow one affects nothing else. It never passes the high
-//! watermark and never skips or repeats a batch.
+//! Subscriptions: committed batches in order, and leadership changes. A subscriber holds only the
+//! batches of one read and no queue exists for it, so a slow one affects nothing else. It never
+//! passes the high watermark and never skips or repeats a batch.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -32,7 +32,8 @@ pub enum MetaEvent {
         /// When it was appended.
         append_time: Timestamp,
     },
-    /// The committed state below an offset. It replaces everything that the subscriber has read before.
+    /// The committed state below an offset. It replaces everything that the subscriber has read
+    /// before.
     Snapshot {
         /// The snapshot. The next batch starts at its end.
         id: SnapshotId,
@@ -41,8 +42,8 @@ pub enum MetaEvent {
         /// When the last covered record was appended.
         append_time: Timestamp,
     },
-    /// The current leadership. A leadership of this node is reported after all events before its epoch, so
-    /// that a new leader has processed all earlier committed records.
+    /// The current leadership. A leadership of this node is reported after all events before its
+    /// epoch, so that a new leader has processed all earlier committed records.
     Leadership(Leadership),
 }
 
@@ -93,8 +94,8 @@ impl MetaSubscription {
         self.next
     }
 
-    /// Waits for the next event. `None` after the log was closed or failed. Dropping the future loses no
-    /// event.
+    /// Waits for the next event. `None` after the log was closed or failed. Dropping the future
+    /// loses no event.
     pub async fn next(&mut self) -> Option<MetaEvent> {
         loop {
             let published = self.published.clone();

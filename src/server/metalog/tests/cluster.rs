@@ -1,5 +1,5 @@
-//! Three voters, each with its own disk, that exchange messages through a port in memory (even seeds) or over
-//! Kafka's protocol on the simulated network (odd seeds).
+//! Three voters, each with its own disk, that exchange messages through a port in memory (even
+//! seeds) or over Kafka's protocol on the simulated network (odd seeds).
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -241,7 +241,8 @@ impl Cluster {
         self.nodes.lock().unwrap().insert(id, node);
     }
 
-    /// Cuts the power of all nodes, which may lose unsynced data, and restarts them on a network that works.
+    /// Cuts the power of all nodes, which may lose unsynced data, and restarts them on a network
+    /// that works.
     fn power_loss(&self) {
         for disk in self.disks.values() {
             disk.power_loss();
@@ -254,7 +255,8 @@ impl Cluster {
         }
     }
 
-    /// Breaks the connections of `id`, and lets nothing pass to it or from it. All other links work.
+    /// Breaks the connections of `id`, and lets nothing pass to it or from it. All other links
+    /// work.
     fn isolate(&self, id: NodeId) {
         self.world.heal_all();
         let Some(isolated) = self.disks.get(&id) else {

@@ -1,6 +1,7 @@
-//! Crashes at any poll, with or without power loss, again and again. Committed records stay in order at their
-//! offsets, epochs rise, offset and epoch together identify one record, and no disk error causes a panic. The
-//! appends are random; a ledger outside the node remembers what it promised.
+//! Crashes at any poll, with or without power loss, again and again. Committed records stay in
+//! order at their offsets, epochs rise, offset and epoch together identify one record, and no disk
+//! error causes a panic. The appends are random; a ledger outside the node remembers what it
+//! promised.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -2,7 +2,8 @@
 //!
 //! To check ours, run `cargo test -p milena-metalog kafka_files` and then
 //! `kafka-dump-log --cluster-metadata-decoder --files F` for the two files under
-//! `$CARGO_TARGET_DIR/tmp/metalog-dump`. It must print every record, and `isvalid: true` for every batch.
+//! `$CARGO_TARGET_DIR/tmp/metalog-dump`. It must print every record, and `isvalid: true` for every
+//! batch.
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,

@@ -1,5 +1,5 @@
-//! The life of a single node: format, start, lead, append, commit, read, stop and restart. The tests check
-//! the order of events and the files on the disk.
+//! The life of a single node: format, start, lead, append, commit, read, stop and restart. The
+//! tests check the order of events and the files on the disk.
 
 use crate::support::{
     NODE, config, empty, format_with, formatted, name, record, replay, start, start_with, voter,
@@ -138,7 +138,8 @@ fn formatting_without_voters_removes_those_of_an_interrupted_formatting() {
     );
 }
 
-/// Formatting writes no records, so a log with records belongs to a cluster whose `meta.properties` was lost.
+/// Formatting writes no records, so a log with records belongs to a cluster whose `meta.properties`
+/// was lost.
 #[test]
 fn a_metadata_log_with_records_is_not_formatted_over() {
     const SEGMENT: &str = "__cluster_metadata-0/00000000000000000000.log";

@@ -1,5 +1,6 @@
-//! Snapshots of the metadata (KIP-630): a reader that starts with one knows the same as a reader of the whole
-//! log, through crashes at any operation, on a single node and on a follower that fetched the snapshot.
+//! Snapshots of the metadata (KIP-630): a reader that starts with one knows the same as a reader of
+//! the whole log, through crashes at any operation, on a single node and on a follower that fetched
+//! the snapshot.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
-//! Checks before the start that the configured controllers belong to the node's cluster, before anything on
-//! its disks is changed. Controllers that do not answer are ignored. One controller of the right cluster is
-//! enough, because the others may be configured wrongly.
+//! Checks before the start that the configured controllers belong to the node's cluster, before
+//! anything on its disks is changed. Controllers that do not answer are ignored. One controller of
+//! the right cluster is enough, because the others may be configured wrongly.
 
 use std::time::Duration;
 
@@ -23,8 +23,8 @@ const MEANT_FOR_SINCE: i16 = 5;
 /// The endpoint type for controllers in DescribeCluster (KIP-919).
 const CONTROLLERS: i8 = 2;
 
-/// Asks the controllers, and fails if only controllers of another cluster answer. `own` has the addresses of
-/// this node's controller.
+/// Asks the controllers, and fails if only controllers of another cluster answer. `own` has the
+/// addresses of this node's controller.
 pub(crate) async fn check(
     runtime: &Runtime,
     config: &ServerConfig,

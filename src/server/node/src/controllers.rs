@@ -1,5 +1,5 @@
-//! The connection between a node's broker and the active controller, and the settings of the node's own
-//! controller. This module never decides which controller is active.
+//! The connection between a node's broker and the active controller, and the settings of the node's
+//! own controller. This module never decides which controller is active.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,8 +86,8 @@ fn token_rules(config: &SecurityConfig) -> Option<TokenRules> {
     })
 }
 
-/// The initial feature levels and SCRAM credentials of a new cluster, as stored on `disk` by formatting with
-/// Milena or Kafka. They are used only while the metadata log has no content.
+/// The initial feature levels and SCRAM credentials of a new cluster, as stored on `disk` by
+/// formatting with Milena or Kafka. They are used only while the metadata log has no content.
 pub(crate) async fn bootstrap(
     disk: &Arc<dyn Disk>,
     config: &ServerConfig,
@@ -127,8 +127,8 @@ pub(crate) async fn bootstrap(
     Ok(chosen)
 }
 
-/// The channel to the active controller, for a node with other controllers; `own` is the controller in this
-/// process.
+/// The channel to the active controller, for a node with other controllers; `own` is the controller
+/// in this process.
 pub(crate) fn channel(
     runtime: &Runtime,
     config: &ServerConfig,
@@ -198,8 +198,8 @@ impl OwnController {
         }
     }
 
-    /// Waits for `answer` up to the request timeout, because a disk may hang forever. The request itself is
-    /// not cancelled.
+    /// Waits for `answer` up to the request timeout, because a disk may hang forever. The request
+    /// itself is not cancelled.
     async fn in_time<T, E>(
         runtime: Runtime,
         patience: Duration,

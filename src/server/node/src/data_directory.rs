@@ -1,6 +1,6 @@
-//! Checks, locks and formats the log directories of a node. Directories of another node or with other files
-//! are rejected, and then nothing is changed in any of them. A directory with a disk error is skipped, unless
-//! it is the one for the metadata log.
+//! Checks, locks and formats the log directories of a node. Directories of another node or with
+//! other files are rejected, and then nothing is changed in any of them. A directory with a disk
+//! error is skipped, unless it is the one for the metadata log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -223,8 +223,8 @@ impl CheckedDirectories {
             .as_ref()
     }
 
-    /// Formats the new directories and returns all. A single node starts its own cluster, with itself as the
-    /// voter at `endpoint`.
+    /// Formats the new directories and returns all. A single node starts its own cluster, with
+    /// itself as the voter at `endpoint`.
     pub async fn prepare(
         self,
         runtime: &Runtime,
@@ -240,7 +240,8 @@ impl CheckedDirectories {
     }
 }
 
-/// Checks the directories of `config`, and locks the usable ones. Also returns the paths of the others.
+/// Checks the directories of `config`, and locks the usable ones. Also returns the paths of the
+/// others.
 pub(crate) async fn mount_all(
     runtime: &Runtime,
     config: &ServerConfig,
@@ -277,8 +278,8 @@ pub(crate) async fn mount_all(
     Ok((mounted, offline))
 }
 
-/// Skips a directory with a disk error, or one that is empty because its disk is missing. Other errors are
-/// returned, because the operator must resolve them.
+/// Skips a directory with a disk error, or one that is empty because its disk is missing. Other
+/// errors are returned, because the operator must resolve them.
 fn leave_out(
     path: &str,
     role: Role,
@@ -341,7 +342,8 @@ async fn mount(runtime: &Runtime, path: &str, role: Role) -> Result<Mounted, Dir
     })
 }
 
-/// Checks that all directories belong to the same node and cluster, and that none is a copy. Changes nothing.
+/// Checks that all directories belong to the same node and cluster, and that none is a copy.
+/// Changes nothing.
 fn agree(mounted: &[Mounted], node: NodeId) -> Result<(), DirectoryError> {
     let formatted = || {
         mounted
@@ -438,8 +440,9 @@ async fn find_metadata(mounted: &[Mounted]) -> Result<(), DirectoryError> {
     }
 }
 
-/// Formats new directories. The one for the metadata log is first, and the others get its cluster id. If the
-/// node has run before, an empty directory is not formatted, because its disk may not be mounted.
+/// Formats new directories. The one for the metadata log is first, and the others get its cluster
+/// id. If the node has run before, an empty directory is not formatted, because its disk may not be
+/// mounted.
 async fn format_new(
     runtime: &Runtime,
     mounted: Vec<Mounted>,
@@ -532,7 +535,8 @@ async fn format_new(
     }
 }
 
-/// Assigns an id to a directory of Kafka before 3.7, as later versions of Kafka do at the start (KIP-858).
+/// Assigns an id to a directory of Kafka before 3.7, as later versions of Kafka do at the start
+/// (KIP-858).
 async fn identify(
     runtime: &Runtime,
     disk: &Arc<dyn Disk>,
@@ -570,8 +574,8 @@ pub(crate) fn random(runtime: &Runtime) -> Uuid {
     runtime.entropy.uuid()
 }
 
-/// Rejects a directory with other files. Without `meta.properties`, it must be empty, or contain only the
-/// files of an interrupted formatting.
+/// Rejects a directory with other files. Without `meta.properties`, it must be empty, or contain
+/// only the files of an interrupted formatting.
 fn refuse_foreign(path: &str, entries: &[Entry]) -> Result<(), DirectoryError> {
     if entries.iter().any(|entry| entry.name == META_PROPERTIES) {
         return Ok(());

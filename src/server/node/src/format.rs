@@ -1,6 +1,6 @@
-//! Formats the directories of a node for a cluster, like kafka-storage (KIP-631, KIP-853), and sets the
-//! initial voters. Everything is checked before anything is written, and formatted directories are not
-//! changed.
+//! Formats the directories of a node for a cluster, like kafka-storage (KIP-631, KIP-853), and sets
+//! the initial voters. Everything is checked before anything is written, and formatted directories
+//! are not changed.
 
 use std::fmt;
 use std::str::FromStr;
@@ -20,7 +20,8 @@ use crate::data_directory::{self, DirectoryError, Mounted, random};
 use crate::listeners;
 use crate::quorum::controller_listener;
 
-/// The most users at formatting. With the limits of [`AddScram`], their records fit into the bootstrap file.
+/// The most users at formatting. With the limits of [`AddScram`], their records fit into the
+/// bootstrap file.
 const MAX_USERS: usize = 400;
 
 /// The initial voters.
@@ -155,8 +156,8 @@ impl Formatting {
     }
 }
 
-/// Formats the directories of `config`. If some are already formatted or unusable, they are skipped if
-/// `ignore` is set; otherwise nothing is formatted.
+/// Formats the directories of `config`. If some are already formatted or unusable, they are skipped
+/// if `ignore` is set; otherwise nothing is formatted.
 pub async fn format(
     runtime: &Runtime,
     config: &ServerConfig,
@@ -171,7 +172,8 @@ pub async fn format(
     } = asked;
     let cluster_id = cluster_id.as_str();
 
-    // a single node has no listener for controllers, and is formatted by hand only to get its first users
+    // a single node has no listener for controllers, and is formatted by hand only to get its first
+    // users
     let is_alone =
         config.quorum.is_own && config.advertised_controllers.is_empty() && !users.is_empty();
     let format = match format {
@@ -210,7 +212,8 @@ pub async fn format(
         .map(|voter| voter.key.directory);
     let mut formatted = Vec::new();
 
-    // the metadata log first: if formatting is interrupted after it, the next start formats the rest
+    // the metadata log first: if formatting is interrupted after it, the next start formats the
+    // rest
     let (first, rest): (Vec<Mounted>, Vec<Mounted>) =
         mounted.into_iter().partition(|one| one.role.metadata);
     let new = first
@@ -273,9 +276,9 @@ pub async fn format(
     })
 }
 
-/// Formats the directories of `config` for the cluster `cluster_id` if none of them is formatted, as Kafka's
-/// container images do. `voters` count for a controller without `controller.quorum.voters`, and may be empty. Does
-/// nothing if the initial voters are unknown.
+/// Formats the directories of `config` for the cluster `cluster_id` if none of them is formatted,
+/// as Kafka's container images do. `voters` count for a controller without
+/// `controller.quorum.voters`, and may be empty. Does nothing if the initial voters are unknown.
 pub async fn format_new(
     runtime: &Runtime,
     config: &ServerConfig,
@@ -321,7 +324,8 @@ fn record((name, level): &(String, i16)) -> MetadataRecord {
     })
 }
 
-/// `has_voters`: the directory of the metadata log is already formatted, so the initial voters are known.
+/// `has_voters`: the directory of the metadata log is already formatted, so the initial voters are
+/// known.
 fn check(
     config: &ServerConfig,
     cluster_id: &str,

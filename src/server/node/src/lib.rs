@@ -1,5 +1,5 @@
-//! A node: a controller and a broker on one runtime. The simulator and the binary start the same code, so it
-//! must use `milena_runtime` for all access to the outside world.
+//! A node: a controller and a broker on one runtime. The simulator and the binary start the same
+//! code, so it must use `milena_runtime` for all access to the outside world.
 
 mod cluster_check;
 mod controllers;

@@ -1,5 +1,5 @@
-//! The listeners of a node and their advertised addresses. No connection is accepted here: that starts when
-//! the broker and the controller are ready.
+//! The listeners of a node and their advertised addresses. No connection is accepted here: that
+//! starts when the broker and the controller are ready.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -35,8 +35,8 @@ pub(crate) struct Listeners {
 
 /// The advertised listeners of a node.
 pub(crate) struct Advertised {
-    /// For clients and brokers. The inter-broker listener comes first, as in Kafka, because controllers use
-    /// the first one.
+    /// For clients and brokers. The inter-broker listener comes first, as in Kafka, because
+    /// controllers use the first one.
     pub(crate) brokers: Vec<Listener>,
     /// For controllers, in the order of `controller.listener.names`.
     pub(crate) controllers: Vec<Listener>,
@@ -64,8 +64,8 @@ impl Listeners {
         })
     }
 
-    /// The advertised listeners, with the ports that the system chose for port 0, and with this machine's
-    /// name if no host is configured.
+    /// The advertised listeners, with the ports that the system chose for port 0, and with this
+    /// machine's name if no host is configured.
     pub(crate) async fn advertised(
         &self,
         runtime: &Runtime,
@@ -144,8 +144,8 @@ async fn own_name(runtime: &Runtime, config: &ServerConfig) -> Result<String, St
     name_or_localhost(found, is_alone)
 }
 
-/// Many laptops have a name that does not resolve, or resolves to another machine. A single node then uses
-/// `localhost`. In a cluster that would be wrong for every other node.
+/// Many laptops have a name that does not resolve, or resolves to another machine. A single node
+/// then uses `localhost`. In a cluster that would be wrong for every other node.
 fn name_or_localhost(found: io::Result<String>, is_alone: bool) -> Result<String, StartError> {
     match found {
         Ok(name) => Ok(name),

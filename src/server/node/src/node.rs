@@ -1,11 +1,13 @@
-//! A node: prepares its directories, starts the metadata log, the controller and the broker, and listens.
+//! A node: prepares its directories, starts the metadata log, the controller and the broker, and
+//! listens.
 //!
 //! The steps of the start, in an order in which bad input changes nothing on the disk:
 //! 1. Open the ports, without accepting connections.
 //! 2. Check and lock the log directories. Read the key stores and the other security settings.
 //! 3. If there are other controllers, check that they belong to the same cluster. Then format new
 //!    directories.
-//! 4. Recover the metadata log, start the controller, and accept connections from controllers and brokers.
+//! 4. Recover the metadata log, start the controller, and accept connections from controllers and
+//!    brokers.
 //! 5. Start the broker: recover the partitions, register, and wait until the broker is unfenced.
 //! 6. Accept connections from clients.
 
@@ -214,7 +216,8 @@ impl Node {
             .local_addr()
     }
 
-    /// The names and addresses of the listeners for clients and brokers, in the order of `listeners`.
+    /// The names and addresses of the listeners for clients and brokers, in the order of
+    /// `listeners`.
     pub fn broker_listeners(&self) -> impl Iterator<Item = (&str, SocketAddr)> {
         self.servers
             .iter()
@@ -251,8 +254,8 @@ impl Node {
         &self.metalog
     }
 
-    /// Waits until the node has failed, and returns the reason. The process must then end. Acknowledged
-    /// records are safe, and the next start recovers.
+    /// Waits until the node has failed, and returns the reason. The process must then end.
+    /// Acknowledged records are safe, and the next start recovers.
     pub async fn failed(&self) -> String {
         let broker = async {
             match &self.broker {
@@ -293,8 +296,8 @@ impl Node {
     }
 }
 
-/// The broker's connection to the active controller. If there are other controllers, this also registers the
-/// node's own controller.
+/// The broker's connection to the active controller. If there are other controllers, this also
+/// registers the node's own controller.
 fn way(
     runtime: &Runtime,
     config: &ServerConfig,
@@ -378,8 +381,8 @@ fn serve(
     bound.into_iter().map(serve).collect()
 }
 
-/// Reads the checkpoints of the directories. A directory with an error is skipped, unless it has the metadata
-/// log.
+/// Reads the checkpoints of the directories. A directory with an error is skipped, unless it has
+/// the metadata log.
 async fn load(runtime: &Runtime, all: &mut NodeDirectories) -> Result<Vec<LogDirectory>, LogError> {
     let mut loaded = Vec::new();
     for one in &all.usable {
@@ -408,8 +411,8 @@ async fn load_one(runtime: &Runtime, directory: &NodeDirectory) -> Result<LogDir
     LogDirectory::open(runtime, id, directory.role, directory.disk.clone(), points).await
 }
 
-/// Starts the broker in a separate task. If the metadata log fails in the meantime, only the wait is dropped,
-/// and not the side effects of the start.
+/// Starts the broker in a separate task. If the metadata log fails in the meantime, only the wait
+/// is dropped, and not the side effects of the start.
 async fn start_in_task(
     runtime: &Runtime,
     config: BrokerConfig,

@@ -1,5 +1,5 @@
-//! A node's part in the metadata quorum: alone, or with other nodes, as voter or observer. This module
-//! converts the configuration; the voters are stored in the metadata log.
+//! A node's part in the metadata quorum: alone, or with other nodes, as voter or observer. This
+//! module converts the configuration; the voters are stored in the metadata log.
 
 use std::sync::Arc;
 
@@ -29,7 +29,8 @@ pub(crate) struct Member {
     pub(crate) in_company: bool,
 }
 
-/// Whether the node communicates with other nodes: it is not a controller, or has a listener for controllers.
+/// Whether the node communicates with other nodes: it is not a controller, or has a listener for
+/// controllers.
 pub(crate) fn has_other_controllers(config: &ServerConfig) -> bool {
     !config.roles.controller || config.controller_listeners().next().is_some()
 }

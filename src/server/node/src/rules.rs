@@ -1,5 +1,5 @@
-//! The rules for configurations of topics and brokers, for the controller: connects the tables of the crate
-//! `config` with the trait of the crate `metadata`. It contains no keys itself.
+//! The rules for configurations of topics and brokers, for the controller: connects the tables of
+//! the crate `config` with the trait of the crate `metadata`. It contains no keys itself.
 
 use std::collections::BTreeMap;
 

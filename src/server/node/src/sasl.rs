@@ -1,5 +1,5 @@
-//! Turns a node's SASL settings into servers for its listeners and clients for its own connections. It adds
-//! what the settings only point to: the JAAS file, key sets and token endpoints.
+//! Turns a node's SASL settings into servers for its listeners and clients for its own connections.
+//! It adds what the settings only point to: the JAAS file, key sets and token endpoints.
 
 use milena_config::{SaslSettings, ServerConfig};
 use milena_runtime::Runtime;
@@ -73,7 +73,8 @@ impl NodeSasl {
         })
     }
 
-    /// The server of the listener `listener`. Loads its key set, if it has one, and logs its warnings.
+    /// The server of the listener `listener`. Loads its key set, if it has one, and logs its
+    /// warnings.
     pub async fn server(
         &self,
         mechanisms: &[SaslSettings],

@@ -1,5 +1,5 @@
-//! Turns a node's security settings into what its listeners and its own connections use. Everything is read and
-//! checked before the node starts, so that a mistake ends the start with one sentence.
+//! Turns a node's security settings into what its listeners and its own connections use. Everything
+//! is read and checked before the node starts, so that a mistake ends the start with one sentence.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -102,7 +102,8 @@ impl NodeSecurity {
                 )
                 .await?;
         } else {
-            // a single node connects to itself only to validate schema ids, so it starts without a login
+            // a single node connects to itself only to validate schema ids, so it starts without a
+            // login
             let to_brokers = (between_brokers.as_str(), &settings.inter_broker);
             let to_itself = security
                 .client(runtime, &sasl, to_brokers, TlsConnector::pinned)
@@ -172,8 +173,9 @@ impl NodeSecurity {
     }
 }
 
-/// The settings for connections to other brokers. As in Kafka, a broker that is its own quorum starts without a
-/// user name and password for them, since it may never have another broker to connect to.
+/// The settings for connections to other brokers. As in Kafka, a broker that is its own quorum
+/// starts without a user name and password for them, since it may never have another broker to
+/// connect to.
 fn without_missing_login(config: &ServerConfig, sasl: &NodeSasl) -> ClientSecuritySettings {
     let mut settings = config.security.inter_broker.clone();
     let with_password = settings
@@ -200,7 +202,8 @@ fn of_listener(name: &str, error: impl std::fmt::Display) -> StartError {
     StartError::Security(format!("listener {name}: {error}"))
 }
 
-/// Warns of listeners that other machines can reach and use without authentication, or refuses them.
+/// Warns of listeners that other machines can reach and use without authentication, or refuses
+/// them.
 pub(crate) fn check_open_listeners(
     config: &ServerConfig,
     bound: &Listeners,

@@ -1,4 +1,5 @@
-//! Recognises the requests of the services that `milena serve` starts, and gives them the principal `Service:NAME`.
+//! Recognises the requests of the services that `milena serve` starts, and gives them the principal
+//! `Service:NAME`.
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
@@ -16,7 +17,8 @@ use milena_wire::{ApiKey, Str};
 /// The names of the services.
 pub(crate) const NAMES: [&str; 3] = ["registry", "connect", "sql"];
 
-/// `service`, at which the services of other nodes have their own principals. Without an authorizer that is `service`.
+/// `service`, at which the services of other nodes have their own principals. Without an authorizer
+/// that is `service`.
 pub(crate) fn with_service_principals(
     service: Arc<dyn Service>,
     config: &ServerConfig,
@@ -48,7 +50,8 @@ pub(crate) fn for_own_services(service: Arc<dyn Service>) -> Arc<dyn Service> {
 enum Proof {
     /// Only services can log in, each under its name.
     Login,
-    /// A super user on the inter-broker listener names the service in its client id. It gains no permission by that.
+    /// A super user on the inter-broker listener names the service in its client id. It gains no
+    /// permission by that.
     Broker {
         listener: String,
         super_users: Vec<String>,

@@ -1,8 +1,9 @@
 //! How the services that `milena serve` starts log in to a secured node, without any setting.
 //!
-//! The node opens two listeners on the loopback address. At one, each service logs in with a secret that was made at this
-//! start. At the other, the services check the passwords and tokens of their HTTP users. To other brokers a service
-//! connects as this broker does, and names itself in its client id. Either way it acts as `Service:NAME`.
+//! The node opens two listeners on the loopback address. At one, each service logs in with a secret
+//! that was made at this start. At the other, the services check the passwords and tokens of their
+//! HTTP users. To other brokers a service connects as this broker does, and names itself in its
+//! client id. Either way it acts as `Service:NAME`.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -38,7 +39,8 @@ pub fn is_protected(config: &ServerConfig) -> bool {
         || broker_listeners(config).any(|(_, listener)| listener.authenticates())
 }
 
-/// The listener whose users are those of HTTP: the first with SASL, and that between brokers only if no other has it.
+/// The listener whose users are those of HTTP: the first with SASL, and that between brokers only
+/// if no other has it.
 pub fn user_listener(config: &ServerConfig) -> Option<(&str, &ListenerSecuritySettings)> {
     let with_sasl = broker_listeners(config).filter(|(_, listener)| !listener.sasl.is_empty());
     with_sasl.min_by_key(|(name, _)| *name == config.inter_broker_listener_name)
@@ -124,7 +126,8 @@ impl ServiceListeners {
         let secrets = BTreeMap::from_iter(NAMES.map(|name| (name, new_secret(runtime))));
         let named = for_own_services(service.clone());
 
-        // under the name of the inter-broker listener, so that metadata has addresses that this machine can reach
+        // under the name of the inter-broker listener, so that metadata has addresses that this
+        // machine can reach
         let services = serve(&config.inter_broker_listener_name, named, logins(&secrets)?).await?;
         let of_users = user_listener(config)
             .filter(|_| config.http.authentication != HttpAuthentication::None);

@@ -1,5 +1,6 @@
-//! Changes of key stores and trust stores through the dynamic configuration of a broker (KIP-226). The files are on
-//! this machine, so this node checks a change before the controller stores it, and applies it when it is committed.
+//! Changes of key stores and trust stores through the dynamic configuration of a broker (KIP-226).
+//! The files are on this machine, so this node checks a change before the controller stores it, and
+//! applies it when it is committed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,8 +79,8 @@ impl TlsStores {
         self.acceptors.is_empty() && self.connectors.is_empty()
     }
 
-    /// Applies the configuration in the broker's metadata, now and in a task after each change. No task is started
-    /// on a node without TLS.
+    /// Applies the configuration in the broker's metadata, now and in a task after each change. No
+    /// task is started on a node without TLS.
     pub(crate) async fn follow(&self, broker: &Arc<Broker>) -> Option<Task> {
         if self.is_empty() {
             return None;
@@ -262,7 +263,8 @@ impl ControllerPort for Guard {
         let controller = self.controller.clone();
         let stores = self.stores.clone();
         Box::pin(async move {
-            // the controller authorizes first, so that only an administrator can make this node open a file
+            // the controller authorizes first, so that only an administrator can make this node
+            // open a file
             let mut trial = controller
                 .send_for(validate_only(request.clone()), requester.clone())
                 .await?;

@@ -4,7 +4,8 @@ use std::fmt;
 
 use milena_text::decimal::Overflow;
 
-/// A place in a script. Lines and columns count characters from 1; 0 means that the place is unknown.
+/// A place in a script. Lines and columns count characters from 1; 0 means that the place is
+/// unknown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Position {
     /// The line.
@@ -71,7 +72,8 @@ impl fmt::Display for SqlError {
     }
 }
 
-/// The candidate that differs least from `written`, ignoring case, if a typing mistake can explain the difference.
+/// The candidate that differs least from `written`, ignoring case, if a typing mistake can explain
+/// the difference.
 pub fn closest<'a>(
     written: &str,
     candidates: impl IntoIterator<Item = &'a str>,

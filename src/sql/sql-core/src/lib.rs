@@ -1,8 +1,8 @@
 //! ksqlDB's language: statements, types, expressions and functions; pure.
 //!
-//! [`parse`] turns a script into [`ast`] trees. A [`Scope`] names the columns of a row and binds expressions,
-//! aggregates and table functions to them: it checks the types, picks the variants of functions and compiles
-//! patterns once. What it returns evaluates rows of [`Value`]s.
+//! [`parse`] turns a script into [`ast`] trees. A [`Scope`] names the columns of a row and binds
+//! expressions, aggregates and table functions to them: it checks the types, picks the variants of
+//! functions and compiles patterns once. What it returns evaluates rows of [`Value`]s.
 //!
 //! ```
 //! use milena_sql_core::{Column, Context, Env, Scope, SqlType, Value, parse_expression};

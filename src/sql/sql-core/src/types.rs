@@ -11,7 +11,8 @@ pub const MAX_PRECISION: u32 = milena_text::decimal::MAX_PRECISION;
 /// The most fields and elements that a type has at all its levels together.
 const MAX_TYPE_PARTS: usize = 10_000;
 
-/// A type. It prints as ksqlDB prints it, for example ``STRUCT<`A` ARRAY<STRING>>``. Every type includes NULL.
+/// A type. It prints as ksqlDB prints it, for example ``STRUCT<`A` ARRAY<STRING>>``. Every type
+/// includes NULL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SqlType {
     /// `BOOLEAN`
@@ -45,8 +46,8 @@ pub enum SqlType {
     Map(Arc<SqlType>, Arc<SqlType>),
     /// `STRUCT<name type, …>`
     Struct(Arc<[Field]>),
-    /// A column without a schema, whose values bring their own types. It holds objects as maps with string keys,
-    /// never as structs. No statement can name this type.
+    /// A column without a schema, whose values bring their own types. It holds objects as maps with
+    /// string keys, never as structs. No statement can name this type.
     Any,
     /// The type of a bare `NULL`. No column can have it.
     Null,
@@ -163,7 +164,8 @@ impl SqlType {
         count(self, crate::MAX_DEPTH, &mut left).map(|()| MAX_TYPE_PARTS - left)
     }
 
-    /// The text with back quotes only around the field names that need them, as in `STRUCT<A INTEGER>`.
+    /// The text with back quotes only around the field names that need them, as in
+    /// `STRUCT<A INTEGER>`.
     pub fn to_plain_string(&self) -> String {
         format!("{self:#}")
     }

@@ -1,4 +1,5 @@
-//! The brokers and the registry as the [`Services`] of statements, with the permissions of their user.
+//! The brokers and the registry as the [`Services`] of statements, with the permissions of their
+//! user.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -19,8 +20,9 @@ use crate::services::Services;
 use crate::settings::Settings;
 use crate::source::topic_name;
 
-// How many can compute at the same time. Each kind has slots of its own, so that costly queries of clients hold up
-// neither persistent queries nor a `TERMINATE`. The other 8 blocking threads of the host are left to the disks.
+// How many can compute at the same time. Each kind has slots of its own, so that costly queries of
+// clients hold up neither persistent queries nor a `TERMINATE`. The other 8 blocking threads of the
+// host are left to the disks.
 const COMPUTING_STATEMENTS_MAX: usize = 8;
 const COMPUTING_CLIENT_QUERIES_MAX: usize = 24;
 const COMPUTING_PERSISTENT_THREADS_MAX: usize = 24;
@@ -177,7 +179,8 @@ impl Services for Cluster {
 
     fn schema(&self, id: SchemaId) -> BoxFuture<'_, Result<Schema>> {
         Box::pin(async move {
-            // a reader waits for a registry that is not configured, since skipping would lose the record
+            // a reader waits for a registry that is not configured, since skipping would lose the
+            // record
             let registry = self
                 .registry()
                 .map_err(|error| Error::Unavailable(error.to_string()))?;

@@ -1,7 +1,9 @@
-//! The properties of ksqlDB and of Kafka's clients that a statement may set although they have no effect here. Pure.
+//! The properties of ksqlDB and of Kafka's clients that a statement may set although they have no
+//! effect here. Pure.
 //!
-//! Scripts that were written for ksqlDB often set some. The list names what is known to be harmless, so a key that
-//! asks for protection, one that changes results, and a misspelt one are all still refused.
+//! Scripts that were written for ksqlDB often set some. The list names what is known to be
+//! harmless, so a key that asks for protection, one that changes results, and a misspelt one are
+//! all still refused.
 
 /// Timeouts, buffers, batching and the like: they change how fast a result comes, not what it is.
 const TUNING: &[&str] = &[

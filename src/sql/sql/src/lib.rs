@@ -1,5 +1,5 @@
-//! SQL over topics: ksqlDB's statements and REST API on Milena Streams, and queries on topics that nothing has defined.
-//! It works with Milena and with Apache Kafka.
+//! SQL over topics: ksqlDB's statements and REST API on Milena Streams, and queries on topics that
+//! nothing has defined. It works with Milena and with Apache Kafka.
 //!
 //! - [`Server`] executes statements and runs the persistent queries of a service.
 //! - [`Shell`] is a client. It runs queries itself, and sends other statements to a server.
@@ -7,9 +7,9 @@
 //!
 //! # Inside
 //!
-//! The pure parts are the `catalogue`, the `plan` of a query with its topology, each `format`, and the scanner in `query`.
-//! A statement that changes the catalogue is tried on a copy (`prepare`), appended to the `log`, and applied by every
-//! server that reads it there.
+//! The pure parts are the `catalogue`, the `plan` of a query with its topology, each `format`, and
+//! the scanner in `query`. A statement that changes the catalogue is tried on a copy (`prepare`),
+//! appended to the `log`, and applied by every server that reads it there.
 
 mod catalogue;
 mod cluster;

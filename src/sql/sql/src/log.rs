@@ -1,6 +1,7 @@
 //! The statements log: ksqlDB's command topic, and the catalogue that its entries give.
 //!
-//! Servers append without a lock. If two statements conflict, the later one fails when it is applied, on every server.
+//! Servers append without a lock. If two statements conflict, the later one fails when it is
+//! applied, on every server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -132,8 +133,8 @@ impl Log {
         Ok(self.catalogue())
     }
 
-    /// Whether another server has appended the entry at `offset` since this one has started. For a moment, that can
-    /// also seem so for an entry whose append has not returned yet.
+    /// Whether another server has appended the entry at `offset` since this one has started. For a
+    /// moment, that can also seem so for an entry whose append has not returned yet.
     pub fn is_news_from_another_server(&self, offset: i64) -> bool {
         self.authors.with_now(|authors| {
             authors.first_end.is_some_and(|end| offset >= end) && !authors.own.contains(&offset)

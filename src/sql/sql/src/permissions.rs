@@ -1,7 +1,8 @@
-//! The permissions that statements need, and the part of the catalogue that a user may see. Pure, except for
-//! [`visible`].
+//! The permissions that statements need, and the part of the catalogue that a user may see. Pure,
+//! except for [`visible`].
 //!
-//! The server does the work with its own login, so everything that it reads or writes for a user is checked first.
+//! The server does the work with its own login, so everything that it reads or writes for a user is
+//! checked first.
 
 use milena_access::Operation::{Alter, Delete, Describe, Read, Write};
 use milena_access::{Caller, Need, Operation, SubjectUse};
@@ -48,8 +49,8 @@ pub fn of_inputs(query: &Query, catalogue: &Catalogue) -> Vec<Need> {
         .collect()
 }
 
-/// What a statement of `/ksql` needs before it is tried. The sink of a new query, and the topics and schemas that a
-/// statement creates, are checked when they are known.
+/// What a statement of `/ksql` needs before it is tried. The sink of a new query, and the topics
+/// and schemas that a statement creates, are checked when they are known.
 pub fn of_statement(
     statement: &Statement,
     catalogue: &Catalogue,
@@ -124,8 +125,8 @@ pub fn of_statement(
     })
 }
 
-/// The sources whose topics `caller` may describe, and the queries between them whose inputs it may read: the errors of
-/// a query can show records.
+/// The sources whose topics `caller` may describe, and the queries between them whose inputs it may
+/// read: the errors of a query can show records.
 pub async fn visible(caller: &Caller, catalogue: &Catalogue) -> Result<Catalogue> {
     let of_query = |query: &Persistent| {
         [

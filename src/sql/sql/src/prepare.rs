@@ -1,5 +1,5 @@
-//! What happens before a statement goes into the log: columns come from the registry, the statement is tried on a copy
-//! of the catalogue, and its topic and schemas are created.
+//! What happens before a statement goes into the log: columns come from the registry, the statement
+//! is tried on a copy of the catalogue, and its topic and schemas are created.
 
 use std::sync::Arc;
 
@@ -120,7 +120,8 @@ async fn with_columns(
     Ok(create)
 }
 
-/// A column that the chosen schema lacks would be lost, and one of another type would make every record fail.
+/// A column that the chosen schema lacks would be lost, and one of another type would make every
+/// record fail.
 fn check_fields(part: &Part, (id, schema): &(i32, Schema)) -> Result<()> {
     let Ok(SqlType::Struct(fields)) = infer(schema, part.encoding.schema_name.as_deref(), true)
     else {
@@ -148,7 +149,8 @@ fn check_fields(part: &Part, (id, schema): &(i32, Schema)) -> Result<()> {
     }
 }
 
-/// Writes with the registered schema if that has the same columns. Otherwise it registers one for them.
+/// Writes with the registered schema if that has the same columns. Otherwise it registers one for
+/// them.
 async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result<Writer> {
     let Some(own) = part
         .schema(&source.name)?
@@ -182,7 +184,8 @@ pub async fn row_writer(services: &dyn Services, source: &Source) -> Result<RowW
     )
 }
 
-/// The latest schemas of the inputs whose records are parsed for their time, which cannot wait for the registry.
+/// The latest schemas of the inputs whose records are parsed for their time, which cannot wait for
+/// the registry.
 pub async fn likely_schemas(services: &dyn Services, plan: &Plan) -> Result<KnownSchemas> {
     let mut known = KnownSchemas::new();
     for source in plan
@@ -224,7 +227,8 @@ pub async fn persistent_topology(
     )
 }
 
-/// Fails if the topics of the query are missing, or if those of a join have different numbers of partitions.
+/// Fails if the topics of the query are missing, or if those of a join have different numbers of
+/// partitions.
 pub async fn check_inputs(plan: &Arc<Plan>, around: &Surroundings) -> Result<(i32, i16)> {
     let mut shapes = Vec::new();
     for source in plan.inputs.iter().map(|input| &input.source) {

@@ -1,4 +1,5 @@
-//! What statements need from outside: topics, schemas and the time. A cluster provides it, or a sandbox.
+//! What statements need from outside: topics, schemas and the time. A cluster provides it, or a
+//! sandbox.
 
 use milena_access::Need;
 use milena_client::{NewTopic, TopicName};
@@ -27,7 +28,8 @@ pub trait Services: Send + Sync {
     fn register<'a>(&'a self, subject: &'a str, schema: &'a Schema) -> BoxFuture<'a, Result<i32>>;
 }
 
-/// Adds a schema to `known`, or the reason why there is none. Fails only if the registry does not answer.
+/// Adds a schema to `known`, or the reason why there is none. Fails only if the registry does not
+/// answer.
 pub async fn learn_schema(
     services: &dyn Services,
     id: SchemaId,

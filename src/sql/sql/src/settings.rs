@@ -91,7 +91,8 @@ pub(crate) fn is_ignored(key: &str) -> bool {
     check_key(key).is_err() && harmless::is_harmless(plain_key(key))
 }
 
-/// The warning for a property without effect; `None` for any other. Fails if its value asks for another behaviour.
+/// The warning for a property without effect; `None` for any other. Fails if its value asks for
+/// another behaviour.
 pub(crate) fn warning_for(key: &str, value: &str) -> Result<Option<String>> {
     if !is_ignored(key) {
         return Ok(None);
@@ -216,8 +217,8 @@ pub struct Session {
 }
 
 impl Session {
-    /// As `SET 'key' = 'value'`. Fails for an unknown key or an invalid value. A harmless key of ksqlDB or of Kafka's
-    /// clients only gives a warning.
+    /// As `SET 'key' = 'value'`. Fails for an unknown key or an invalid value. A harmless key of
+    /// ksqlDB or of Kafka's clients only gives a warning.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), Error> {
         match warning_for(key, value)? {
             Some(warning) => self.warnings.push(warning),
@@ -263,7 +264,8 @@ impl Session {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Settings {
-    /// `ksql.service.id`: servers with the same id share their streams, tables and queries. `default_` by default.
+    /// `ksql.service.id`: servers with the same id share their streams, tables and queries.
+    /// `default_` by default.
     pub service_id: String,
     /// `ksql.schema.registry.url`.
     pub registry: Option<Url>,
@@ -271,17 +273,21 @@ pub struct Settings {
     pub connect: Option<Url>,
     /// `ksql.internal.topic.replicas`, for the command topic. `None`: as the offsets topic.
     pub replicas: Option<i16>,
-    /// `ksql.max.concurrent.push.queries`: the most queries that clients wait for at once, of all kinds. 100 by default.
+    /// `ksql.max.concurrent.push.queries`: the most queries that clients wait for at once, of all
+    /// kinds. 100 by default.
     pub max_client_queries: usize,
     /// `ksql.query.persistent.active.limit`: 1000 by default.
     pub max_persistent_queries: usize,
-    /// `milena.sql.table.cache.bytes`: for the rows of tables that pull queries read. 256 MiB by default.
+    /// `milena.sql.table.cache.bytes`: for the rows of tables that pull queries read. 256 MiB by
+    /// default.
     pub table_cache_bytes: usize,
     /// `ksql.streams.*`.
     pub streams: StreamsConfig,
-    /// `ksql.queries.file`. With it the server is headless: it runs these statements, and takes none from clients.
+    /// `ksql.queries.file`. With it the server is headless: it runs these statements, and takes
+    /// none from clients.
     pub queries_file: Option<QueriesFile>,
-    /// The settings of the brokers' authorizer, if they are known. The creators of queries are checked with them.
+    /// The settings of the brokers' authorizer, if they are known. The creators of queries are
+    /// checked with them.
     pub authorizer: Option<AuthorizerSettings>,
     /// The defaults for sessions.
     pub(crate) properties: Properties,
@@ -306,8 +312,9 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Changes one setting. Returns false if the key has no effect here. Fails for an invalid value, and for keys of
-    /// encryption and authentication, which must not be ignored: they belong in the server's login and in the URLs.
+    /// Changes one setting. Returns false if the key has no effect here. Fails for an invalid
+    /// value, and for keys of encryption and authentication, which must not be ignored: they belong
+    /// in the server's login and in the URLs.
     pub fn set(&mut self, key: &str, value: &str) -> Result<bool, Error> {
         let invalid = |why: &dyn std::fmt::Display| Error::new(format!("{key}: {why}"));
         let is_security = [
@@ -375,7 +382,8 @@ impl Settings {
         ))
     }
 
-    /// The settings of a persistent query. It skips bad records itself; its start offsets are committed for it.
+    /// The settings of a persistent query. It skips bad records itself; its start offsets are
+    /// committed for it.
     pub(crate) fn streams_config(&self, properties: &Properties) -> Result<StreamsConfig> {
         let mut config = self.streams.clone();
         for (key, value) in properties
@@ -401,8 +409,8 @@ pub struct QueriesFile {
 }
 
 impl QueriesFile {
-    /// Parses `script`, which was read from `path`. Fails for a statement that cannot be repeated at every start, and,
-    /// as ksqlDB does, if there is no persistent query.
+    /// Parses `script`, which was read from `path`. Fails for a statement that cannot be repeated
+    /// at every start, and, as ksqlDB does, if there is no persistent query.
     pub fn new(path: &str, script: &str) -> Result<QueriesFile, Error> {
         let statements = checked_statements(script).map_err(|error| error.within(path))?;
         Ok(QueriesFile {

@@ -8,7 +8,8 @@ use crate::error::{Error, Result, refuse};
 use crate::format::json_read::Wanted;
 use crate::format::{Encoding, Format, Part, TopicReader};
 
-/// A row starts with these: three always, and all five if the key has a window. The declared columns follow.
+/// A row starts with these: three always, and all five if the key has a window. The declared
+/// columns follow.
 pub const PSEUDO_COLUMNS: [&str; 5] = [
     "ROWTIME",
     "ROWPARTITION",

@@ -1,9 +1,11 @@
 //! Group commit: one task per log directory syncs everything that is pending, while the next group
-//! accumulates. A writer appends, takes a ticket ([`crate::Log::take_unsynced`]) and submits it; the result
-//! says that the data is durable. The disk decides how to sync a group ([`Disk::sync_many`]). A group has no
-//! time limit and takes all pending tickets, up to `GROUP_MAX`, because larger groups cost less per ticket.
+//! accumulates. A writer appends, takes a ticket ([`crate::Log::take_unsynced`]) and submits it;
+//! the result says that the data is durable. The disk decides how to sync a group
+//! ([`Disk::sync_many`]). A group has no time limit and takes all pending tickets, up to
+//! `GROUP_MAX`, because larger groups cost less per ticket.
 //!
-//! After one failed sync the directory stays fenced: nothing is retried, and every later commit fails.
+//! After one failed sync the directory stays fenced: nothing is retried, and every later commit
+//! fails.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,8 +23,9 @@ pub const GROUP_MAX: usize = 4096;
 /// Called at the end of a commit with the end offset of the durable log.
 pub type Committed = Box<dyn FnOnce(Result<LogEndOffset, SyncFailed>) + Send>;
 
-/// Makes appended data durable and raises the recovery points of the logs. The caller flushes the recovery
-/// points. Clones share the task, which ends when the last clone is dropped and all work is done.
+/// Makes appended data durable and raises the recovery points of the logs. The caller flushes the
+/// recovery points. Clones share the task, which ends when the last clone is dropped and all work
+/// is done.
 ///
 /// The queue has no limit of its own. Each log must limit its pending submissions
 /// ([`crate::Log::pending_syncs`]) and keep the rest in the log, where it costs nothing.
@@ -45,8 +48,8 @@ impl Committer {
         Committer { sender, disk }
     }
 
-    /// Syncs `work` with the next group, then calls `done` from the committer's task. The calls are in the
-    /// order of submission, and must be short.
+    /// Syncs `work` with the next group, then calls `done` from the committer's task. The calls are
+    /// in the order of submission, and must be short.
     pub fn submit(&self, work: Unsynced, done: Committed) {
         if let Err(refused) = self.sender.send(Work {
             unsynced: work,
@@ -79,8 +82,8 @@ async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>) {
     let mut failed: Option<SyncFailed> = None;
     let mut group = Vec::new();
     loop {
-        // in tests, groups end anywhere, because the guarantees of two partitions must not depend on a common
-        // sync
+        // in tests, groups end anywhere, because the guarantees of two partitions must not depend
+        // on a common sync
         let most = if buggify!("committer: a group of one") {
             1
         } else {

@@ -1,5 +1,5 @@
-//! Damaged offsets: batches that were synced, but have since been corrupted. They stay in the log. Reads of
-//! them return Kafka's error; all other offsets are served.
+//! Damaged offsets: batches that were synced, but have since been corrupted. They stay in the log.
+//! Reads of them return Kafka's error; all other offsets are served.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -36,14 +36,14 @@ impl Damaged {
         self.ranges.insert(at, merged);
     }
 
-    /// Adds the position in its segment of the batch at `offset`, which follows damage. Reads verify this
-    /// hint.
+    /// Adds the position in its segment of the batch at `offset`, which follows damage. Reads
+    /// verify this hint.
     pub fn resume_at(&mut self, offset: Offset, position: u32) {
         self.resumes.insert(offset, position);
     }
 
-    /// The last batch after damage that starts at or before `offset`, in the segment at `base`, and its
-    /// position.
+    /// The last batch after damage that starts at or before `offset`, in the segment at `base`, and
+    /// its position.
     pub(crate) fn resume_before(&self, base: Offset, offset: Offset) -> Option<(Offset, u32)> {
         let before = (base <= offset)
             .then(|| self.resumes.range(base..=offset).next_back())

@@ -1,5 +1,5 @@
-//! The start offset of each leader epoch in a log: Kafka's leader epoch cache, and the format of its
-//! checkpoint. Pure.
+//! The start offset of each leader epoch in a log: Kafka's leader epoch cache, and the format of
+//! its checkpoint. Pure.
 //!
 //! The cache is derived from the batches, which contain their epoch.
 
@@ -24,9 +24,9 @@ pub struct LeaderEpochs {
 }
 
 impl LeaderEpochs {
-    /// Adds `epoch`, which starts at `start`. Does nothing if the epoch is already known. Removes entries
-    /// that contradict the new one because their epoch or start is not smaller. Returns whether anything
-    /// changed.
+    /// Adds `epoch`, which starts at `start`. Does nothing if the epoch is already known. Removes
+    /// entries that contradict the new one because their epoch or start is not smaller. Returns
+    /// whether anything changed.
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> bool {
         if epoch.get() < 0 {
             return false;
@@ -69,8 +69,8 @@ impl LeaderEpochs {
         after.checked_sub(1).map(|index| self.starts[index].epoch)
     }
 
-    /// The largest epoch up to `epoch`, and its end offset: the answer to OffsetsForLeaderEpoch (KIP-101,
-    /// KIP-279). `None`: the log does not know the epoch.
+    /// The largest epoch up to `epoch`, and its end offset: the answer to OffsetsForLeaderEpoch
+    /// (KIP-101, KIP-279). `None`: the log does not know the epoch.
     pub fn end_offset_for(
         &self,
         epoch: LeaderEpoch,
@@ -86,8 +86,8 @@ impl LeaderEpochs {
         let newer = self.starts.partition_point(|entry| entry.epoch <= epoch);
         let end = self.starts.get(newer)?.start;
 
-        // `epoch` is older than all known ones: its records were deleted, and the log starts with the next
-        // epoch
+        // `epoch` is older than all known ones: its records were deleted, and the log starts with
+        // the next epoch
         let known = newer
             .checked_sub(1)
             .map_or(epoch, |index| self.starts[index].epoch);
@@ -99,8 +99,8 @@ impl LeaderEpochs {
         self.starts.retain(|entry| entry.start < end);
     }
 
-    /// Raises the log start offset to `start`: the epoch of that offset starts there, and earlier epochs are
-    /// removed.
+    /// Raises the log start offset to `start`: the epoch of that offset starts there, and earlier
+    /// epochs are removed.
     pub fn truncate_from_start(&mut self, start: Offset) {
         let before = self.starts.partition_point(|entry| entry.start <= start);
         self.starts.drain(..before.saturating_sub(1));

@@ -27,8 +27,8 @@ pub enum LogError {
         /// The I/O error.
         error: io::Error,
     },
-    /// A truncation to an offset in a damaged section, or after damage that hides its position. Nothing was
-    /// changed.
+    /// A truncation to an offset in a damaged section, or after damage that hides its position.
+    /// Nothing was changed.
     #[error(
         "log `{dir}` is damaged at offset {offset}: {reason}; nothing was changed; the log can be truncated to that offset"
     )]
@@ -46,8 +46,8 @@ pub enum LogError {
         /// The log's directory.
         dir: String,
     },
-    /// Damage that no crash explains: synced data is missing or corrupted, or offsets are missing between
-    /// complete batches. Nothing was changed.
+    /// Damage that no crash explains: synced data is missing or corrupted, or offsets are missing
+    /// between complete batches. Nothing was changed.
     #[error(
         "log `{dir}` is damaged at offset {offset}: {reason}. The log was synced up to offset {recovery_point}, so a \
          crash does not explain this. Nothing was changed. Restore the directory, or delete it to fetch the partition \
@@ -134,8 +134,8 @@ impl LogError {
     }
 }
 
-/// The reason why a batch was not appended. The log is unchanged and can still be used, unless the error is
-/// [`AppendError::Storage`].
+/// The reason why a batch was not appended. The log is unchanged and can still be used, unless the
+/// error is [`AppendError::Storage`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
     /// A newer epoch of the producer has already appended.
@@ -220,8 +220,8 @@ pub enum AppendError {
     /// The bytes are not a complete, valid batch.
     #[error("not a valid batch: {0}")]
     Invalid(String),
-    /// The disk is full. The append has no effect, not even after a crash. Appends succeed again when there
-    /// is space.
+    /// The disk is full. The append has no effect, not even after a crash. Appends succeed again
+    /// when there is space.
     #[error(
         "no space left for log `{dir}`: free space on its disk, or shorten the retention of its topics"
     )]
@@ -304,7 +304,8 @@ impl ReadError {
     }
 }
 
-/// A sync failed. The log directory stays fenced, because it is unknown which writes reached the disk.
+/// A sync failed. The log directory stays fenced, because it is unknown which writes reached the
+/// disk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("log directory `{directory}` is fenced: {cause}; start the broker again to recover it")]
 pub struct SyncFailed {

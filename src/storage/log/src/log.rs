@@ -1,5 +1,5 @@
-//! The writer of a log: its state, its simple queries, and fencing. The operations are in `write`, `open`
-//! and `lifecycle`.
+//! The writer of a log: its state, its simple queries, and fencing. The operations are in `write`,
+//! `open` and `lifecycle`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,10 +19,10 @@ use crate::{AppendError, LogConfig, LogError, LogView};
 
 /// The log of one partition, owned by its only writer.
 ///
-/// The owner must: 1. submit the result of [`Log::take_unsynced`] to the [`crate::Committer`]; 2. treat
-/// nothing as durable before the committer reports it; 3. call [`Log::fence`] and drop the log when the
-/// committer fails; 4. wait for pending syncs before it truncates or closes the log; 5. never drop a future
-/// of a method that takes `&mut self`.
+/// The owner must: 1. submit the result of [`Log::take_unsynced`] to the [`crate::Committer`]; 2.
+/// treat nothing as durable before the committer reports it; 3. call [`Log::fence`] and drop the
+/// log when the committer fails; 4. wait for pending syncs before it truncates or closes the
+/// log; 5. never drop a future of a method that takes `&mut self`.
 pub struct Log {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: String,
@@ -50,16 +50,17 @@ pub struct Log {
     pub(crate) cuts: u64,
 }
 
-/// A ticket for the records that were appended since the previous ticket and are not durable yet. It must be
-/// submitted to the [`crate::Committer`], in the order of creation. If a ticket is dropped, its data counts
-/// as lost, and the log can neither be closed nor truncated.
+/// A ticket for the records that were appended since the previous ticket and are not durable yet.
+/// It must be submitted to the [`crate::Committer`], in the order of creation. If a ticket is
+/// dropped, its data counts as lost, and the log can neither be closed nor truncated.
 #[derive(Debug)]
 pub struct Unsynced {
     /// The log's directory.
     pub dir: String,
     /// Files to sync.
     pub files: Vec<Arc<dyn File>>,
-    /// Directories to sync: the records of a new segment are durable only when its file name is (KAFKA-3968).
+    /// Directories to sync: the records of a new segment are durable only when its file name is
+    /// (KAFKA-3968).
     pub dirs: Vec<String>,
     /// The end of the durable log once everything is synced.
     pub end: LogEndOffset,
@@ -87,7 +88,8 @@ impl Log {
         &self.config
     }
 
-    /// Changes the settings for later appends. A log that was compacted once may always have missing offsets.
+    /// Changes the settings for later appends. A log that was compacted once may always have
+    /// missing offsets.
     pub fn set_config(&mut self, config: LogConfig) {
         self.config = LogConfig {
             compacted: config.compacted || self.config.compacted,
@@ -110,9 +112,10 @@ impl Log {
         &self.epochs
     }
 
-    /// Assigns `epoch` to the log end offset before the first record of that epoch (KAFKA-7415). It is not
-    /// persisted until the log has a record of the epoch. Does nothing if the log knows a newer epoch,
-    /// because replaying the metadata log repeats all earlier leaders. Returns whether anything changed.
+    /// Assigns `epoch` to the log end offset before the first record of that epoch (KAFKA-7415). It
+    /// is not persisted until the log has a record of the epoch. Does nothing if the log knows a
+    /// newer epoch, because replaying the metadata log repeats all earlier leaders. Returns whether
+    /// anything changed.
     pub fn assign_epoch(&mut self, epoch: LeaderEpoch) -> bool {
         if self.latest_epoch().is_some_and(|latest| epoch < latest) {
             return false;
@@ -120,9 +123,9 @@ impl Log {
         Arc::make_mut(&mut self.epochs).assign(epoch, self.active.end)
     }
 
-    /// Makes this log the successor of `earlier`, a log with the same records. It takes over the start
-    /// offsets of the epochs, because some epochs have no records any more, or none yet (KAFKA-20961).
-    /// Everything else that was derived from the earlier log becomes invalid.
+    /// Makes this log the successor of `earlier`, a log with the same records. It takes over the
+    /// start offsets of the epochs, because some epochs have no records any more, or none yet
+    /// (KAFKA-20961). Everything else that was derived from the earlier log becomes invalid.
     pub fn become_successor_of(&mut self, earlier: &Log) {
         always!(
             self.log_end_offset() == earlier.log_end_offset(),
@@ -132,8 +135,8 @@ impl Log {
         self.epochs = earlier.epochs.clone();
     }
 
-    /// How often the log was truncated since it was opened. Facts about the log from before a truncation may
-    /// be wrong after it.
+    /// How often the log was truncated since it was opened. Facts about the log from before a
+    /// truncation may be wrong after it.
     pub fn cuts(&self) -> u64 {
         self.cuts
     }
@@ -143,8 +146,9 @@ impl Log {
         &self.producers
     }
 
-    /// Removes producers that have not appended for `producer.id.expiration.ms`. The time counts from when
-    /// this node appended their newest batch, or opened the log. Call this from time to time.
+    /// Removes producers that have not appended for `producer.id.expiration.ms`. The time counts
+    /// from when this node appended their newest batch, or opened the log. Call this from time to
+    /// time.
     pub fn expire_producers(&mut self, now: Timestamp) {
         self.producers
             .expire(now, self.config.producer_id_expiration_ms);
@@ -187,9 +191,10 @@ impl Log {
         })
     }
 
-    /// A ticket for everything that was appended since the previous one; `None` if that is nothing. Tickets
-    /// must be submitted in the order of creation. If no ticket is taken while a sync is pending, the data is
-    /// part of the next one. This limits the committer's queue to one submission per log.
+    /// A ticket for everything that was appended since the previous one; `None` if that is nothing.
+    /// Tickets must be submitted in the order of creation. If no ticket is taken while a sync is
+    /// pending, the data is part of the next one. This limits the committer's queue to one
+    /// submission per log.
     pub fn take_unsynced(&mut self) -> Option<Unsynced> {
         if self.unsynced.is_empty() {
             return None;
@@ -219,8 +224,8 @@ impl Log {
         self.writer.pending()
     }
 
-    /// Whether a segment was rolled since the last ticket. Rolled segments must be synced soon, however
-    /// rarely records are (Kafka flushes a segment when it rolls it).
+    /// Whether a segment was rolled since the last ticket. Rolled segments must be synced soon,
+    /// however rarely records are (Kafka flushes a segment when it rolls it).
     pub fn has_unsynced_roll(&self) -> bool {
         self.unsynced.len() > 1
     }
@@ -307,8 +312,8 @@ impl Log {
         &self.damaged
     }
 
-    /// Marks `range` as damaged, so that reads of it fail from now on. The next batch starts at position
-    /// `resume` of its segment, if that is known. Nothing is written to the disk.
+    /// Marks `range` as damaged, so that reads of it fail from now on. The next batch starts at
+    /// position `resume` of its segment, if that is known. Nothing is written to the disk.
     pub fn mark_damaged(&mut self, range: Range<Offset>, resume: Option<u32>) {
         reachable!("log: damage was found below the recovery point");
         tracing::error!(log = %self.dir, from = %range.start, upto = %range.end,

@@ -42,15 +42,15 @@ pub enum SegmentFile {
     TxnIndex,
     /// The state of the producers before the offset in the file name.
     Snapshot,
-    /// Older batches of the producers in the snapshot with the same name, so that retries of them are
-    /// recognised. The snapshot has only the last batch of each. This file is specific to Milena; Kafka
-    /// ignores it.
+    /// Older batches of the producers in the snapshot with the same name, so that retries of them
+    /// are recognised. The snapshot has only the last batch of each. This file is specific to
+    /// Milena; Kafka ignores it.
     Batches,
 }
 
 impl SegmentFile {
-    /// The files that belong to a segment, in the order of removal. The snapshot goes before its `.batches`,
-    /// so that a snapshot that reappears after a power loss still has them.
+    /// The files that belong to a segment, in the order of removal. The snapshot goes before its
+    /// `.batches`, so that a snapshot that reappears after a power loss still has them.
     pub const BESIDE: [SegmentFile; 5] = [
         SegmentFile::Index,
         SegmentFile::TimeIndex,
@@ -111,8 +111,8 @@ pub fn is_aside(name: &str) -> bool {
     name.ends_with(ASIDE_SUFFIX) && segment_of(name).is_some()
 }
 
-/// The new name of the deleted, stray or future log in `dir`: `orders-0.<32 hex digits>-delete`. The first
-/// part is shortened if the name would be too long.
+/// The new name of the deleted, stray or future log in `dir`: `orders-0.<32 hex digits>-delete`.
+/// The first part is shortened if the name would be too long.
 pub fn last_name_of(dir: &str, unique: Uuid, suffix: &'static str) -> String {
     let end = format!(".{:032x}{suffix}", u128::from_be_bytes(unique.0));
     let front: String = dir.chars().take(NAME_LEN_MAX - end.len()).collect();

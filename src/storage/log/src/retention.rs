@@ -1,10 +1,11 @@
-//! Decides which segments are deleted, by Kafka's retention rules. Pure; `write/retain.rs` does the I/O.
+//! Decides which segments are deleted, by Kafka's retention rules. Pure; `write/retain.rs` does the
+//! I/O.
 //!
-//! The oldest segments are deleted first, and none is skipped. Nothing at or above the bound (the high
-//! watermark or the last stable offset) is deleted. The rules apply in this order: segments below the log
-//! start offset, then those beyond `retention.bytes`, then those older than `retention.ms`. The active
-//! segment is deleted only if it has records and all others are deleted because of size or time. It is rolled
-//! first.
+//! The oldest segments are deleted first, and none is skipped. Nothing at or above the bound (the
+//! high watermark or the last stable offset) is deleted. The rules apply in this order: segments
+//! below the log start offset, then those beyond `retention.bytes`, then those older than
+//! `retention.ms`. The active segment is deleted only if it has records and all others are deleted
+//! because of size or time. It is rolled first.
 
 use milena_probe::always;
 use milena_types::{Offset, Timestamp};
@@ -23,8 +24,8 @@ pub struct SegmentAge {
 /// The retention settings of a topic. A negative limit means no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Retention {
-    /// Whether `cleanup.policy` contains `delete`. Otherwise only segments below the log start offset are
-    /// deleted.
+    /// Whether `cleanup.policy` contains `delete`. Otherwise only segments below the log start
+    /// offset are deleted.
     pub delete: bool,
     /// `retention.ms`.
     pub ms: i64,

@@ -1,5 +1,5 @@
-//! Tests that opening a log reads little more than unsynced data, and that the transaction state survives
-//! every restart.
+//! Tests that opening a log reads little more than unsynced data, and that the transaction state
+//! survives every restart.
 
 use crate::support::{DIR, SMALL, batch, runtime};
 use milena_batch::{Batch, BatchBuilder, Compression, EndMarker};
@@ -13,8 +13,8 @@ use milena_types::{
 use milena_world::{CrashDisk, block_on};
 use proptest::prelude::*;
 
-/// The bytes of a rolled segment's files that opening may read: the ends of its indexes, and the headers of
-/// its first and last batches.
+/// The bytes of a rolled segment's files that opening may read: the ends of its indexes, and the
+/// headers of its first and last batches.
 const PER_SEGMENT: u64 = 3 * 4096;
 /// The bytes of small files and of the index of the active segment.
 const CONSTANT: u64 = 16 << 10;
@@ -483,7 +483,8 @@ impl Test {
                 .filter(|txn| (*base..next).contains(&txn.last_offset));
             let expected: Vec<u8> = within.flat_map(AbortedTxn::encode).collect();
             if expected.is_empty() && number + 1 == bases.len() {
-                // a file that a power loss left under this name is removed when the segment is rolled
+                // a file that a power loss left under this name is removed when the segment is
+                // rolled
                 continue;
             }
 

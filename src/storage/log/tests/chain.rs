@@ -1,6 +1,6 @@
-//! Tests of reads around a corrupted batch header. No checksum covers the first bytes of a batch. A read ends
-//! before the first batch whose header does not fit its neighbours, no read can start there, and later
-//! batches are served.
+//! Tests of reads around a corrupted batch header. No checksum covers the first bytes of a batch. A
+//! read ends before the first batch whose header does not fit its neighbours, no read can start
+//! there, and later batches are served.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,8 @@ const SECOND: &str = "orders-0/00000000000000000012.log";
 /// The size of a batch with 4 records.
 const LEN: usize = 553;
 
-/// A log with `batches` batches of 4 records, 3 batches per segment. The epoch is 3 up to offset 20, then 5.
+/// A log with `batches` batches of 4 records, 3 batches per segment. The epoch is 3 up to offset
+/// 20, then 5.
 fn log(disk: &CrashDisk, batches: u32) -> Log {
     let mut log = crate::support::create(&disk.mount(), DIR).unwrap();
     for n in 0..batches {
@@ -163,7 +164,8 @@ fn taken(view: &LogView, end: i64) -> BTreeSet<(i64, i64, i32, u32)> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whichever bit is corrupted, a client that checks checksums gets no batch that was not there before.
+    /// Whichever bit is corrupted, a client that checks checksums gets no batch that was not there
+    /// before.
     #[test]
     fn a_corrupted_bit_never_gives_a_reader_a_wrong_batch(segment in 0..3usize, at in any::<prop::sample::Index>(), bit in 0..8u32) {
         let disk = CrashDisk::new(1);

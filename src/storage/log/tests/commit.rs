@@ -1,5 +1,5 @@
-//! Tests of the group commit on a scripted disk: which submissions share a sync, the order of their results,
-//! and that after a failure no success is reported.
+//! Tests of the group commit on a scripted disk: which submissions share a sync, the order of their
+//! results, and that after a failure no success is reported.
 
 #![allow(
     clippy::disallowed_types,

@@ -1,6 +1,6 @@
-//! Tests of compaction against a model: the newest record of each key stays, at its offset and in order;
-//! consumers can continue from any offset; and a cleaning that is interrupted at any disk operation leaves
-//! either the old or the new log.
+//! Tests of compaction against a model: the newest record of each key stays, at its offset and in
+//! order; consumers can continue from any offset; and a cleaning that is interrupted at any disk
+//! operation leaves either the old or the new log.
 
 mod old_snapshots;
 
@@ -244,8 +244,8 @@ impl Test {
         batches
     }
 
-    /// The records that a read_committed (or read_uncommitted) consumer gets, if transactions end at their
-    /// markers.
+    /// The records that a read_committed (or read_uncommitted) consumer gets, if transactions end
+    /// at their markers.
     fn visible(&self, only_committed: bool) -> Vec<Record> {
         let mut open: BTreeMap<ProducerId, Vec<Record>> = BTreeMap::new();
         let mut seen = Vec::new();
@@ -288,8 +288,8 @@ impl Test {
         seen
     }
 
-    /// The records that a read_committed consumer gets from fetches of at most `bytes`, up to the last stable
-    /// offset, with the aborted transactions from the transaction indexes.
+    /// The records that a read_committed consumer gets from fetches of at most `bytes`, up to the
+    /// last stable offset, with the aborted transactions from the transaction indexes.
     fn served(&self, bytes: usize) -> Vec<Record> {
         let view = self.log.view();
         let stable = self.stable();
@@ -318,7 +318,8 @@ impl Test {
         seen
     }
 
-    /// Checks that the transaction indexes agree with the markers, wherever a fetch begins and ends.
+    /// Checks that the transaction indexes agree with the markers, wherever a fetch begins and
+    /// ends.
     fn check_served(&self) {
         let stable = self.stable();
         let seen = self
@@ -398,8 +399,8 @@ impl Test {
     }
 }
 
-/// Processes a fetch like a Kafka consumer: skips the batches of an aborted transaction from its first offset
-/// to its marker.
+/// Processes a fetch like a Kafka consumer: skips the batches of an aborted transaction from its
+/// first offset to its marker.
 fn consumed(batches: &[Batch], mut aborted: Vec<AbortedTxn>) -> Vec<Record> {
     aborted.sort_by_key(|txn| std::cmp::Reverse(txn.first_offset));
     let mut skipped = BTreeSet::new();
@@ -645,8 +646,8 @@ proptest! {
     }
 }
 
-/// Makes everything durable, as below a high watermark, and raises the recovery point, so that the segments
-/// are adopted when the log is opened again.
+/// Makes everything durable, as below a high watermark, and raises the recovery point, so that the
+/// segments are adopted when the log is opened again.
 fn sync(test: &mut Test) {
     commit(&mut test.log, &test.mounted);
     block_on(test.points.flush()).unwrap();
@@ -673,8 +674,8 @@ fn readers_of_the_old_segments_can_continue() {
     }
 }
 
-/// No checksum covers the first bytes of a batch. If they are corrupted during a cleaning, after the headers
-/// were read, they must not be copied as if they were correct.
+/// No checksum covers the first bytes of a batch. If they are corrupted during a cleaning, after
+/// the headers were read, they must not be copied as if they were correct.
 #[test]
 fn a_header_that_is_corrupted_during_a_cleaning_is_not_copied() {
     for bit in 0..16 * 8 {
@@ -726,7 +727,8 @@ fn a_header_that_is_corrupted_during_a_cleaning_is_not_copied() {
 
 #[test]
 fn a_cleaning_is_discarded_if_the_log_was_truncated() {
-    // truncate inside the cleaned segments, and far above them: then the newer value of a key may be lost too
+    // truncate inside the cleaned segments, and far above them: then the newer value of a key may
+    // be lost too
     for cut in [3, 40] {
         truncate_during_cleaning(Offset(cut));
     }
@@ -787,8 +789,8 @@ fn truncate_during_cleaning(cut: Offset) {
     assert_eq!(cleaned(), Some(Offset::ZERO));
 }
 
-/// The caller must be able to distinguish a failed write, after which the disk cannot be trusted, from a
-/// failed read.
+/// The caller must be able to distinguish a failed write, after which the disk cannot be trusted,
+/// from a failed read.
 #[test]
 fn write_errors_of_a_cleaning_differ_from_read_errors() {
     let mut reads = 0;
@@ -935,9 +937,9 @@ fn aborted_records_stay_hidden_after_a_cleaning_is_interrupted_anywhere() {
     assert!(operations > 500, "{operations}");
 }
 
-/// An aborted transaction, and a committed one of the same producer. If the marker between them is removed
-/// but not the index entry, the entry hides the committed transaction. The log was cleaned once, so the entry
-/// exists but is no longer needed.
+/// An aborted transaction, and a committed one of the same producer. If the marker between them is
+/// removed but not the index entry, the entry hides the committed transaction. The log was cleaned
+/// once, so the entry exists but is no longer needed.
 fn aborted_then_committed(seed: u64) -> Test {
     let mut test = Test::new(seed);
     test.append(&[(1, true)], Some(1), 0);
@@ -958,8 +960,8 @@ fn has_abort_marker(test: &Test) -> bool {
         .any(|batch| batch.header.base_offset == Offset(1) && batch.header.records_count > 0)
 }
 
-/// Cleans after all delete horizons have passed. Operation `cut_at` is the last one of the process. Returns
-/// false if there is no such operation.
+/// Cleans after all delete horizons have passed. Operation `cut_at` is the last one of the process.
+/// Returns false if there is no such operation.
 fn clean_later(test: &mut Test, cut_at: Option<u64>) -> bool {
     (0..8).for_each(|_| test.append(&[(5, true)], None, 0));
     sync(test);

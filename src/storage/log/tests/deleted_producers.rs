@@ -1,5 +1,6 @@
-//! Tests that the producers of deleted records stay known. After a producer's records are deleted, only
-//! snapshots have its next sequence, and a leader without that state accepts any sequence (KIP-98).
+//! Tests that the producers of deleted records stay known. After a producer's records are deleted,
+//! only snapshots have its next sequence, and a leader without that state accepts any sequence
+//! (KIP-98).
 
 use crate::support::{DIR, SMALL, batch, commit, produced};
 use milena_log::{Log, LogConfig, RecoveryPoints, Retention};
@@ -17,8 +18,9 @@ const EVERYTHING: LogConfig = LogConfig {
     ..SMALL
 };
 
-/// Five batches with one record of the same producer, then `others` batches of other producers. Three of the
-/// latter fill a segment. All records are synced, but the recovery point is not written yet.
+/// Five batches with one record of the same producer, then `others` batches of other producers.
+/// Three of the latter fill a segment. All records are synced, but the recovery point is not
+/// written yet.
 fn log_of(disk: &CrashDisk, others: u32) -> (RecoveryPoints, Log) {
     let mounted = disk.mount();
     let points = crate::support::points(&mounted).unwrap();

@@ -1,5 +1,5 @@
-//! Tests of the log start offset and of retention: deleted records stay deleted after any crash, other
-//! records stay, and existing readers can continue.
+//! Tests of the log start offset and of retention: deleted records stay deleted after any crash,
+//! other records stay, and existing readers can continue.
 
 use crate::support::{DIR, SMALL, batch, off_lane};
 use milena_batch::{Batch, BatchBuilder, Compression};
@@ -298,9 +298,9 @@ fn nothing_at_or_above_the_bound_is_deleted() {
     assert_eq!(bounds(&shop.log), (24, 28));
 }
 
-/// Retention that deletes everything, the active segment included, is interrupted at each step by an I/O
-/// error and a power loss. The log must keep its end offset, start at the old or the new offset, and serve
-/// everything between.
+/// Retention that deletes everything, the active segment included, is interrupted at each step by
+/// an I/O error and a power loss. The log must keep its end offset, start at the old or the new
+/// offset, and serve everything between.
 #[test]
 fn a_crash_during_retention_leaves_the_old_or_the_new_log_start() {
     let mut before = 0;
@@ -540,9 +540,9 @@ fn an_empty_cleaner_checkpoint_is_valid() {
 
 const ANOTHER: Uuid = Uuid([7; 16]);
 
-/// A log is deleted, and another one with the same name is created. Both are interrupted at each step by an
-/// I/O error and a power loss. Afterwards there is the complete old log, no log, or a new log without
-/// anything from the old one.
+/// A log is deleted, and another one with the same name is created. Both are interrupted at each
+/// step by an I/O error and a power loss. Afterwards there is the complete old log, no log, or a
+/// new log without anything from the old one.
 #[test]
 fn a_crash_during_deletion_leaves_the_old_log_or_nothing_of_it() {
     let mut old = 0;

@@ -1,5 +1,5 @@
-//! Tests of the guarantees after a crash: the recovery point never covers unsynced data, a rejected creation
-//! changes nothing, and a full disk does not count as a failed one.
+//! Tests of the guarantees after a crash: the recovery point never covers unsynced data, a rejected
+//! creation changes nothing, and a full disk does not count as a failed one.
 
 use std::sync::Arc;
 use std::time::Duration;

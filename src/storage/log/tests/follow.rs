@@ -1,5 +1,6 @@
-//! Tests of a follower's log: where it starts, records that the leader's compaction removed, and offsets that
-//! are too far apart for one segment. After any interruption, only complete records are visible.
+//! Tests of a follower's log: where it starts, records that the leader's compaction removed, and
+//! offsets that are too far apart for one segment. After any interruption, only complete records
+//! are visible.
 
 use crate::support::{DIR, SMALL, batch, commit, produced, raw};
 use milena_batch::Batch;
@@ -78,8 +79,8 @@ fn bases(log: &Log, from: i64) -> Result<Vec<i64>, ReadError> {
     Ok(found)
 }
 
-/// The node led in epoch 1 and lost all records of that epoch in a power loss. Replaying the metadata assigns
-/// the epoch again.
+/// The node led in epoch 1 and lost all records of that epoch in a power loss. Replaying the
+/// metadata assigns the epoch again.
 #[test]
 fn an_epoch_without_records_does_not_block_records_of_earlier_epochs() {
     let mut follower = follower(1, 2);
@@ -139,8 +140,8 @@ fn a_restarted_log_continues_at_the_leaders_log_start() {
     );
 }
 
-/// A restart at another offset is interrupted at each step by an I/O error and a power loss. The log is
-/// either the complete old one or the new one, and its start never decreases.
+/// A restart at another offset is interrupted at each step by an I/O error and a power loss. The
+/// log is either the complete old one or the new one, and its start never decreases.
 #[test]
 fn a_crash_during_a_restart_leaves_the_old_log_or_an_empty_one() {
     let mut old = 0;
@@ -207,7 +208,8 @@ fn a_restarted_log_has_no_producers() {
     );
 }
 
-/// KIP-107: DeleteRecords can move the log start offset into a batch, which is still served completely.
+/// KIP-107: DeleteRecords can move the log start offset into a batch, which is still served
+/// completely.
 #[test]
 fn an_empty_log_accepts_the_batch_that_contains_its_start() {
     for close in [false, true] {
@@ -523,8 +525,9 @@ fn a_log_cannot_restart_inside_a_batch_while_a_sync_is_pending() {
     drop(unsynced);
 }
 
-/// Compaction has removed all records of epochs 0 to 2, so the end of epoch 0 is unknown. A follower with
-/// more records of that epoch must not keep them, because they may never have been committed.
+/// Compaction has removed all records of epochs 0 to 2, so the end of epoch 0 is unknown. A
+/// follower with more records of that epoch must not keep them, because they may never have been
+/// committed.
 #[test]
 fn a_follower_in_a_compacted_epoch_restarts_at_the_log_start() {
     let mut log = follower(1, 0).log;

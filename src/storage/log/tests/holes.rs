@@ -1,5 +1,5 @@
-//! Tests of logs with holes that a cleaner left: they can be opened, read, truncated and appended to. Records
-//! that a crash may have lost are still distinguished from compacted ones.
+//! Tests of logs with holes that a cleaner left: they can be opened, read, truncated and appended
+//! to. Records that a crash may have lost are still distinguished from compacted ones.
 
 use crate::support::{DIR, SMALL, batch, raw};
 use milena_log::names::join;
@@ -12,8 +12,8 @@ const COMPACTED: LogConfig = LogConfig {
     ..SMALL
 };
 
-/// Two rolled segments as Kafka's cleaner leaves them, and an active one, synced up to 40. The batches have
-/// one record each: 3, 4, 9 | none up to 30 | 33 | the next is 40.
+/// Two rolled segments as Kafka's cleaner leaves them, and an active one, synced up to 40. The
+/// batches have one record each: 3, 4, 9 | none up to 30 | 33 | the next is 40.
 fn cleaned(recovery_point: i64) -> CrashDisk {
     let disk = CrashDisk::new(5);
     let mounted = disk.mount();

@@ -1,5 +1,5 @@
-//! Tests of a segment's index against a model: for any batches, a lookup starts at or before the requested
-//! record, and not far before it.
+//! Tests of a segment's index against a model: for any batches, a lookup starts at or before the
+//! requested record, and not far before it.
 
 use milena_log::index::{BatchShape, IndexBuilder, offset_for_timestamp, position_for};
 use milena_types::{Offset, Timestamp};

@@ -1,5 +1,5 @@
-//! Tests of appending and reading without crashes: what a leader rejects, what a follower accepts, and
-//! timestamp lookups.
+//! Tests of appending and reading without crashes: what a leader rejects, what a follower accepts,
+//! and timestamp lookups.
 
 use crate::support::{DIR, batch, off_lane, produced, raw};
 use milena_batch::Batch;

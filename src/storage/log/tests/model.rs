@@ -1,6 +1,6 @@
-//! Random appends, rolls, syncs, truncations, failures, crashes and restarts, compared with a plain list of
-//! batches. After each crash, the log must be a prefix of the list that contains everything that was synced,
-//! and all derived state must match that prefix.
+//! Random appends, rolls, syncs, truncations, failures, crashes and restarts, compared with a plain
+//! list of batches. After each crash, the log must be a prefix of the list that contains everything
+//! that was synced, and all derived state must match that prefix.
 
 use std::sync::Arc;
 
@@ -96,7 +96,8 @@ struct Test {
     doubtful: Option<Entry>,
     /// Whether the last operation opened the log.
     reopened: bool,
-    /// Whether the last operation was rejected because of a full disk or a failed read, without changes.
+    /// Whether the last operation was rejected because of a full disk or a failed read, without
+    /// changes.
     refused: bool,
     tag: u32,
     epoch: i32,
@@ -247,8 +248,8 @@ impl Test {
         }
     }
 
-    /// Closes the log, either after pending syncs have ended or `early`, without reporting their results to
-    /// it.
+    /// Closes the log, either after pending syncs have ended or `early`, without reporting their
+    /// results to it.
     fn close(&mut self, early: bool) {
         let is_settled = if early {
             self.taken.is_empty()
@@ -596,7 +597,8 @@ proptest! {
             let plans_failure = matches!(op, Op::FailIn { .. } | Op::FullIn { .. });
             test.run(op);
             if !plans_failure {
-                // a failure is planned for one operation only; the checks after it read without errors
+                // a failure is planned for one operation only; the checks after it read without
+                // errors
                 let failures = test.disk.heal();
                 assert!(failures == 0 || test.reopened || test.refused || test.log.as_ref().unwrap().fenced().is_some());
                 test.check();

@@ -1,7 +1,7 @@
-//! Tests of a data directory that was upgraded from old Kafka versions: segments with messages of formats v0
-//! and v1, written by Kafka's own classes, before segments of format v2. Such a log opens, and reads return
-//! the old messages unchanged: Kafka has not converted them since 4.0 (KIP-724), and all its clients can read
-//! them.
+//! Tests of a data directory that was upgraded from old Kafka versions: segments with messages of
+//! formats v0 and v1, written by Kafka's own classes, before segments of format v2. Such a log
+//! opens, and reads return the old messages unchanged: Kafka has not converted them since 4.0
+//! (KIP-724), and all its clients can read them.
 #![allow(
     clippy::disallowed_methods,
     reason = "reads files that Java has written"

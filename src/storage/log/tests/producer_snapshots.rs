@@ -1,5 +1,6 @@
-//! Tests that a producer snapshot keeps its `.batches` file after any power loss. Without that file, only the
-//! last batch of each producer is known, and the retry of an earlier batch is rejected or appended twice.
+//! Tests that a producer snapshot keeps its `.batches` file after any power loss. Without that
+//! file, only the last batch of each producer is known, and the retry of an earlier batch is
+//! rejected or appended twice.
 
 use crate::support::{DIR, SMALL, produced};
 use milena_log::names::{SegmentFile, join, segment_file};
@@ -13,7 +14,8 @@ fn path(offset: i64, file: SegmentFile) -> String {
     join(DIR, &segment_file(Offset(offset), file))
 }
 
-/// Appends the producer's batch with this sequence, which has one record. Returns whether it was a duplicate.
+/// Appends the producer's batch with this sequence, which has one record. Returns whether it was a
+/// duplicate.
 fn produce(log: &mut Log, sequence: i32) -> bool {
     let batch = produced(sequence as u32, 1, 1000, PRODUCER, 0, sequence);
     block_on(log.append(vec![batch], LeaderEpoch(3), Timestamp(0)))
@@ -58,7 +60,8 @@ fn closed_twice(seed: u64) -> CrashDisk {
     disk
 }
 
-/// Truncates the log to its first two batches, closes it, and checks that both are known after a restart.
+/// Truncates the log to its first two batches, closes it, and checks that both are known after a
+/// restart.
 fn assert_retries_are_recognised_after_a_cut(disk: &CrashDisk) {
     let (mut log, points) = open(disk, false);
     block_on(log.truncate_to(Offset(2))).unwrap();

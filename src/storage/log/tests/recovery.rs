@@ -1,5 +1,5 @@
-//! Tests of recovery, one situation per test: damage that a crash explains is truncated, other damage is
-//! rejected, and other files in the directory are not touched.
+//! Tests of recovery, one situation per test: damage that a crash explains is truncated, other
+//! damage is rejected, and other files in the directory are not touched.
 
 use crate::support::{DIR, SMALL, batch};
 use milena_log::names::join;

@@ -1,5 +1,5 @@
-//! Tests of the reserved disk space: it exists from the start, is released once, and is created again when
-//! there is space.
+//! Tests of the reserved disk space: it exists from the start, is released once, and is created
+//! again when there is space.
 
 use milena_log::{RESERVE, RESERVE_BYTES};
 use milena_world::{CrashDisk, block_on};

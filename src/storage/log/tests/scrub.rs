@@ -1,5 +1,5 @@
-//! Tests of scrubbing: it finds corrupted data in closed segments that are not read otherwise, and marks
-//! exactly the corrupted batch. All other batches are served.
+//! Tests of scrubbing: it finds corrupted data in closed segments that are not read otherwise, and
+//! marks exactly the corrupted batch. All other batches are served.
 
 use crate::support::{DIR, batch, off_lane, runtime};
 use milena_log::clean::{TaskContext, Throttle};

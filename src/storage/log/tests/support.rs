@@ -90,7 +90,8 @@ pub fn open(disk: &Arc<dyn Disk>, dir: &str) -> Result<(Log, RecoveryReport), Lo
     ))
 }
 
-/// A batch of `count` records of about `size` bytes. `tag` makes it unique, and the timestamps start at `at`.
+/// A batch of `count` records of about `size` bytes. `tag` makes it unique, and the timestamps
+/// start at `at`.
 pub fn batch(tag: u32, count: usize, size: usize, at: i64) -> Batch {
     Batch::parse(builder(tag, count, size, at, None).build(Offset::ZERO)).unwrap()
 }

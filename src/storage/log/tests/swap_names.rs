@@ -1,5 +1,5 @@
-//! A cleaning is interrupted by a power loss on a file system without a journal, which persists file names in
-//! any order. The log must be the old one or the new one, without duplicate records.
+//! A cleaning is interrupted by a power loss on a file system without a journal, which persists
+//! file names in any order. The log must be the old one or the new one, without duplicate records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Tests of truncation by a follower: damage stays in the log and hides nothing else, and a failed read does
-//! not fence the log.
+//! Tests of truncation by a follower: damage stays in the log and hides nothing else, and a failed
+//! read does not fence the log.
 
 use crate::support::{DIR, batch, commit, raw};
 use milena_log::{Log, LogError};
@@ -187,9 +187,9 @@ fn marked_damage_does_not_hide_records_appended_after_a_truncation() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whichever byte is corrupted and wherever the log is truncated, the truncation succeeds there or at the
-    /// lower offset that the error names. The log is never fenced, and readers get the original records or an
-    /// error.
+    /// Whichever byte is corrupted and wherever the log is truncated, the truncation succeeds there
+    /// or at the lower offset that the error names. The log is never fenced, and readers get the
+    /// original records or an error.
     #[test]
     fn a_corrupted_log_can_always_be_truncated(
         segment in prop::sample::select(vec![FIRST, SECOND]), at in 0..3 * LEN, bits in 1u8.., to in 0i64..32,
@@ -209,8 +209,8 @@ proptest! {
         };
         prop_assert_eq!(log.fenced(), None);
         prop_assert!(end == whole || end == corrupted && corrupted < whole, "{} {} {}", end, whole, corrupted);
-        // no checksum covers a leader epoch: a batch with a wrong one is accepted, and a reader only notices
-        // that the next epoch is older
+        // no checksum covers a leader epoch: a batch with a wrong one is accepted, and a reader
+        // only notices that the next epoch is older
         if end > 0 && !(12..16).contains(&(at % LEN)) {
             block_on(log.append_as_follower(raw(9, 4, end, 4), Timestamp(0))).unwrap();
             prop_assert_eq!(read(&log, end), Ok(end));

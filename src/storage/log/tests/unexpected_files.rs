@@ -1,6 +1,6 @@
-//! Tests of unexpected files in a log's directory: segments below the log start or after the log end, and
-//! files with unknown names. They do not affect the rest of the log, and no data is deleted because of a
-//! single corrupted number.
+//! Tests of unexpected files in a log's directory: segments below the log start or after the log
+//! end, and files with unknown names. They do not affect the rest of the log, and no data is
+//! deleted because of a single corrupted number.
 
 use std::collections::BTreeMap;
 

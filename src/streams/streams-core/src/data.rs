@@ -1,5 +1,5 @@
-//! Keys and values without their types. The DSL checks types when the application is compiled; operators work on
-//! `Datum`, so that they are compiled once.
+//! Keys and values without their types. The DSL checks types when the application is compiled;
+//! operators work on `Datum`, so that they are compiled once.
 
 use std::any::Any;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Runs a topology without a cluster, record by record, on one partition and with a clock that the test moves.
+//! Runs a topology without a cluster, record by record, on one partition and with a clock that the
+//! test moves.
 
 use std::any::{Any, TypeId};
 use std::collections::{BTreeMap, VecDeque};
@@ -56,8 +57,8 @@ struct Log {
     read: usize,
 }
 
-/// Runs a topology in a test. Each call returns when every record that it caused, also through repartition topics, is
-/// processed. All records stay in memory.
+/// Runs a topology in a test. Each call returns when every record that it caused, also through
+/// repartition topics, is processed. All records stay in memory.
 pub struct TestDriver {
     topology: Topology,
     options: TaskOptions,
@@ -383,8 +384,8 @@ impl TestDriver {
         Ok(())
     }
 
-    /// Commits, and replaces each task by a new one whose stores are restored from their changelogs. Whatever a processor
-    /// keeps outside its stores is lost.
+    /// Commits, and replaces each task by a new one whose stores are restored from their
+    /// changelogs. Whatever a processor keeps outside its stores is lost.
     pub fn restart(&mut self) -> Result<(), DriverError> {
         self.flush()?;
         self.earlier = self.counters();
@@ -444,7 +445,8 @@ impl TestDriver {
         self.read_raw(topic).into_iter().map(parse).collect()
     }
 
-    /// The records of any topic since the last call: also of repartition, changelog and dead-letter topics.
+    /// The records of any topic since the last call: also of repartition, changelog and dead-letter
+    /// topics.
     pub fn read_raw(&mut self, topic: &str) -> Vec<StreamRecord<Bytes, Bytes>> {
         let Some(log) = self.topics.get_mut(topic) else {
             return Vec::new();

@@ -1,8 +1,9 @@
-//! Topologies, operators and state stores of Milena Streams, and a driver that runs them in tests. There is no I/O here:
-//! `milena-streams` runs a topology against a cluster.
+//! Topologies, operators and state stores of Milena Streams, and a driver that runs them in tests.
+//! There is no I/O here: `milena-streams` runs a topology against a cluster.
 //!
-//! A [`Builder`] makes a [`Topology`]. A [`Task`] runs one of its subtopologies on one partition, with stores that its
-//! caller supplies as [`Store`]s. Internal topics have the names and formats of Kafka Streams.
+//! A [`Builder`] makes a [`Topology`]. A [`Task`] runs one of its subtopologies on one partition,
+//! with stores that its caller supplies as [`Store`]s. Internal topics have the names and formats
+//! of Kafka Streams.
 
 mod context;
 mod data;

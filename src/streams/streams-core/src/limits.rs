@@ -1,5 +1,5 @@
-//! What a topic accepts. A task checks each record before it reaches a store or a producer, because a broker refuses
-//! a whole batch, and with it the transaction.
+//! What a topic accepts. A task checks each record before it reaches a store or a producer, because
+//! a broker refuses a whole batch, and with it the transaction.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,8 @@ const HEADER_OVERHEAD: usize = 10;
 /// The limits of the topics that a task writes. A topic without an entry accepts everything.
 pub type LimitsByTopic = BTreeMap<TopicName, TopicLimits>;
 
-/// The settings that decide whether a record can be written to a topic. By default there are no limits.
+/// The settings that decide whether a record can be written to a topic. By default there are no
+/// limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TopicLimits {
@@ -116,7 +117,8 @@ impl TopicLimits {
             ));
         }
 
-        // Compression can make a record larger, but by far less than half. Only a record near the limit is encoded.
+        // Compression can make a record larger, but by far less than half. Only a record near the
+        // limit is encoded.
         if HEADER_LEN + size <= self.max_message_bytes / 2 {
             return Ok(());
         }

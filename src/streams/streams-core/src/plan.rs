@@ -1,5 +1,5 @@
-//! The wiring of a topology: its nodes, and its subtopologies with their topics and stores. Operators read it while
-//! they run.
+//! The wiring of a topology: its nodes, and its subtopologies with their topics and stores.
+//! Operators read it while they run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -40,7 +40,8 @@ impl Plan {
 
 pub(crate) type SkipListener = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// From a repartition topic and one of its records to the record of a source topic that has led to it.
+/// From a repartition topic and one of its records to the record of a source topic that has led to
+/// it.
 pub(crate) type Tracer = Arc<dyn Fn(&TopicName, &Message) -> Option<Origin> + Send + Sync>;
 
 /// The place of an operator in the topology.
@@ -51,7 +52,8 @@ pub(crate) struct Node {
     pub stores: Vec<usize>,
 }
 
-/// Operators that pass records to each other directly or share stores. It has one task for each partition.
+/// Operators that pass records to each other directly or share stores. It has one task for each
+/// partition.
 #[derive(Clone, Debug, Default)]
 pub struct Subtopology {
     /// The topics that it reads. A task knows each by its position.

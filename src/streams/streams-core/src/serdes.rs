@@ -17,7 +17,8 @@ use crate::window::{Window, Windowed, millis};
 
 /// A format of the application's own. Null never reaches it. Equal keys must give equal bytes.
 pub trait Format<T>: Send + Sync + 'static {
-    /// Appends the bytes of `value` to `out`. For a store, `topic` is the name of its changelog topic.
+    /// Appends the bytes of `value` to `out`. For a store, `topic` is the name of its changelog
+    /// topic.
     fn serialize(&self, topic: &str, value: &T, out: &mut Vec<u8>) -> Result<(), BoxError>;
     /// Parses a key or value of `topic`.
     fn deserialize(&self, topic: &str, bytes: &[u8]) -> Result<T, BoxError>;
@@ -149,7 +150,8 @@ impl<T: Data, F: Format<T>> Erased for Typed<F, T> {
     }
 }
 
-/// A serde without its type, or the knowledge that there is none: that is a mistake only if a topic or a store needs it.
+/// A serde without its type, or the knowledge that there is none: that is a mistake only if a topic
+/// or a store needs it.
 #[derive(Clone)]
 pub(crate) struct Codec {
     format: Option<Arc<dyn Erased>>,

@@ -34,7 +34,8 @@ impl Topology {
         &self.plan.subtopologies
     }
 
-    /// The stores of global tables. Each is filled from all partitions of its topic with [`StoreSpec::restore`].
+    /// The stores of global tables. Each is filled from all partitions of its topic with
+    /// [`StoreSpec::restore`].
     pub fn global_stores(&self) -> &[StoreSpec] {
         &self.plan.global_stores
     }
@@ -44,7 +45,8 @@ impl Topology {
         self.plan.options.keeps_time_order
     }
 
-    /// Passes a warning about a skipped record to [`Builder::on_skip`](crate::Builder::on_skip), or else to the log.
+    /// Passes a warning about a skipped record to [`Builder::on_skip`](crate::Builder::on_skip), or
+    /// else to the log.
     pub fn report_skip(&self, warning: &str) {
         self.plan.report_skip(warning);
     }

@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use crate::data::{Data, Datum};
 
-/// The most windows in which one record may fall: the size of hopping windows divided by their advance.
+/// The most windows in which one record may fall: the size of hopping windows divided by their
+/// advance.
 pub const WINDOWS_PER_RECORD_MAX: i64 = 100_000;
 
 pub(crate) fn millis(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// A span of time in milliseconds since 1970. Sliding windows and sessions include their end, others do not.
+/// A span of time in milliseconds since 1970. Sliding windows and sessions include their end,
+/// others do not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Window {
     /// The start.
@@ -201,8 +203,9 @@ impl JoinWindows {
         }
     }
 
-    /// In left and outer joins, a record that has no partner yet has its result at once, even if one arrives later. Kafka
-    /// Streams' deprecated `JoinWindows.of` does this, with a grace period that fills the retention up to 24 hours.
+    /// In left and outer joins, a record that has no partner yet has its result at once, even if
+    /// one arrives later. Kafka Streams' deprecated `JoinWindows.of` does this, with a grace period
+    /// that fills the retention up to 24 hours.
     #[must_use]
     pub fn eager(self) -> Self {
         JoinWindows {
@@ -211,7 +214,8 @@ impl JoinWindows {
         }
     }
 
-    /// Names the stores and repartition topics of the join, as `withName` and `withStoreName` of `StreamJoined`.
+    /// Names the stores and repartition topics of the join, as `withName` and `withStoreName` of
+    /// `StreamJoined`.
     #[must_use]
     pub fn named(self, name: &str) -> Self {
         JoinWindows {

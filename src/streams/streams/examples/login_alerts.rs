@@ -1,5 +1,6 @@
-//! Writes one alert to `alerts` for each minute in which a user has three or more failed `logins`. A minute is over
-//! when a login of the same partition is ten seconds past it; logins that come later still are counted as late.
+//! Writes one alert to `alerts` for each minute in which a user has three or more failed `logins`.
+//! A minute is over when a login of the same partition is ten seconds past it; logins that come
+//! later still are counted as late.
 //!
 //! ```text
 //! milena topic create logins; milena topic create alerts

@@ -1,5 +1,6 @@
-//! Joins `orders` with the `payments` of the same key within an hour, and writes them to `order-status`. An order
-//! without a payment is reported when later records show that its hour and a minute of grace are over.
+//! Joins `orders` with the `payments` of the same key within an hour, and writes them to
+//! `order-status`. An order without a payment is reported when later records show that its hour and
+//! a minute of grace are over.
 //!
 //! ```text
 //! for topic in orders payments order-status; do milena topic create $topic --partitions 3; done

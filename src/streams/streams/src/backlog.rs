@@ -1,5 +1,6 @@
-//! Waits until an application has processed what its topics hold. It looks only at the ends of the topics and at the
-//! committed offsets of the group, so it does not matter which instances do the work.
+//! Waits until an application has processed what its topics hold. It looks only at the ends of the
+//! topics and at the committed offsets of the group, so it does not matter which instances do the
+//! work.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,8 +16,9 @@ use milena_types::ErrorCode;
 const POLL_MIN: Duration = Duration::from_millis(5);
 const POLL_MAX: Duration = Duration::from_millis(100);
 
-/// Returns when the application has processed and committed the records that its source topics have now, and what
-/// these cause in its repartition topics. In a foreign-key join, the last responses may still be on their way.
+/// Returns when the application has processed and committed the records that its source topics have
+/// now, and what these cause in its repartition topics. In a foreign-key join, the last responses
+/// may still be on their way.
 ///
 /// It waits for as long as no instance runs. The wait can be cancelled.
 pub async fn until_caught_up(client: &Client, topology: &Topology) -> Result<(), ClientError> {
@@ -37,8 +39,8 @@ pub async fn until_caught_up(client: &Client, topology: &Topology) -> Result<(),
     until_processed(client, topology.application_id(), &walk.order).await
 }
 
-/// The sources whose records lead to the repartition topic `topic`, upstream first. In a foreign-key join, records go
-/// round in a circle, so the topic itself can be among them.
+/// The sources whose records lead to the repartition topic `topic`, upstream first. In a
+/// foreign-key join, records go round in a circle, so the topic itself can be among them.
 pub(crate) fn upstream_of<'a>(topology: &'a Topology, topic: &TopicName) -> Vec<&'a Source> {
     let mut walk = Walk {
         topology,
@@ -72,8 +74,8 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// Waits until the group has committed the end of each source in turn. An offset is committed only after the output
-/// for it is written, so the end of the next source includes that output.
+/// Waits until the group has committed the end of each source in turn. An offset is committed only
+/// after the output for it is written, so the end of the next source includes that output.
 pub(crate) async fn until_processed(
     client: &Client,
     group: &str,
@@ -145,8 +147,9 @@ pub(crate) async fn ends_of(
         });
     }
 
-    // In a repartition topic, committed output can lie behind the open transaction of another thread, or still wait
-    // for its marker. Those transactions end soon, unlike one that a foreign producer has open in a source topic.
+    // In a repartition topic, committed output can lie behind the open transaction of another
+    // thread, or still wait for its marker. Those transactions end soon, unlike one that a foreign
+    // producer has open in a source topic.
     let isolation = if is_repartition {
         Isolation::ReadUncommitted
     } else {

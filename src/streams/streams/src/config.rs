@@ -1,4 +1,5 @@
-//! The settings of an instance, under the names of Kafka Streams, and how its memory is divided. Pure.
+//! The settings of an instance, under the names of Kafka Streams, and how its memory is divided.
+//! Pure.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -27,33 +28,39 @@ pub enum Guarantee {
 pub enum Handler {
     /// `fail`: the instance stops.
     Fail,
-    /// `continue`: the record is logged, counted and skipped. It goes to the dead-letter topic, if there is one.
+    /// `continue`: the record is logged, counted and skipped. It goes to the dead-letter topic, if
+    /// there is one.
     Continue,
 }
 
-/// The settings of an instance. Start from the default, and change fields or call [`StreamsConfig::set`].
+/// The settings of an instance. Start from the default, and change fields or call
+/// [`StreamsConfig::set`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct StreamsConfig {
     /// `processing.guarantee`: at least once by default.
     pub guarantee: Guarantee,
-    /// `num.stream.threads`: how many members of the group process records at the same time; 1 to 1024.
+    /// `num.stream.threads`: how many members of the group process records at the same time; 1 to
+    /// 1024.
     pub threads: usize,
-    /// `state.dir`: the local state is in a directory there, named after the application. Each instance needs its own.
+    /// `state.dir`: the local state is in a directory there, named after the application. Each
+    /// instance needs its own.
     pub state_dir: String,
     /// `commit.interval.ms`. `None`: 100 ms with exactly-once, otherwise 1 s.
     pub commit_interval: Option<Duration>,
-    /// `memory.max.bytes`: for stores, caches and buffers together. 128 MiB by default, at least 16 KiB per thread.
+    /// `memory.max.bytes`: for stores, caches and buffers together. 128 MiB by default, at least 16
+    /// KiB per thread.
     pub memory_bytes: usize,
-    /// `statestore.cache.max.bytes`: for the caches that combine updates of a key between commits. 10 MiB by default,
-    /// and at most 8 % of `memory_bytes`. With 0, each update is forwarded.
+    /// `statestore.cache.max.bytes`: for the caches that combine updates of a key between commits.
+    /// 10 MiB by default, and at most 8 % of `memory_bytes`. With 0, each update is forwarded.
     pub cache_bytes: usize,
-    /// `num.standby.replicas`. If it is given, the instance sets `streams.num.standby.replicas` of its group.
+    /// `num.standby.replicas`. If it is given, the instance sets `streams.num.standby.replicas` of
+    /// its group.
     pub standby_replicas: Option<u16>,
     /// `replication.factor` of internal topics. `None`: the default of the cluster.
     pub replication_factor: Option<i16>,
-    /// `max.task.idle.ms`: how long a task waits for producers when one of its inputs is read to the end. It always
-    /// waits for records that the broker has, unless this is `None` (-1).
+    /// `max.task.idle.ms`: how long a task waits for producers when one of its inputs is read to
+    /// the end. It always waits for records that the broker has, unless this is `None` (-1).
     pub max_task_idle: Option<Duration>,
     /// `auto.offset.reset`: earliest by default.
     pub offset_reset: OffsetReset,
@@ -63,26 +70,31 @@ pub struct StreamsConfig {
     pub on_deserialization_error: Handler,
     /// `processing.exception.handler`: for errors of the application's functions.
     pub on_processing_error: Handler,
-    /// `production.exception.handler`: for output that cannot be serialised, or that its topic does not accept.
+    /// `production.exception.handler`: for output that cannot be serialised, or that its topic does
+    /// not accept.
     pub on_production_error: Handler,
     /// `errors.dead.letter.queue.topic.name`.
     pub dead_letter_topic: Option<TopicName>,
     /// `transaction.timeout.ms`: 10 s by default, and above the commit interval.
     pub transaction_timeout: Duration,
-    /// `max.poll.interval.ms`: a thread that takes longer for one step loses its tasks. 5 minutes by default.
+    /// `max.poll.interval.ms`: a thread that takes longer for one step loses its tasks. 5 minutes
+    /// by default.
     pub max_poll_interval: Duration,
-    /// `repartition.purge.interval.ms`: how often processed records of repartition topics are deleted.
+    /// `repartition.purge.interval.ms`: how often processed records of repartition topics are
+    /// deleted.
     pub purge_interval: Duration,
-    /// `state.cleanup.delay.ms`: how long the state of a task that runs elsewhere is kept. 10 minutes by default.
+    /// `state.cleanup.delay.ms`: how long the state of a task that runs elsewhere is kept. 10
+    /// minutes by default.
     pub cleanup_delay: Duration,
-    /// `state.save.interval.ms`: committed changes are written to the local disk after this time at the latest. After
-    /// a crash, later ones are read from the changelog. One minute by default.
+    /// `state.save.interval.ms`: committed changes are written to the local disk after this time at
+    /// the latest. After a crash, later ones are read from the changelog. One minute by default.
     pub save_interval: Duration,
     /// `compression.type` of all output.
     pub compression: Compression,
     /// `max.request.size`: the largest record of an output or changelog.
     pub max_request_bytes: usize,
-    /// `security.protocol`, `ssl.*` and `sasl.*`. If there are any, they replace the security of the client.
+    /// `security.protocol`, `ssl.*` and `sasl.*`. If there are any, they replace the security of
+    /// the client.
     pub security: SecuritySettings,
 }
 
@@ -117,7 +129,8 @@ impl Default for StreamsConfig {
 }
 
 impl StreamsConfig {
-    /// Changes the setting with this name of Kafka Streams. Fails for other names, so that none is ignored.
+    /// Changes the setting with this name of Kafka Streams. Fails for other names, so that none is
+    /// ignored.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), StreamsError> {
         let text = Text {
             key,
@@ -274,7 +287,8 @@ impl StreamsConfig {
     }
 
     pub(crate) fn producer(&self) -> ProducerConfig {
-        // the producer counts the encoded size, and a short record takes several times that in memory
+        // the producer counts the encoded size, and a short record takes several times that in
+        // memory
         let buffer_bytes = self.budget().outputs / 4;
         ProducerConfig {
             buffer_bytes,
@@ -288,7 +302,8 @@ impl StreamsConfig {
     }
 }
 
-/// The shares of `memory.max.bytes`. They are fixed, so that no part can make another one wait for memory.
+/// The shares of `memory.max.bytes`. They are fixed, so that no part can make another one wait for
+/// memory.
 #[derive(Clone, Copy)]
 pub(crate) struct Budget {
     /// Committed changes that are not on the disk yet.

@@ -1,4 +1,5 @@
-//! What the application and the tasks of an instance tell each other: pause, stop, and the first failure.
+//! What the application and the tasks of an instance tell each other: pause, stop, and the first
+//! failure.
 
 use milena_runtime::{Runtime, Shared, Signal};
 

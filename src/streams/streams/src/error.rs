@@ -5,7 +5,8 @@ use std::fmt::Display;
 use milena_client::{ClientError, Offset, ProduceError, TopicPartition, TransactionError};
 use milena_types::ErrorCode;
 
-/// Why an instance cannot start, or has stopped. Its uncommitted work is done again by the next owner of its tasks.
+/// Why an instance cannot start, or has stopped. Its uncommitted work is done again by the next
+/// owner of its tasks.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StreamsError {

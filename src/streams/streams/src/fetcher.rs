@@ -1,5 +1,6 @@
-//! Fetches partitions ahead of their readers, with one request at a time to each broker. A partition is fetched again
-//! only when its reader has taken the last result, so the memory is limited and a slow reader stops no other.
+//! Fetches partitions ahead of their readers, with one request at a time to each broker. A
+//! partition is fetched again only when its reader has taken the last result, so the memory is
+//! limited and a slow reader stops no other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +19,8 @@ const WAIT_MIN: Duration = Duration::from_millis(5);
 const WAIT_MAX: Duration = Duration::from_millis(500);
 /// The pause after an error.
 const BACKOFF: Duration = Duration::from_millis(100);
-/// How long a partition may end before a reader's offset. A leader that was replaced without knowing it has a short log.
+/// How long a partition may end before a reader's offset. A leader that was replaced without
+/// knowing it has a short log.
 const SHORT_LOG_MAX: Duration = Duration::from_secs(120);
 /// How long a fetch waits to learn why an offset is out of range.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -84,7 +86,8 @@ impl Slots {
                 continue;
             };
             if slot.ready.is_some() || slot.is_in_flight || !asked.insert(slot.at.clone()) {
-                // it has to wait for this request, and will probably be wanted soon if it was served just now
+                // it has to wait for this request, and will probably be wanted soon if it was
+                // served just now
                 max_wait = max_wait.min(now.since(slot.served).max(WAIT_MIN));
                 continue;
             }
@@ -115,7 +118,8 @@ impl Slots {
 }
 
 impl Slot {
-    /// The partition seems to end before the offset. Returns whether to ask again before the reader is told.
+    /// The partition seems to end before the offset. Returns whether to ask again before the reader
+    /// is told.
     fn may_wait(&mut self, now: Instant) -> bool {
         if self.short_since.is_none() {
             tracing::warn!(
@@ -305,7 +309,8 @@ impl Inner {
         self.change(|slots| slots.busy.remove(&Some(node)));
     }
 
-    /// Whether `offset` is known to be below the start of the partition. Also looks for a new leader.
+    /// Whether `offset` is known to be below the start of the partition. Also looks for a new
+    /// leader.
     async fn was_deleted(&self, at: &TopicPartition, offset: Offset) -> bool {
         let start = async {
             self.client

@@ -35,7 +35,8 @@ pub(crate) struct Instance {
     /// The number of partitions of each topic that was described.
     pub(crate) partitions: Shared<BTreeMap<TopicName, i32>>,
     pub(crate) limits: Shared<KnownLimits>,
-    /// The committed offsets in repartition topics, below which the records have not been deleted yet.
+    /// The committed offsets in repartition topics, below which the records have not been deleted
+    /// yet.
     pub(crate) purgeable: Shared<BTreeMap<TopicPartition, Offset>>,
 }
 
@@ -91,7 +92,8 @@ impl Instance {
         })
     }
 
-    /// Decides what follows an error of `what`: waits for the next attempt and returns true, or fails the instance.
+    /// Decides what follows an error of `what`: waits for the next attempt and returns true, or
+    /// fails the instance.
     pub(crate) async fn may_retry(&self, what: &str, setback: Setback) -> bool {
         match setback {
             Setback::Retry(reason) => {

@@ -1,14 +1,16 @@
-//! Stream processing on Kafka topics: what Kafka Streams is for Java. It runs against Milena and against Apache
-//! Kafka 4.2 or newer.
+//! Stream processing on Kafka topics: what Kafka Streams is for Java. It runs against Milena and
+//! against Apache Kafka 4.2 or newer.
 //!
-//! A [`Topology`] says what to compute; its types come from `milena-streams-core`. [`Streams`] runs it, together with
-//! all other instances of the same application. `examples/` has complete programs.
+//! A [`Topology`] says what to compute; its types come from `milena-streams-core`. [`Streams`] runs
+//! it, together with all other instances of the same application. `examples/` has complete
+//! programs.
 //!
 //! # Inside
 //!
-//! Each `thread` is a member of the application's streams group (`membership`). It starts the tasks that it is given
-//! (`restore`), feeds them records (`fetcher`) and commits their output, changelogs and offsets together. The stores
-//! (`state`) belong to the instance. Everything goes through `milena-runtime`, so it also runs in the simulator.
+//! Each `thread` is a member of the application's streams group (`membership`). It starts the tasks
+//! that it is given (`restore`), feeds them records (`fetcher`) and commits their output,
+//! changelogs and offsets together. The stores (`state`) belong to the instance. Everything goes
+//! through `milena-runtime`, so it also runs in the simulator.
 
 mod backlog;
 mod config;

@@ -1,5 +1,5 @@
-//! Finds out what the output topics and changelogs accept, so that tasks can skip a record that a broker would refuse.
-//! It does nothing unless `production.exception.handler` is `continue`.
+//! Finds out what the output topics and changelogs accept, so that tasks can skip a record that a
+//! broker would refuse. It does nothing unless `production.exception.handler` is `continue`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -125,8 +125,8 @@ impl Instance {
         }
     }
 
-    /// If `error` says that a broker has refused a record, the limits were wrong. Returns whether they have changed
-    /// since `used`, so that the next attempt may skip the record.
+    /// If `error` says that a broker has refused a record, the limits were wrong. Returns whether
+    /// they have changed since `used`, so that the next attempt may skip the record.
     pub(crate) async fn learn_from_refusal(
         &self,
         error: &StreamsError,
@@ -140,7 +140,8 @@ impl Instance {
         else {
             return false;
         };
-        // A topic that validates schemas answers with INVALID_RECORD too, and it does accept null keys.
+        // A topic that validates schemas answers with INVALID_RECORD too, and it does accept null
+        // keys.
         let blames_compaction = message
             .as_ref()
             .is_some_and(|text| text.to_lowercase().contains("compacted"));

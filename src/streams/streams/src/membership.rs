@@ -1,4 +1,5 @@
-//! The heartbeats of one stream thread, in a task of their own so that slow records do not end its session.
+//! The heartbeats of one stream thread, in a task of their own so that slow records do not end its
+//! session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,8 @@ const EAGER_INTERVAL: Duration = Duration::from_millis(500);
 const EAGER_SPAN: Duration = Duration::from_secs(6);
 /// How long topics may be missing.
 const MISSING_TOPICS_MAX: Duration = Duration::from_secs(60);
-/// The client pauses for longer than this before it repeats a request, unless `retry.backoff.ms` was lowered.
+/// The client pauses for longer than this before it repeats a request, unless `retry.backoff.ms`
+/// was lowered.
 const REPEATED_AFTER: Duration = Duration::from_millis(50);
 /// How long the check of an assignment may delay the next heartbeat.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -37,8 +39,8 @@ struct Standing {
     /// The tasks that the thread may be running.
     running: Tasks,
     member: Option<GroupMetadata>,
-    /// The group has removed the member. It joins again when the thread has dropped its tasks; otherwise those could
-    /// be committed with the new epoch.
+    /// The group has removed the member. It joins again when the thread has dropped its tasks;
+    /// otherwise those could be committed with the new epoch.
     is_lost: bool,
     /// When the thread last started to process records, unless it has finished that.
     busy_since: Option<Instant>,
@@ -53,8 +55,8 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
-    /// Joins the group. `client` also commits, so that both reach the same coordinator. `thread` is notified of each
-    /// new assignment.
+    /// Joins the group. `client` also commits, so that both reach the same coordinator. `thread` is
+    /// notified of each new assignment.
     pub(crate) fn join(
         instance: &Arc<Instance>,
         client: &Client,
@@ -100,8 +102,9 @@ impl Membership {
             .with_now(|standing| standing.busy_since = since);
     }
 
-    /// The tasks to run from now on; `None` means none, until the group has settled. The thread has committed its
-    /// work and must not continue any other task, because the group may give it away at once.
+    /// The tasks to run from now on; `None` means none, until the group has settled. The thread has
+    /// committed its work and must not continue any other task, because the group may give it away
+    /// at once.
     pub(crate) fn accept(&self) -> Option<Tasks> {
         let (assigned, has_changed) = self.standing.with_now(|standing| {
             let running = standing.assigned.clone().unwrap_or_default();

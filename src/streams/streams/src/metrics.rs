@@ -32,7 +32,8 @@ pub enum Role {
     Global,
 }
 
-/// The state of an instance at one moment. Counts are since its start, and include work that was aborted.
+/// The state of an instance at one moment. Counts are since its start, and include work that was
+/// aborted.
 #[derive(Clone, Default, Debug)]
 #[non_exhaustive]
 pub struct Metrics {

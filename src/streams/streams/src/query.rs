@@ -11,7 +11,8 @@ use crate::{Role, Streams};
 pub struct StorePartition {
     /// The partition; 0 for a global table.
     pub partition: i32,
-    /// What it was used for when it was looked up. Only an active store is known to have every committed change.
+    /// What it was used for when it was looked up. Only an active store is known to have every
+    /// committed change.
     pub role: Role,
     view: View,
 }
@@ -67,8 +68,8 @@ impl Streams {
         }
     }
 
-    /// The partition of `store` for a key, given as the `partition_key` of a view. The input of the store must be
-    /// partitioned by Kafka's default hash.
+    /// The partition of `store` for a key, given as the `partition_key` of a view. The input of the
+    /// store must be partitioned by Kafka's default hash.
     pub async fn partition_of(&self, store: &str, partition_key: &[u8]) -> Result<i32, QueryError> {
         let (Some(subtopology), _) = self.find_store(store)? else {
             return Ok(0);
@@ -133,7 +134,8 @@ impl Streams {
             .collect()
     }
 
-    /// Asks the group's coordinator which instances have a partition of `store`. Each instance has a global table.
+    /// Asks the group's coordinator which instances have a partition of `store`. Each instance has
+    /// a global table.
     pub async fn holders(&self, store: &str, partition: i32) -> Result<Holders, QueryError> {
         let mut holders = Holders {
             partition,

@@ -17,15 +17,16 @@ use crate::StreamsError;
 pub struct Reset {
     /// The application id, which is the id of its group.
     pub application: String,
-    /// Its repartition and changelog topics, which are deleted. Instances notice that and discard their local state.
+    /// Its repartition and changelog topics, which are deleted. Instances notice that and discard
+    /// their local state.
     pub internal_topics: Vec<TopicName>,
     /// Where it will start in its source topics.
     pub offsets: CommittedOffsets,
 }
 
 impl Reset {
-    /// Finds out what a reset changes, without changing it. Fails unless the application has a streams group without
-    /// members.
+    /// Finds out what a reset changes, without changing it. Fails unless the application has a
+    /// streams group without members.
     pub async fn plan(client: &Client, application: &str) -> Result<Reset, StreamsError> {
         Reset::plan_boxed(client, application).await
     }
@@ -105,8 +106,8 @@ impl Reset {
         })
     }
 
-    /// Deletes the internal topics and the group with its topology, and commits the offsets. After an error, call it
-    /// again.
+    /// Deletes the internal topics and the group with its topology, and commits the offsets. After
+    /// an error, call it again.
     pub async fn apply(&self, client: &Client) -> Result<(), StreamsError> {
         self.apply_boxed(client).await
     }

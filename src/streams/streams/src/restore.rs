@@ -1,5 +1,5 @@
-//! Fills stores from their changelogs: before a task starts, for a standby task, and for a global table. All of this
-//! only waits and changes memory, so it can be cancelled at any point.
+//! Fills stores from their changelogs: before a task starts, for a standby task, and for a global
+//! table. All of this only waits and changes memory, so it can be cancelled at any point.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -36,8 +36,8 @@ pub(crate) struct Prepared {
     pub(crate) committed: CommittedOffsets,
 }
 
-/// Restores an active task. `client` is the one with which its thread reaches the coordinator. `None` if the restore has
-/// failed the instance.
+/// Restores an active task. `client` is the one with which its thread reaches the coordinator.
+/// `None` if the restore has failed the instance.
 pub(crate) async fn prepare(
     instance: &Instance,
     client: &Client,
@@ -110,7 +110,8 @@ async fn prepare_once(
 
     instance.load_limits(part).await?;
 
-    // after this, no transaction of an earlier owner can commit, so the ends of the changelogs come second
+    // after this, no transaction of an earlier owner can commit, so the ends of the changelogs come
+    // second
     let partitions = sources.iter().map(|(_, at)| at.clone()).collect();
     let committed = client
         .stable_offsets(instance.topology.application_id(), &partitions)
@@ -158,7 +159,8 @@ async fn prepare_once(
     })
 }
 
-/// Where `auto.offset.reset` lets a task start in `at`. `why` completes a sentence about the partition.
+/// Where `auto.offset.reset` lets a task start in `at`. `why` completes a sentence about the
+/// partition.
 pub(crate) async fn reset_offset(
     instance: &Instance,
     source: &Source,
@@ -355,8 +357,9 @@ impl<'a> Follower<'a> {
             .offset)
     }
 
-    /// The high watermarks, because a committed transaction may not have its marker yet. `committed` is the end
-    /// at the last commit; a leader that was replaced without knowing it reports less.
+    /// The high watermarks, because a committed transaction may not have its marker yet.
+    /// `committed` is the end at the last commit; a leader that was replaced without knowing it
+    /// reports less.
     async fn ends(
         &self,
         committed: Option<i64>,

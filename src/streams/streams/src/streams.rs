@@ -16,7 +16,8 @@ use crate::{Handler, Metrics, Status, StreamsConfig, StreamsError, restore, thre
 
 /// One instance of an application. All instances with the same application id share its tasks.
 ///
-/// It works in the background until it is closed or fails. If it is dropped, it closes without being waited for.
+/// It works in the background until it is closed or fails. If it is dropped, it closes without
+/// being waited for.
 #[must_use = "an instance that is dropped closes"]
 pub struct Streams {
     pub(crate) instance: Arc<Instance>,
@@ -24,8 +25,9 @@ pub struct Streams {
 }
 
 impl Streams {
-    /// Checks the settings and the topics, opens the state directory, and starts the threads. The instance has its
-    /// own connections, with the settings of `client`. Source, sink and dead-letter topics must exist.
+    /// Checks the settings and the topics, opens the state directory, and starts the threads. The
+    /// instance has its own connections, with the settings of `client`. Source, sink and
+    /// dead-letter topics must exist.
     pub async fn start(
         client: &Client,
         topology: Topology,
@@ -34,8 +36,8 @@ impl Streams {
         Streams::start_on(client, topology, config, None).await
     }
 
-    /// Like [`Streams::start`], for processors that may compute for long. They run as jobs of `off_lane`, so the other
-    /// tasks of the process go on meanwhile.
+    /// Like [`Streams::start`], for processors that may compute for long. They run as jobs of
+    /// `off_lane`, so the other tasks of the process go on meanwhile.
     pub async fn start_off_lane(
         client: &Client,
         topology: Topology,
@@ -45,7 +47,8 @@ impl Streams {
         Streams::start_on(client, topology, config, Some(off_lane.clone())).await
     }
 
-    /// The body of an `async fn` is compiled again in each crate that awaits it. Behind a box it is compiled only here.
+    /// The body of an `async fn` is compiled again in each crate that awaits it. Behind a box it is
+    /// compiled only here.
     fn start_on(
         client: &Client,
         topology: Topology,
@@ -172,7 +175,8 @@ impl Streams {
         self.instance.control.outcome()
     }
 
-    /// Waits until the instance has stopped, and returns its failure if it had one. The wait can be cancelled.
+    /// Waits until the instance has stopped, and returns its failure if it had one. The wait can be
+    /// cancelled.
     pub async fn until_stopped(&self) -> Result<(), StreamsError> {
         self.instance
             .control
@@ -182,8 +186,8 @@ impl Streams {
         self.instance.control.outcome()
     }
 
-    /// Stops processing and punctuation, within a few milliseconds of work. What was processed is committed. The
-    /// instance keeps its tasks, restores stores and answers queries.
+    /// Stops processing and punctuation, within a few milliseconds of work. What was processed is
+    /// committed. The instance keeps its tasks, restores stores and answers queries.
     pub fn pause(&self) {
         self.instance
             .control
@@ -197,8 +201,9 @@ impl Streams {
             .order(|orders| orders.is_paused = false);
     }
 
-    /// Commits, leaves the group, saves the stores and releases the state directory. Fails if the instance has failed,
-    /// or its last commit does. Without a reachable broker, this takes a few times the client's `api_timeout`.
+    /// Commits, leaves the group, saves the stores and releases the state directory. Fails if the
+    /// instance has failed, or its last commit does. Without a reachable broker, this takes a few
+    /// times the client's `api_timeout`.
     pub async fn close(&self) -> Result<(), StreamsError> {
         self.instance
             .control
@@ -206,8 +211,8 @@ impl Streams {
         self.until_stopped().await
     }
 
-    /// Like [`Streams::close`], but its tasks wait for an instance with the same state directory until the group's
-    /// session timeout. So a restart moves no task and restores nothing.
+    /// Like [`Streams::close`], but its tasks wait for an instance with the same state directory
+    /// until the group's session timeout. So a restart moves no task and restores nothing.
     pub async fn close_for_restart(&self) -> Result<(), StreamsError> {
         self.instance
             .control

@@ -1,4 +1,5 @@
-//! The topics of a topology: what the group is told about them, and what is checked before an instance starts.
+//! The topics of a topology: what the group is told about them, and what is checked before an
+//! instance starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,7 +15,8 @@ use milena_wire::messages::incremental_alter_configs_request::{
 use crate::instance::BACKOFF;
 use crate::{StreamsConfig, StreamsError};
 
-/// How often a topic is looked up before it counts as missing. A broker may not know yet of one that is new.
+/// How often a topic is looked up before it counts as missing. A broker may not know yet of one
+/// that is new.
 const LOOKUPS: u32 = 5;
 /// The type of groups in requests about configurations.
 const GROUP_RESOURCE: i8 = 32;
@@ -85,7 +87,8 @@ fn user_topics(topology: &Topology, config: &StreamsConfig) -> BTreeSet<TopicNam
         .collect()
 }
 
-/// Fails if a topic that the user has to create is missing, or if joined topics differ in their partitions.
+/// Fails if a topic that the user has to create is missing, or if joined topics differ in their
+/// partitions.
 pub(crate) async fn check(
     client: &Client,
     topology: &Topology,

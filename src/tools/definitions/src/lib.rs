@@ -1,5 +1,5 @@
-//! Parses Kafka's message definitions, which are JSON files. Missing parts get the same defaults as in
-//! Kafka's own parser.
+//! Parses Kafka's message definitions, which are JSON files. Missing parts get the same defaults as
+//! in Kafka's own parser.
 #![allow(
     missing_docs,
     reason = "fields and types have the names that they have in the definitions"
@@ -7,8 +7,8 @@
 
 use serde_json::Value;
 
-/// The most structs within structs. The generated decoders call a function for each nested struct, so this
-/// limits the stack that any input can use. Kafka's definitions need 6.
+/// The most structs within structs. The generated decoders call a function for each nested struct,
+/// so this limits the stack that any input can use. Kafka's definitions need 6.
 const DEPTH_MAX: usize = 8;
 
 /// A range of versions. Without an upper end, `high` is `i16::MAX`.
@@ -221,8 +221,8 @@ impl Message {
         Ok(Some(message))
     }
 
-    /// The number of nested structs, including the message. A struct that contains itself is an error, since
-    /// input could then choose the depth of the recursion.
+    /// The number of nested structs, including the message. A struct that contains itself is an
+    /// error, since input could then choose the depth of the recursion.
     pub fn depth(&self) -> Result<usize, String> {
         self.depth_from(&self.structs[0], 1)
     }

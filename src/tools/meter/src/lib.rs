@@ -1,6 +1,6 @@
-//! Measures the memory that a piece of work needs, for tests, benches and fuzz targets. The allocator counts
-//! the memory of each thread. It does not see allocations by C code. Production programs must not use this
-//! crate.
+//! Measures the memory that a piece of work needs, for tests, benches and fuzz targets. The
+//! allocator counts the memory of each thread. It does not see allocations by C code. Production
+//! programs must not use this crate.
 //!
 //! A test enables it with `#[global_allocator] static METER: Meter = Meter;`.
 #![allow(unsafe_code, reason = "a counting allocator wraps the system's")]
@@ -27,9 +27,9 @@ fn count(change: isize) {
     });
 }
 
-// SAFETY: every call is passed to the system allocator unchanged. `realloc` uses the default method of the
-// trait, which allocates the new block before it frees the old one. So both count for a moment, which is the
-// worst case for the system allocator.
+// SAFETY: every call is passed to the system allocator unchanged. `realloc` uses the default method
+// of the trait, which allocates the new block before it frees the old one. So both count for a
+// moment, which is the worst case for the system allocator.
 unsafe impl GlobalAlloc for Meter {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size() as isize);
@@ -55,8 +55,8 @@ pub struct Cost {
     pub calls: usize,
 }
 
-/// Runs `work` and measures its memory. Panics unless [`Meter`] is the global allocator, because otherwise
-/// every measurement would be zero.
+/// Runs `work` and measures its memory. Panics unless [`Meter`] is the global allocator, because
+/// otherwise every measurement would be zero.
 pub fn cost<T>(work: impl FnOnce() -> T) -> (T, Cost) {
     let probe = CALLS.with(Cell::get);
     drop(std::hint::black_box(Box::new(0u8)));

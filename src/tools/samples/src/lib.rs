@@ -1,4 +1,5 @@
-//! Input for tests that Milena's own encoders do not write. Production programs must not use this crate.
+//! Input for tests that Milena's own encoders do not write. Production programs must not use this
+//! crate.
 
 pub mod batches;
 pub mod messages;

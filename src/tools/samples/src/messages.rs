@@ -1,5 +1,5 @@
-//! Writes random messages directly from Kafka's JSON definitions, for any message at any version. It shares
-//! only the parser of the definitions with the code generator.
+//! Writes random messages directly from Kafka's JSON definitions, for any message at any version.
+//! It shares only the parser of the definitions with the code generator.
 
 #![allow(
     clippy::disallowed_methods,
@@ -52,8 +52,8 @@ impl Random {
     }
 }
 
-/// Makes one to four small changes that often reveal errors: flipped bits, extreme values, truncation and
-/// insertion.
+/// Makes one to four small changes that often reveal errors: flipped bits, extreme values,
+/// truncation and insertion.
 pub fn mutate(random: &mut Random, bytes: &mut Vec<u8>) {
     for _ in 0..1 + random.below(4) {
         if bytes.is_empty() {
@@ -98,8 +98,9 @@ pub fn random_bytes(random: &mut Random, message: &Message, version: i16) -> Vec
     out
 }
 
-/// Writes a message at `version` that needs much more memory than it has bytes: many small structs, array
-/// lengths just above a power of two, empty unknown tags everywhere, invalid UTF-8, and no null values.
+/// Writes a message at `version` that needs much more memory than it has bytes: many small structs,
+/// array lengths just above a power of two, empty unknown tags everywhere, invalid UTF-8, and no
+/// null values.
 pub fn expensive_bytes(random: &mut Random, message: &Message, version: i16) -> Vec<u8> {
     let mut out = Vec::new();
     Writer {
@@ -311,7 +312,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// The bytes of the field's default value, because tagged fields with their default value are left out.
+    /// The bytes of the field's default value, because tagged fields with their default value are
+    /// left out.
     fn default(&mut self, out: &mut Vec<u8>, field: &Field) {
         let compact = self.compact(field);
         let null = field.default == "null";

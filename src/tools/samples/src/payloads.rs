@@ -1,5 +1,5 @@
-//! Payloads that no codec writes and records that no client writes. They are written by hand, so that their
-//! bytes do not depend on a codec's version.
+//! Payloads that no codec writes and records that no client writes. They are written by hand, so
+//! that their bytes do not depend on a codec's version.
 
 use bytes::Bytes;
 use milena_batch::*;
@@ -141,7 +141,8 @@ fn skippable(len: u32, content: &[u8]) -> Vec<u8> {
     .concat()
 }
 
-/// Name, codec, number of records and bytes of a payload. Most payloads contain the same two records.
+/// Name, codec, number of records and bytes of a payload. Most payloads contain the same two
+/// records.
 pub type Payload = (&'static str, Compression, i32, Vec<u8>);
 
 /// LZ4 payloads.
@@ -468,8 +469,8 @@ pub fn zstd_payloads() -> Vec<Payload> {
         .collect()
 }
 
-/// Unusual records, with a description. Kafka accepts them and reads the unusual value as null or as a small
-/// number.
+/// Unusual records, with a description. Kafka accepts them and reads the unusual value as null or
+/// as a small number.
 pub fn odd_records() -> Vec<(&'static str, Vec<u8>)> {
     let wide = |first: u8, last: u8| vec![first, 0x80, 0x80, 0x80, last];
     let widest = |last: u8| [&[0x80; 9][..], &[last]].concat();

@@ -12,8 +12,8 @@ const SEEDS: u64 = 64;
 
 type Step = fn(&Path) -> Result<(), String>;
 
-/// Runs the steps up to the build, then the tests beside the other steps. Each sequence stops at its first failure.
-/// Without `tests`, the tests are skipped.
+/// Runs the steps up to the build, then the tests beside the other steps. Each sequence stops at
+/// its first failure. Without `tests`, the tests are skipped.
 pub fn run(root: &Path, tests: bool) -> ExitCode {
     let started = Instant::now();
     let first: [(&str, Step); 4] = [
@@ -75,8 +75,9 @@ fn build_step(root: &Path) -> Result<(), String> {
     finish(cargo_with_clippy(root).args(["build", "--workspace", "--test=*", "--bench=*"]))
 }
 
-/// Cargo with clippy's driver as the compiler of the workspace. The driver is rustc with more lints, so one pass builds
-/// and lints. A separate `cargo clippy` would check all code and all dependencies a second time.
+/// Cargo with clippy's driver as the compiler of the workspace. The driver is rustc with more
+/// lints, so one pass builds and lints. A separate `cargo clippy` would check all code and all
+/// dependencies a second time.
 fn cargo_with_clippy(root: &Path) -> Command {
     let mut cargo = Command::new(env!("CARGO"));
     cargo
@@ -100,8 +101,8 @@ pub fn tidy_step(root: &Path) -> Result<(), String> {
     }
 }
 
-/// Checks that the comparison with `kafka-protocol` compiles. It is in a separate workspace, which the other
-/// steps do not build.
+/// Checks that the comparison with `kafka-protocol` compiles. It is in a separate workspace, which
+/// the other steps do not build.
 fn fuzz_step(root: &Path) -> Result<(), String> {
     beside_tests(
         root,
@@ -121,8 +122,8 @@ fn fuzz_step(root: &Path) -> Result<(), String> {
     )
 }
 
-/// Runs the simulator on new seeds for every commit, and checks that the patches of the planted bugs still
-/// apply. It does not build them, since that takes long; `cargo sim museum` does.
+/// Runs the simulator on new seeds for every commit, and checks that the patches of the planted
+/// bugs still apply. It does not build them, since that takes long; `cargo sim museum` does.
 fn seeds_step(root: &Path) -> Result<(), String> {
     let commits = Command::new("git")
         .args(["rev-list", "--count", "HEAD"])
@@ -136,7 +137,8 @@ fn seeds_step(root: &Path) -> Result<(), String> {
     let from = commits * SEEDS;
     println!("seeds {from} to {}", from + SEEDS - 1);
 
-    // built with the tests. `cargo run` would build it again, with other features of its dependencies
+    // built with the tests. `cargo run` would build it again, with other features of its
+    // dependencies
     let program = std::env::current_exe()
         .map_err(|error| error.to_string())?
         .with_file_name("sim");

@@ -1,5 +1,5 @@
-//! `cargo xtask codegen`: generates Rust code from Kafka's message definitions. `--check` writes nothing and
-//! fails if the files in the repository differ from the generated ones.
+//! `cargo xtask codegen`: generates Rust code from Kafka's message definitions. `--check` writes
+//! nothing and fails if the files in the repository differ from the generated ones.
 
 mod document;
 mod field;

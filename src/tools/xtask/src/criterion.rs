@@ -1,5 +1,6 @@
-//! Summarises the output of several runs of a benchmark: the lowest, middle and highest of their medians. On
-//! a shared machine, the speed varies from minute to minute, so a single run is not enough.
+//! Summarises the output of several runs of a benchmark: the lowest, middle and highest of their
+//! medians. On a shared machine, the speed varies from minute to minute, so a single run is not
+//! enough.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

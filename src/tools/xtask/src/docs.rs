@@ -1,4 +1,5 @@
-//! Checks that the paths in the documentation exist: links between pages, and source files in backticks.
+//! Checks that the paths in the documentation exist: links between pages, and source files in
+//! backticks.
 
 use std::fs;
 use std::path::Path;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-/// The folders of the layers, lowest first. A crate may use the crates of its own row and of the rows before it,
-/// and any crate for its tests.
+/// The folders of the layers, lowest first. A crate may use the crates of its own row and of the
+/// rows before it, and any crate for its tests.
 const ROWS: &[&[&str]] = &[
     &["src/base"],
     &["sim/world"],

@@ -1,7 +1,8 @@
-//! Import loops between the modules of a crate, and modules of the broker that use all of `Broker`. Reads the
-//! paths behind `crate::` and `super::` as text.
+//! Import loops between the modules of a crate, and modules of the broker that use all of `Broker`.
+//! Reads the paths behind `crate::` and `super::` as text.
 //!
-//! Folders count as modules, and so do the files in a folder. A file may use its folder's `mod.rs`, and the other way round.
+//! Folders count as modules, and so do the files in a folder. A file may use its folder's `mod.rs`,
+//! and the other way round.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;

@@ -1,6 +1,6 @@
-//! `cargo xtask qualify [SECTION…]`: tests and benchmarks that take too long to run for every change. A
-//! section that has passed on this commit is not run again. The output is in `target/qualify`. Each section
-//! is a command that can also be run by hand.
+//! `cargo xtask qualify [SECTION…]`: tests and benchmarks that take too long to run for every
+//! change. A section that has passed on this commit is not run again. The output is in
+//! `target/qualify`. Each section is a command that can also be run by hand.
 
 use std::fs;
 use std::path::Path;

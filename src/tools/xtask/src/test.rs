@@ -5,7 +5,8 @@ use std::process::{Command, Stdio};
 /// The programs that the tests need, each with its Debian package.
 const PROGRAMS: [(&str, &str); 2] = [("kcat", "kcat"), ("openssl", "openssl")];
 
-/// Runs all tests of the workspace with `cargo`. The error names missing programs or says that a test failed.
+/// Runs all tests of the workspace with `cargo`. The error names missing programs or says that a
+/// test failed.
 pub fn run(mut cargo: Command) -> Result<(), String> {
     install()?;
 

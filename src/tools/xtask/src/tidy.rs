@@ -1,13 +1,13 @@
-//! Checks that the compiler does not make: dependencies between crates, module documentation, locks,
-//! and unfinished code. Source files are read as text.
+//! Checks that the compiler does not make: dependencies between crates, module documentation,
+//! locks, and unfinished code. Source files are read as text.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::{docs, layers, module_loops};
 
-/// The files that may use plain locks, atomics or thread-locals, because they implement the replacement for
-/// them, or because the order of their accesses changes no answer.
+/// The files that may use plain locks, atomics or thread-locals, because they implement the
+/// replacement for them, or because the order of their accesses changes no answer.
 const PLAIN_LOCKS: &[&str] = &[
     "src/base/runtime/src/shared.rs",
     "src/base/probe/src/lib.rs",
@@ -27,7 +27,8 @@ const PLAIN_LOCKS: &[&str] = &[
     "src/cli/milena/src/logging.rs",
     "src/rules/security/src/acl/audit.rs",
 ];
-/// The crates that implement the real or the simulated environment, and tools. They may use plain locks.
+/// The crates that implement the real or the simulated environment, and tools. They may use plain
+/// locks.
 const ENVIRONMENTS: &[&str] = &[
     "src/base/host/",
     "src/tools/meter/",
@@ -105,7 +106,8 @@ fn check_file(name: &str, text: &str, found: &mut Vec<String>) {
     }
 }
 
-/// Whether `code`, a line of the file `name`, is a `#[path]` attribute that leads out of the file's crate.
+/// Whether `code`, a line of the file `name`, is a `#[path]` attribute that leads out of the file's
+/// crate.
 fn includes_another_crate(name: &str, code: &str) -> bool {
     let Some(path) = code.trim_start().strip_prefix("#[path = \"") else {
         return false;

@@ -38,7 +38,8 @@ pub(crate) const OPERATION: Operation = Operation {
 
             let span = Duration::from_micros(args.get("us").unwrap_or(1));
 
-            // the plan's other clients may take the other half, and a full node refuses new connections
+            // the plan's other clients may take the other half, and a full node refuses new
+            // connections
             let may_fill = |knobs: &Args| {
                 knobs
                     .get("max.connections")

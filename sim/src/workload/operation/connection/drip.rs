@@ -1,5 +1,5 @@
-//! A client that sends a request byte by byte, or only half of it, and keeps its connection as long as possible. No
-//! other client may have to wait for it.
+//! A client that sends a request byte by byte, or only half of it, and keeps its connection as long
+//! as possible. No other client may have to wait for it.
 
 use std::time::Duration;
 

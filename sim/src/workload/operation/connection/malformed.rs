@@ -1,5 +1,6 @@
-//! A client that produces invalid batches with one or two errors each. Kafka's replies were determined with its own
-//! classes (`src/protocol/batch/tests/verdicts.rs`). Nothing of these batches may get into a log.
+//! A client that produces invalid batches with one or two errors each. Kafka's replies were
+//! determined with its own classes (`src/protocol/batch/tests/verdicts.rs`). Nothing of these
+//! batches may get into a log.
 
 use std::time::Duration;
 
@@ -128,8 +129,8 @@ fn request(partition: i32, records: Vec<u8>) -> ProduceRequest {
     }
 }
 
-/// A batch with this error, and Kafka's reply. Kafka accepts the last four, which librdkafka cannot read; for these
-/// it is the reply in docs/deviations.toml.
+/// A batch with this error, and Kafka's reply. Kafka accepts the last four, which librdkafka cannot
+/// read; for these it is the reply in docs/deviations.toml.
 fn batch(fault: &str) -> (Vec<u8>, ErrorCode) {
     let (codec, key) = match fault {
         "gzip-twice" => (Compression::Gzip, Some(&b"malformed"[..])),

@@ -1,5 +1,5 @@
-//! A client that sends invalid data: random bytes, a frame with a huge, negative or zero length, or a wrong header.
-//! Only its own connection may end.
+//! A client that sends invalid data: random bytes, a frame with a huge, negative or zero length, or
+//! a wrong header. Only its own connection may end.
 
 use std::time::Duration;
 

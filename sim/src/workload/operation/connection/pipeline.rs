@@ -1,5 +1,5 @@
-//! A client that sends several requests with repeated correlation ids before it reads a reply. Replies must have
-//! the order of the requests.
+//! A client that sends several requests with repeated correlation ids before it reads a reply.
+//! Replies must have the order of the requests.
 
 use std::time::Duration;
 

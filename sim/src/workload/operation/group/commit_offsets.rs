@@ -1,5 +1,6 @@
-//! A client that commits offsets of a group without being a member, and fetches them. Each request is sent once, and
-//! each committed offset is unique in the run, so that it is known what a fetch may return. `draw/groups.rs` draws it.
+//! A client that commits offsets of a group without being a member, and fetches them. Each request
+//! is sent once, and each committed offset is unique in the run, so that it is known what a fetch
+//! may return. `draw/groups.rs` draws it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -225,7 +226,8 @@ impl Register {
         true
     }
 
-    /// Whether `node` may have been replaced without knowing it. Then it answers with the offsets that it has.
+    /// Whether `node` may have been replaced without knowing it. Then it answers with the offsets
+    /// that it has.
     fn may_be_replaced(&self, node: NodeId) -> bool {
         let cluster = &self.context.cluster;
         let member = cluster.members().nth(node.get() as usize - 1);

@@ -1,5 +1,5 @@
-//! An administrator who keeps the segments of `__consumer_offsets` small, so that it is compacted at any moment.
-//! `draw/groups.rs` draws it.
+//! An administrator who keeps the segments of `__consumer_offsets` small, so that it is compacted
+//! at any moment. `draw/groups.rs` draws it.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Something happens to a member of a consumer group: its process is paused, its application takes long for a record,
-//! or it is cut off from the brokers. `draw/groups.rs` draws it.
+//! Something happens to a member of a consumer group: its process is paused, its application takes
+//! long for a record, or it is cut off from the brokers. `draw/groups.rs` draws it.
 
 use std::time::Duration;
 
@@ -71,7 +71,8 @@ async fn disturb(context: &RunContext, args: &Args) {
     }
 }
 
-/// Blocks or unblocks the links between a member and all nodes: what it sends, what it receives, or both.
+/// Blocks or unblocks the links between a member and all nodes: what it sends, what it receives, or
+/// both.
 fn cut(context: &RunContext, machine: &Node, how: &str, blocked: bool) {
     let cluster = &context.cluster;
     for node in cluster.members().map(|member| member.node) {

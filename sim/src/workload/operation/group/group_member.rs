@@ -1,4 +1,5 @@
-//! A member of a consumer group: joins, reads, commits, and leaves, crashes or stays. `draw/groups.rs` draws it.
+//! A member of a consumer group: joins, reads, commits, and leaves, crashes or stays.
+//! `draw/groups.rs` draws it.
 
 use crate::plan::act::GROUP_MEMBER;
 use crate::workload::member::{MemberPlan, live};

@@ -1,6 +1,6 @@
-//! A member of a consumer group (KIP-848) without a client library, so that it can do what networks and slow applications
-//! do: it loses responses, sends heartbeats twice, revokes late, falls silent, and commits with old epochs. It reads no
-//! records. `draw/consumer_groups.rs` draws it.
+//! A member of a consumer group (KIP-848) without a client library, so that it can do what networks
+//! and slow applications do: it loses responses, sends heartbeats twice, revokes late, falls
+//! silent, and commits with old epochs. It reads no records. `draw/consumer_groups.rs` draws it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -80,7 +80,8 @@ struct Member {
     life: Life,
 }
 
-/// One membership. Each has a new id, so that a successful heartbeat shows that the member was never removed.
+/// One membership. Each has a new id, so that a successful heartbeat shows that the member was
+/// never removed.
 #[derive(Default)]
 struct Life {
     id: String,

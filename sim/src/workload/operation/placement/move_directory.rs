@@ -1,5 +1,6 @@
-//! An operator who moves replicas to other log directories of their node while they are in use (KIP-113). The other
-//! oracles check that records are neither lost nor reordered, and that no log is in two directories.
+//! An operator who moves replicas to other log directories of their node while they are in use
+//! (KIP-113). The other oracles check that records are neither lost nor reordered, and that no log
+//! is in two directories.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
-//! An operator who moves partitions in use to other brokers and sometimes cancels that (KIP-455), in some cases
-//! with a limited replication rate (KIP-73). At the end of a run the replicas must be on the brokers that the
-//! metadata names.
+//! An operator who moves partitions in use to other brokers and sometimes cancels that (KIP-455),
+//! in some cases with a limited replication rate (KIP-73). At the end of a run the replicas must be
+//! on the brokers that the metadata names.
 
 use std::time::Duration;
 
@@ -53,7 +53,8 @@ pub(crate) const OPERATION: Operation = Operation {
                 .with("which", work.random.below(1_000))
                 .with("order", work.random.below(1_000))
                 .with("back_us", back_us)
-                // even the lowest rate lets replication finish within the time limit at the end of a run
+                // even the lowest rate lets replication finish within the time limit at the end of
+                // a run
                 .with("rate", work.pick(&[0, 50_000, 1_000_000]));
             work.add(REASSIGN, args);
         }
@@ -112,8 +113,8 @@ fn brokers(plan: &Plan, order: u64) -> Vec<i32> {
     let mut random = Stream::new(plan.seed, Salt::Workload, &format!("reassign {order}"));
     let mut left: Vec<i32> = (1..=i32::from(plan.nodes)).collect();
 
-    // a log that was created again while its directory was offline is there twice later, and for an only replica an
-    // operator must choose between them
+    // a log that was created again while its directory was offline is there twice later, and for an
+    // only replica an operator must choose between them
     let may_be_twice = plan.disks > 1 && plan.faults.iter().any(Fault::needs_restart);
     let fewest = plan
         .min_insync_replicas()

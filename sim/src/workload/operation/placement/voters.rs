@@ -1,5 +1,6 @@
-//! An operator who removes a running controller from the quorum and adds it again (KIP-853). Before that, voters
-//! from a static configuration are written to the log (`kraft.version` 1). No controller may be left out for good.
+//! An operator who removes a running controller from the quorum and adds it again (KIP-853). Before
+//! that, voters from a static configuration are written to the log (`kraft.version` 1). No
+//! controller may be left out for good.
 
 use std::time::Duration;
 
@@ -194,8 +195,8 @@ impl Operator {
         true
     }
 
-    /// Retries as long as the run lasts, since the quorum may lose its majority at the next fault otherwise. Returns
-    /// whether it is known that this has changed the voters.
+    /// Retries as long as the run lasts, since the quorum may lose its majority at the next fault
+    /// otherwise. Returns whether it is known that this has changed the voters.
     pub(crate) async fn add(&self, id: i32) -> bool {
         loop {
             if let Some(reported) = self.describe().await {

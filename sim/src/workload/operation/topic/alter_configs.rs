@@ -1,7 +1,7 @@
-//! An administrator who alters the configurations of topics in use and reads them each time. Each alteration sets a
-//! few related keys, is sent once, and may be rejected as a whole. The plan's topics only get alterations that do
-//! not affect what oracles expect of them. A separate topic, which is written and read meanwhile, gets new
-//! retention, segment and cleanup settings.
+//! An administrator who alters the configurations of topics in use and reads them each time. Each
+//! alteration sets a few related keys, is sent once, and may be rejected as a whole. The plan's
+//! topics only get alterations that do not affect what oracles expect of them. A separate topic,
+//! which is written and read meanwhile, gets new retention, segment and cleanup settings.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -174,7 +174,8 @@ impl Administrator {
     }
 }
 
-/// Related keys of the separate topic, with values that depend on `number`, so that each alteration is unique.
+/// Related keys of the separate topic, with values that depend on `number`, so that each alteration
+/// is unique.
 fn of_own(random: &mut Stream, number: u64) -> Keys {
     let policy = ["delete", "compact", "compact,delete"][random.below(3) as usize];
     let codec = ["producer", "gzip", "lz4", "zstd", "uncompressed"][random.below(5) as usize];
@@ -226,8 +227,8 @@ fn of_plan(number: u64) -> Keys {
         .into()
 }
 
-/// Sends an alteration once and returns the error code, if there is a reply. A retry could take effect after later
-/// alterations.
+/// Sends an alteration once and returns the error code, if there is a reply. A retry could take
+/// effect after later alterations.
 async fn send(client: &Client, topic: &str, keys: &Keys) -> Option<ErrorCode> {
     let config = |(name, value): (&String, &Option<String>)| AlterableConfig {
         name: Str::copy_from(name),

@@ -1,6 +1,6 @@
-//! A topic of keyed records that is compacted while it is written, followed and read completely: few keys, small
-//! segments, tombstones. It is a separate topic, so that oracles for topics without compaction do not see it.
-//! Oracles decide which value of a key is the newest.
+//! A topic of keyed records that is compacted while it is written, followed and read completely:
+//! few keys, small segments, tombstones. It is a separate topic, so that oracles for topics without
+//! compaction do not see it. Oracles decide which value of a key is the newest.
 
 use std::time::Duration;
 
@@ -261,8 +261,8 @@ async fn reread(context: RunContext, runtime: Runtime) {
     }
 }
 
-/// Reads everything up to the end of the log at the time of the last fetch, so that the read includes every record
-/// that replaced a removed one.
+/// Reads everything up to the end of the log at the time of the last fetch, so that the read
+/// includes every record that replaced a removed one.
 pub(crate) async fn read_back(context: &RunContext, client: &Client) -> Result<(), ClientError> {
     let asked = context.judge.tick();
     let options = FetchOptions {
@@ -282,7 +282,8 @@ pub(crate) async fn read_back(context: &RunContext, client: &Client) -> Result<(
 
         let mut end = fetched.high_watermark.offset();
         if position >= end && context.cluster.plan().nodes > 1 {
-            // a new leader may not know its predecessor's high watermark yet; ListOffsets waits for it (KIP-207)
+            // a new leader may not know its predecessor's high watermark yet; ListOffsets waits for
+            // it (KIP-207)
             let latest = OffsetSpec::Latest;
             end = client
                 .list_offsets(&topic, partition, latest, Isolation::ReadUncommitted)

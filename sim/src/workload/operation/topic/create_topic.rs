@@ -1,5 +1,5 @@
-//! An administrator who creates unused topics, so that the metadata grows during the run. A created topic must
-//! stay. These topics have numbers after those of the plan.
+//! An administrator who creates unused topics, so that the metadata grows during the run. A created
+//! topic must stay. These topics have numbers after those of the plan.
 
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
-//! A client that deletes compacted topics at the moment when the cleaner works on one of them. It slows down one operation
-//! on the cleaner's output, and waits for it. So one topic is deleted in the middle of a cleaning, and the others after the
-//! cleaner has measured them. Then all are created again, and read.
+//! A client that deletes compacted topics at the moment when the cleaner works on one of them. It
+//! slows down one operation on the cleaner's output, and waits for it. So one topic is deleted in
+//! the middle of a cleaning, and the others after the cleaner has measured them. Then all are
+//! created again, and read.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -123,7 +124,8 @@ async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(),
     Ok(())
 }
 
-/// Writes to the topics until a cleaner is in the slow operation on one of them. Returns whether that happened in time.
+/// Writes to the topics until a cleaner is in the slow operation on one of them. Returns whether
+/// that happened in time.
 async fn until_cleaning(
     context: &RunContext,
     args: &Args,

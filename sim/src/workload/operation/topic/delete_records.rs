@@ -1,5 +1,5 @@
-//! An administrator who deletes records of a partition in use: some below the high watermark, all below it, or
-//! beyond it, which must be rejected.
+//! An administrator who deletes records of a partition in use: some below the high watermark, all
+//! below it, or beyond it, which must be rejected.
 
 use std::time::Duration;
 

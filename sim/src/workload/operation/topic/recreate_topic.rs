@@ -1,6 +1,6 @@
-//! A client that creates a topic, writes to it, deletes it and creates it again with the same name, several times.
-//! All requests use topic ids, and one producer id starts with sequence 0 in each topic, so that state of a deleted
-//! topic would show. These topics have numbers after all others.
+//! A client that creates a topic, writes to it, deletes it and creates it again with the same name,
+//! several times. All requests use topic ids, and one producer id starts with sequence 0 in each
+//! topic, so that state of a deleted topic would show. These topics have numbers after all others.
 
 use std::time::Duration;
 
@@ -179,7 +179,8 @@ impl Reborn {
         let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
         if self.is_compacted {
             let often = [
-                // with `delete`, records can be deleted by request; retention by time would meet jumps of the clock
+                // with `delete`, records can be deleted by request; retention by time would meet
+                // jumps of the clock
                 ("cleanup.policy", "compact,delete"),
                 ("retention.ms", "-1"),
                 ("internal.segment.bytes", "300"),

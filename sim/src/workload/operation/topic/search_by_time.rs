@@ -1,5 +1,6 @@
-//! A client that searches a partition by time: for the timestamps of records that it has just read, for slightly
-//! later times, and for the newest record. So it knows the expected results, even if producers' clocks were wrong.
+//! A client that searches a partition by time: for the timestamps of records that it has just read,
+//! for slightly later times, and for the newest record. So it knows the expected results, even if
+//! producers' clocks were wrong.
 
 use std::time::Duration;
 

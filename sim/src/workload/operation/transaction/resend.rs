@@ -1,6 +1,6 @@
-//! An idempotent producer that sends its last batch again after a long time. Meanwhile a second producer has replaced the
-//! record, compaction has removed it, and another replica may lead. The answer must still be the first offset.
-//! `draw/transactions.rs` draws it.
+//! An idempotent producer that sends its last batch again after a long time. Meanwhile a second
+//! producer has replaced the record, compaction has removed it, and another replica may lead. The
+//! answer must still be the first offset. `draw/transactions.rs` draws it.
 
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 

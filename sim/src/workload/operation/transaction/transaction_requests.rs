@@ -1,7 +1,8 @@
-//! A transactional producer that writes its requests itself, to do what `milena-client` avoids. With version 1 it keeps
-//! its epoch from one transaction to the next, as librdkafka does. With version 2 the EndTxn, the markers and a batch of
-//! one transaction arrive late, on other connections, in the middle of the next one (KAFKA-17754, KIP-1228).
-//! `draw/transactions.rs` draws it.
+//! A transactional producer that writes its requests itself, to do what `milena-client` avoids.
+//! With version 1 it keeps its epoch from one transaction to the next, as librdkafka does. With
+//! version 2 the EndTxn, the markers and a batch of one transaction arrive late, on other
+//! connections, in the middle of the next one (KAFKA-17754, KIP-1228). `draw/transactions.rs` draws
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -165,7 +166,8 @@ impl Producer {
         added.await.map(drop)
     }
 
-    /// Commits or aborts. Returns the request, and under version 2 the sender of the next transaction.
+    /// Commits or aborts. Returns the request, and under version 2 the sender of the next
+    /// transaction.
     async fn end(&mut self, sender: &Sender, transaction: u64) -> Option<(EndTxnRequest, Sender)> {
         let request = EndTxnRequest {
             transactional_id: self.id.clone(),
@@ -199,7 +201,8 @@ impl Producer {
         ))
     }
 
-    /// Sends what the network may have kept of the last transaction. The oracles see if it changes anything.
+    /// Sends what the network may have kept of the last transaction. The oracles see if it changes
+    /// anything.
     async fn arrive_late(
         &self,
         Ended {
@@ -257,7 +260,8 @@ impl Producer {
         self.late_batch(sender, sequences).await
     }
 
-    /// Sends a batch after the end of its transaction. For the oracles, it belongs to one that is never committed.
+    /// Sends a batch after the end of its transaction. For the oracles, it belongs to one that is
+    /// never committed.
     async fn late_batch(&self, sender: &Sender, sequences: &Sequences) -> Option<()> {
         let late = &self.late;
         let tp = self.late.some_partitions()[0];

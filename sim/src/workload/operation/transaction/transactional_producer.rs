@@ -12,7 +12,8 @@ use crate::workload::RunContext;
 use crate::workload::operation::Operation;
 use crate::workload::transaction::application::{Application, config};
 
-/// How long a process is frozen or cut off: longer than its session in the group, and than some transactions may take.
+/// How long a process is frozen or cut off: longer than its session in the group, and than some
+/// transactions may take.
 const AWAY: Duration = Duration::from_secs(2);
 
 /// The operation.

@@ -1,5 +1,6 @@
-//! Creates the topics for transactions, keeps the cleaner busy on them and on the topics of coordinators, and reads them
-//! with `read_committed`. `stuck=1` adds a check at the end of the run. `draw/transactions.rs` draws it.
+//! Creates the topics for transactions, keeps the cleaner busy on them and on the topics of
+//! coordinators, and reads them with `read_committed`. `stuck=1` adds a check at the end of the
+//! run. `draw/transactions.rs` draws it.
 
 use milena_client::{ConfigChange, Configured, Isolation, OffsetSpec};
 use milena_runtime::Lane;
@@ -76,7 +77,8 @@ pub(crate) const OPERATION: Operation = Operation {
     },
 };
 
-/// Follows the end of a partition, and sometimes reads from an earlier offset, which may be inside a transaction.
+/// Follows the end of a partition, and sometimes reads from an earlier offset, which may be inside
+/// a transaction.
 async fn follow(actor: Actor, tp: PlanPartition) {
     let topic = tp.topic();
     let mut position = Offset::ZERO;

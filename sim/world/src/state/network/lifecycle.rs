@@ -1,6 +1,7 @@
-//! What kernels do with connections when processes end, machines lose power and come back, and links are repaired.
-//! The kernel of a killed process sends FIN, or RST if data was unread. A machine without power sends nothing, and
-//! after its restart it resets connections that it does not know.
+//! What kernels do with connections when processes end, machines lose power and come back, and
+//! links are repaired. The kernel of a killed process sends FIN, or RST if data was unread. A
+//! machine without power sends nothing, and after its restart it resets connections that it does
+//! not know.
 
 use std::task::Waker;
 
@@ -46,7 +47,8 @@ impl State {
         }
     }
 
-    /// The process dropped `side` or died. Its kernel closes the connection, with RST if data was unread.
+    /// The process dropped `side` or died. Its kernel closes the connection, with RST if data was
+    /// unread.
     pub(crate) fn close_end(&mut self, id: u64, side: usize) -> Vec<Waker> {
         let Some(conn) = self
             .net
@@ -119,8 +121,8 @@ impl State {
         }
     }
 
-    /// Delays one of the connections between `from` and `to`: what `from` sends on it, or has sent already, arrives
-    /// at `until_ns` or later. `which` selects the connection.
+    /// Delays one of the connections between `from` and `to`: what `from` sends on it, or has sent
+    /// already, arrives at `until_ns` or later. `which` selects the connection.
     pub(crate) fn network_holds(
         &mut self,
         from: usize,
@@ -208,7 +210,8 @@ impl State {
         woken
     }
 
-    /// The machine of `node` has power again and knows no connection: it resets what its peers still send.
+    /// The machine of `node` has power again and knows no connection: it resets what its peers
+    /// still send.
     pub(crate) fn network_powers_on(&mut self, node: usize) {
         for (id, side) in self.ends_on(node) {
             let conn = &self.net.conns[&id];

@@ -1,5 +1,5 @@
-//! One direction between two nodes: how long a segment takes and whether it arrives. TCP hides loss, so loss is a
-//! delay, and a blocked link delays everything until it is repaired.
+//! One direction between two nodes: how long a segment takes and whether it arrives. TCP hides
+//! loss, so loss is a delay, and a blocked link delays everything until it is repaired.
 
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ const LOSSES_MAX: u32 = 6;
 pub struct Link {
     /// Nothing passes. Senders retransmit, and give up after a long time.
     pub blocked: bool,
-    /// The latency of a segment in nanoseconds, least and most. It is drawn for each segment, so connections may
-    /// overtake each other, but each keeps its own order.
+    /// The latency of a segment in nanoseconds, least and most. It is drawn for each segment, so
+    /// connections may overtake each other, but each keeps its own order.
     pub latency_ns: (u64, u64),
     /// How often a segment is lost and retransmitted.
     pub loss: Ratio,

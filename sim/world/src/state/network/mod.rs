@@ -1,6 +1,6 @@
-//! The state of the network and of the nodes' kernels. `link.rs` decides when segments arrive, `connection.rs` holds
-//! what is under way, and `lifecycle.rs` says what kernels do when a process or machine dies. The order of data is
-//! kept within a connection only.
+//! The state of the network and of the nodes' kernels. `link.rs` decides when segments arrive,
+//! `connection.rs` holds what is under way, and `lifecycle.rs` says what kernels do when a process
+//! or machine dies. The order of data is kept within a connection only.
 
 pub(crate) mod connection;
 mod lifecycle;

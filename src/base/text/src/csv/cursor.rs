@@ -1,4 +1,5 @@
-//! Splits bytes into lines and rows before it decodes them, so that positions stay exact in every encoding.
+//! Splits bytes into lines and rows before it decodes them, so that positions stay exact in every
+//! encoding.
 
 use std::ops::Range;
 
@@ -68,7 +69,8 @@ pub(super) struct Quoted {
 }
 
 impl<'a, C: Charset> Cursor<'a, C> {
-    /// Starts before `bytes`. `is_final` says that no more will come, so that their end also ends a line.
+    /// Starts before `bytes`. `is_final` says that no more will come, so that their end also ends a
+    /// line.
     pub fn new(bytes: &'a [u8], charset: C, is_final: bool) -> Cursor<'a, C> {
         Cursor {
             bytes,
@@ -113,7 +115,8 @@ impl<'a, C: Charset> Cursor<'a, C> {
 
     /// The fields of the next row. `trims` removes the white space around those without quotes.
     ///
-    /// After [`Stop::Bad`], the cursor is at the end of the row, or at the next line if the quotes are wrong.
+    /// After [`Stop::Bad`], the cursor is at the end of the row, or at the next line if the quotes
+    /// are wrong.
     pub fn row(
         &mut self,
         separator: u8,

@@ -1,4 +1,5 @@
-//! Splits a whole text into rows, and refuses nothing: what follows a closing quote is a part of the field.
+//! Splits a whole text into rows, and refuses nothing: what follows a closing quote is a part of
+//! the field.
 
 use std::iter;
 

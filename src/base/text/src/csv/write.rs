@@ -1,6 +1,7 @@
 //! Writes fields: when they need quotes, and when a spreadsheet would run them as formulas.
 
-/// The starts that [`escape_formula`] marks. The apostrophe is among them, so that the mark can be removed again.
+/// The starts that [`escape_formula`] marks. The apostrophe is among them, so that the mark can be
+/// removed again.
 const ESCAPED_STARTS: [char; 7] = ['=', '+', '-', '@', '\t', '\r', '\''];
 
 /// Appends a field, in quotes if it needs them.
@@ -12,13 +13,14 @@ pub fn push_field(text: &str, needs_quotes: bool, out: &mut String) {
     }
 }
 
-/// Whether a field has a quote, a line break or a usual separator. A spreadsheet may expect another one than the
-/// writer uses, so each of them needs quotes.
+/// Whether a field has a quote, a line break or a usual separator. A spreadsheet may expect another
+/// one than the writer uses, so each of them needs quotes.
 pub fn has_any_separator(text: &str) -> bool {
     text.contains([',', ';', '\t', '"', '\n', '\r'])
 }
 
-/// Whether Apache Commons CSV puts a field that is not null in quotes. `is_first` says that it starts its row.
+/// Whether Apache Commons CSV puts a field that is not null in quotes. `is_first` says that it
+/// starts its row.
 pub fn commons_csv_quotes(text: &str, separator: char, is_first: bool) -> bool {
     let Some(first) = text.chars().next() else {
         return is_first;
@@ -38,8 +40,9 @@ pub fn is_formula(text: &str) -> bool {
             .starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
 }
 
-/// Puts an apostrophe before a formula, for files that programs read again. It marks fewer texts than
-/// [`is_formula`] finds, and that must stay so: [`unescape_formula`] reads files that were written earlier.
+/// Puts an apostrophe before a formula, for files that programs read again. It marks fewer texts
+/// than [`is_formula`] finds, and that must stay so: [`unescape_formula`] reads files that were
+/// written earlier.
 pub fn escape_formula(text: &str) -> String {
     if text.starts_with(ESCAPED_STARTS) {
         format!("'{text}")

@@ -18,7 +18,8 @@ const FIRST_GREGORIAN_DAY: i64 = -141_427;
 pub enum Calendar {
     /// Gregorian at all times, as in ISO 8601, `java.time` and Postgres.
     Iso,
-    /// Julian before 15 October 1582 and Gregorian from then on, as in `java.util.GregorianCalendar`.
+    /// Julian before 15 October 1582 and Gregorian from then on, as in
+    /// `java.util.GregorianCalendar`.
     JulianGregorian,
 }
 

@@ -66,7 +66,8 @@ pub fn push_time(out: &mut String, micros: i64, places: usize) {
     });
 }
 
-/// Appends `number`, which is not negative, with at least `width` digits. It is much faster than `write!`.
+/// Appends `number`, which is not negative, with at least `width` digits. It is much faster than
+/// `write!`.
 pub fn push_digits(out: &mut String, mut number: i64, width: usize) {
     let mut digits = [b'0'; 20];
     let mut start = digits.len();
@@ -143,7 +144,8 @@ pub fn parse_offset(text: &str) -> Option<i64> {
     (minutes < 60 && seconds < 60).then_some(sign * 1000 * (hours * 3600 + minutes * 60 + seconds))
 }
 
-/// The milliseconds since 1970 of a text such as `2026-03`, `2026-03-31 09:30` or `2026-03-31T09:30:15.250+02:00`.
+/// The milliseconds since 1970 of a text such as `2026-03`, `2026-03-31 09:30` or
+/// `2026-03-31T09:30:15.250+02:00`.
 ///
 /// Missing parts are the first of their kind; the zone is UTC unless the text has an offset.
 pub fn parse_timestamp(text: &str) -> Option<i64> {

@@ -1,5 +1,5 @@
-//! What the patterns of Java's `SimpleDateFormat` and `DateTimeFormatter` have in common, for the English of the
-//! United States: quoting, names, and the meaning of most letters.
+//! What the patterns of Java's `SimpleDateFormat` and `DateTimeFormatter` have in common, for the
+//! English of the United States: quoting, names, and the meaning of most letters.
 
 use super::calendar::{Calendar, DAY_MS, weekday};
 

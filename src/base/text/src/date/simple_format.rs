@@ -1,5 +1,5 @@
-//! The patterns of Java's `SimpleDateFormat`, in UTC and English. Like Java, it uses the Julian calendar before
-//! 15 October 1582, and parses leniently: 32 January is 1 February.
+//! The patterns of Java's `SimpleDateFormat`, in UTC and English. Like Java, it uses the Julian
+//! calendar before 15 October 1582, and parses leniently: 32 January is 1 February.
 
 use std::fmt::Write;
 
@@ -7,7 +7,8 @@ use super::calendar::{Calendar, DAY_MS, weekday};
 use super::letters::{MONTHS, Token, WEEKDAYS, field, take_prefix, tokens, year_of_era};
 
 const CALENDAR: Calendar = Calendar::JulianGregorian;
-/// Names that stand for one offset in Java, with the offset in hours. A name comes before its own prefixes.
+/// Names that stand for one offset in Java, with the offset in hours. A name comes before its own
+/// prefixes.
 const ZONES: [(&str, i64); 12] = [
     ("UTC", 0),
     ("GMT", 0),

@@ -2,16 +2,16 @@
 
 use std::fmt::{self, Write};
 
-/// Which characters are escaped, besides the quote and the backslash. Records and schemas are compared by their
-/// bytes, so each writer must keep its choice.
+/// Which characters are escaped, besides the quote and the backslash. Records and schemas are
+/// compared by their bytes, so each writer must keep its choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Escapes {
     /// Those below U+0020, as Jackson writes to a string.
     Required,
     /// Also those outside the basic plane, as Jackson writes to bytes.
     Surrogates,
-    /// All control characters, so that a terminal can show the text. Only `\n`, `\r` and `\t` have a short form,
-    /// and hexadecimal digits are in lower case.
+    /// All control characters, so that a terminal can show the text. Only `\n`, `\r` and `\t` have
+    /// a short form, and hexadecimal digits are in lower case.
     Controls,
 }
 

@@ -1,4 +1,5 @@
-//! JSON that keeps the order of keys and the digits of numbers, and is read and written as Java's Jackson does it.
+//! JSON that keeps the order of keys and the digits of numbers, and is read and written as Java's
+//! Jackson does it.
 //!
 //! ```
 //! use milena_text::json::{Json, Syntax};
@@ -8,9 +9,9 @@
 //! # Ok::<(), milena_text::json::Error>(())
 //! ```
 //!
-//! Use `serde_json` wherever that does not matter. It cannot serve for schemas and records: it keeps order and
-//! digits only with features that would change it for every crate of a program, and it refuses the comments,
-//! leading zeros and lone surrogates that Avro and Connect accept.
+//! Use `serde_json` wherever that does not matter. It cannot serve for schemas and records: it
+//! keeps order and digits only with features that would change it for every crate of a program, and
+//! it refuses the comments, leading zeros and lone surrogates that Avro and Connect accept.
 //!
 //! A [`Reader`] passes over a text once and borrows from it. [`Json`] is the tree that it builds.
 

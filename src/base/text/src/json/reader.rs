@@ -15,15 +15,15 @@ pub enum Syntax {
     Comments,
     /// Also leading zeros, as in Kafka's `JsonConverter`. Half of a surrogate pair becomes U+FFFD.
     Lenient,
-    /// For callers that skip most of a record. A number is any run of digits, signs, points and exponents that
-    /// starts like one. A string is checked only if it is read and has an escape.
+    /// For callers that skip most of a record. A number is any run of digits, signs, points and
+    /// exponents that starts like one. A string is checked only if it is read and has an escape.
     Unchecked,
 }
 
 /// A position in one JSON text. After an error it is unusable.
 ///
-/// The caller [`peek`](Reader::peek)s at each value, and reads or skips it. Whether a string without escapes is
-/// UTF-8 is left to the caller.
+/// The caller [`peek`](Reader::peek)s at each value, and reads or skips it. Whether a string
+/// without escapes is UTF-8 is left to the caller.
 #[derive(Clone, Debug)]
 pub struct Reader<'a> {
     bytes: &'a [u8],
@@ -43,7 +43,8 @@ pub(super) enum Content {
 }
 
 impl<'a> Reader<'a> {
-    /// Starts before the first value. It refuses more than `depth_max` levels of arrays and objects.
+    /// Starts before the first value. It refuses more than `depth_max` levels of arrays and
+    /// objects.
     #[inline]
     pub fn new(bytes: &'a [u8], syntax: Syntax, depth_max: usize) -> Reader<'a> {
         Reader {
@@ -328,7 +329,8 @@ impl<'a> Reader<'a> {
         count > 0
     }
 
-    /// Refuses `01`, and the `1` of `1x`, which a caller that ignores the rest of the text would take for a value.
+    /// Refuses `01`, and the `1` of `1x`, which a caller that ignores the rest of the text would
+    /// take for a value.
     fn is_whole_word(&self, word: &[u8]) -> bool {
         let has_leading_zero = matches!(
             word,

@@ -133,7 +133,8 @@ fn pull(reader: &mut Reader<'_>) -> Option<Value> {
             Some(Value::Object(members))
         }
         _ => {
-            // The reader must have checked the word. Only its size may still be too much for `serde_json`.
+            // The reader must have checked the word. Only its size may still be too much for
+            // `serde_json`.
             let word = serde_json::from_slice(reader.word().ok()?);
             word.inspect_err(|error| assert!(error.to_string().contains("out of range"), "{error}"))
                 .ok()

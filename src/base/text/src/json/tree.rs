@@ -153,7 +153,8 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// An object. A key that occurs again keeps its first place and gets its last value, as in a text.
+    /// An object. A key that occurs again keeps its first place and gets its last value, as in a
+    /// text.
     pub fn object(members: Vec<Member<'a>>) -> Json<'a> {
         let mut distinct = DistinctMembers::default();
         for (key, value) in members {
@@ -293,7 +294,8 @@ fn read_value<'a>(reader: &mut Reader<'a>, text: &'a str) -> Result<Json<'a>, Er
 #[derive(Default)]
 struct DistinctMembers<'a> {
     members: Vec<Member<'a>>,
-    /// One bit for the length and last byte of each key. Most keys find theirs unset, and need no search.
+    /// One bit for the length and last byte of each key. Most keys find theirs unset, and need no
+    /// search.
     seen: u64,
     /// The positions of those after the first [`FEW_MEMBERS`].
     later_positions: BTreeMap<Cow<'a, str>, usize>,

@@ -1,7 +1,8 @@
 //! Searches with the lazy DFA of `regex-automata`, for patterns that need no backtracking.
 //!
-//! One search takes linear time, but it may read far past the match that it reports, so finding all matches can take
-//! quadratic time. The library does not say how much it has read. So this file feeds it the bytes, and counts them.
+//! One search takes linear time, but it may read far past the match that it reports, so finding all
+//! matches can take quadratic time. The library does not say how much it has read. So this file
+//! feeds it the bytes, and counts them.
 
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -19,7 +20,8 @@ use super::tree::{LINE_TERMINATORS, Tree};
 
 /// A larger pattern goes to the backtracker, which does not write out repetitions.
 const NFA_BYTES_MAX: usize = 1 << 20;
-/// For the states that a DFA has built. When they outgrow this, it drops them and builds them again.
+/// For the states that a DFA has built. When they outgrow this, it drops them and builds them
+/// again.
 const CACHE_BYTES: usize = 2 << 20;
 const STEPS_PER_SCAN: usize = 16;
 
@@ -52,8 +54,8 @@ impl Automaton {
         self.forward.dfa.get_nfa().memory_usage()
     }
 
-    /// Whether the anchors of the pattern mean in `text` what they mean in Java. A DFA looks one byte ahead and
-    /// behind, knows only `\n` as the end of a line, and only ASCII as words.
+    /// Whether the anchors of the pattern mean in `text` what they mean in Java. A DFA looks one
+    /// byte ahead and behind, knows only `\n` as the end of a line, and only ASCII as words.
     pub fn is_exact_for(tree: &Tree, text: &str) -> bool {
         let features = &tree.features;
         if (features.has_last_line_end || features.has_line_anchor)
@@ -155,7 +157,8 @@ struct Dfa {
 
 impl Dfa {
     fn new(tree: &Tree, extent: Extent, nfa: thompson::Config) -> Option<Dfa> {
-        // Forwards, the branch that Java prefers decides where a match ends. Backwards, the earliest start wins.
+        // Forwards, the branch that Java prefers decides where a match ends. Backwards, the
+        // earliest start wins.
         let kind = if nfa.get_reverse() {
             MatchKind::All
         } else {

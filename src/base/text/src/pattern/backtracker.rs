@@ -1,7 +1,7 @@
 //! Searches with `fancy-regex`, for what an automaton cannot do.
 //!
-//! The library stops at a number of backtracks that is fixed when it compiles, and does not say how many it has
-//! needed. So a search tries growing limits, and pays for each one that it tries.
+//! The library stops at a number of backtracks that is fixed when it compiles, and does not say how
+//! many it has needed. So a search tries growing limits, and pays for each one that it tries.
 
 use std::sync::OnceLock;
 
@@ -54,7 +54,8 @@ impl Backtracker {
     ) -> Result<Option<Match<'a>>, GaveUp> {
         let text = input.haystack();
 
-        // Every loop backtracks once for each round, so between two backtracks the pattern is passed at most once.
+        // Every loop backtracks once for each round, so between two backtracks the pattern is
+        // passed at most once.
         let mut steps_per_backtrack = 8 + tree.size / 8;
         if tree.features.has_long_reads {
             steps_per_backtrack += text.len() / 256;

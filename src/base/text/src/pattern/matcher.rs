@@ -11,7 +11,8 @@ use super::{Compiled, TooMuchWork};
 /// How much of a pattern an error shows.
 const SHOWN_CHARACTERS: usize = 60;
 
-/// Finds the matches of a pattern one after the other, as Java's `Matcher` does. All its calls share one limit.
+/// Finds the matches of a pattern one after the other, as Java's `Matcher` does. All its calls
+/// share one limit.
 pub struct Matcher<'a> {
     compiled: &'a Compiled,
     /// `None` if this text needs the backtracker.
@@ -99,7 +100,8 @@ impl<'a> Matcher<'a> {
             return Ok(None);
         };
 
-        // After an empty match Java skips one character. After any other, the next match may be empty and adjacent.
+        // After an empty match Java skips one character. After any other, the next match may be
+        // empty and adjacent.
         let end = found.range().end;
         self.previous_end = end;
         self.from = if found.range().is_empty() {

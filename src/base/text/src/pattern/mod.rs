@@ -9,9 +9,10 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! `parse` reads Java's syntax into a tree, and `print` writes the tree for one of two engines. The `automaton`
-//! searches in linear time. The `backtracker` takes what an automaton cannot do, such as look-around and back
-//! references. Both count their work in *steps*; a step is about the time that the automaton needs for one byte.
+//! `parse` reads Java's syntax into a tree, and `print` writes the tree for one of two engines. The
+//! `automaton` searches in linear time. The `backtracker` takes what an automaton cannot do, such
+//! as look-around and back references. Both count their work in *steps*; a step is about the time
+//! that the automaton needs for one byte.
 //!
 //! [`Re2`] is for the few patterns that have the syntax of RE2 in Kafka.
 
@@ -45,7 +46,8 @@ use tree::Tree;
 /// The longest pattern.
 pub const PATTERN_BYTES_MAX: usize = 64 << 10;
 
-/// The steps that a call on a [`Pattern`] may take, besides [`STEPS_PER_BYTE`] for each byte of its text.
+/// The steps that a call on a [`Pattern`] may take, besides [`STEPS_PER_BYTE`] for each byte of its
+/// text.
 const STEPS_MAX: usize = 1 << 24;
 const STEPS_PER_BYTE: usize = 16;
 
@@ -66,7 +68,8 @@ pub enum PatternError {
     TooLarge,
 }
 
-/// A match that was given up. Nobody knows whether the text matches, so callers must not treat it as either.
+/// A match that was given up. Nobody knows whether the text matches, so callers must not treat it
+/// as either.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the regular expression '{pattern}' needs too much work for a text of {text_bytes} bytes")]
 pub struct TooMuchWork {
@@ -140,7 +143,8 @@ impl Pattern {
         self.0.tree.group_count
     }
 
-    /// An estimate of the steps that compiling it takes, for callers that compile patterns from their input.
+    /// An estimate of the steps that compiling it takes, for callers that compile patterns from
+    /// their input.
     pub fn steps_to_compile(&self) -> usize {
         let automaton_bytes = self.0.automaton.as_ref().map_or(0, Automaton::memory);
         (16 << 10) + 8 * automaton_bytes + 256 * self.0.tree.range_count
@@ -210,7 +214,8 @@ impl Pattern {
         Matcher::new(&self.0, text).limited_to(STEPS_MAX + STEPS_PER_BYTE * text.len())
     }
 
-    /// Reads a replacement, in which `$1` and `${name}` stand for groups and a backslash escapes a character.
+    /// Reads a replacement, in which `$1` and `${name}` stand for groups and a backslash escapes a
+    /// character.
     ///
     /// # Errors
     /// If a `$` names no group of this pattern, or a backslash is last.
@@ -218,7 +223,8 @@ impl Pattern {
         Replacement::parse(text, &self.0.tree, UnknownGroup::Refuse)
     }
 
-    /// The same, but `$4` is plain text if the pattern has fewer groups, as in Kafka's rules for principals.
+    /// The same, but `$4` is plain text if the pattern has fewer groups, as in Kafka's rules for
+    /// principals.
     ///
     /// # Errors
     /// As [`Pattern::replacement`].

@@ -1,7 +1,8 @@
 //! Reads Java's syntax, by recursive descent.
 //!
-//! It also takes some spellings of RE2 and Rust that Java refuses: `(?P<name>…)`, `_` in a name, `\u{…}`,
-//! `\p{Greek}` and `a**`. And `[[:alpha:]]` is the POSIX class, where Java reads five single characters.
+//! It also takes some spellings of RE2 and Rust that Java refuses: `(?P<name>…)`, `_` in a name,
+//! `\u{…}`, `\p{Greek}` and `a**`. And `[[:alpha:]]` is the POSIX class, where Java reads five
+//! single characters.
 
 use std::collections::BTreeMap;
 
@@ -104,7 +105,8 @@ impl Parser<'_> {
         Ok(Node::Sequence(parts))
     }
 
-    /// `None` for what matches nothing and cannot be repeated, such as a group that only sets flags.
+    /// `None` for what matches nothing and cannot be repeated, such as a group that only sets
+    /// flags.
     fn atom(&mut self) -> Result<Option<Node>> {
         // Java lets a count repeat the empty text, so `a{2}{3}` means `a{2}`.
         if self.peek() == Some('{') {

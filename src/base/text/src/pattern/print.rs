@@ -1,5 +1,5 @@
-//! Writes a tree in the syntax of an engine. Classes are written out, so nothing depends on the engine's own idea
-//! of `\w`, `.` or case.
+//! Writes a tree in the syntax of an engine. Classes are written out, so nothing depends on the
+//! engine's own idea of `\w`, `.` or case.
 
 use regex_syntax::hir::ClassUnicode;
 
@@ -7,8 +7,8 @@ use super::tree::{Anchor, GroupKind, Lines, Node, Tree};
 
 /// Always holds, at the price of one backtrack.
 ///
-/// Backtracks are all that `fancy-regex` counts. Without this in every loop, `(?=\S*@)` would read to the end of the
-/// text from each position, and count as little as a comparison of one character.
+/// Backtracks are all that `fancy-regex` counts. Without this in every loop, `(?=\S*@)` would read
+/// to the end of the text from each position, and count as little as a comparison of one character.
 const COUNT_ONE_BACKTRACK: &str = "(?!(*FAIL))";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -94,7 +94,8 @@ impl Printer {
     }
 
     fn group(&mut self, kind: GroupKind, body: &Node, counts_loops: bool) {
-        // A look-behind has to stay simple for the engine to run it backwards. Each backtrack pays for its length.
+        // A look-behind has to stay simple for the engine to run it backwards. Each backtrack pays
+        // for its length.
         let (opening, counts_loops) = match kind {
             GroupKind::Plain => ("(?:", counts_loops),
             GroupKind::Capturing => ("(", counts_loops),

@@ -1,5 +1,6 @@
-//! Patterns in the syntax of RE2, which Kafka uses where a broker matches for a client. They have `\Q…\E`, but no
-//! look-around and no back references, so a match costs at most the size of the automaton times that of the text.
+//! Patterns in the syntax of RE2, which Kafka uses where a broker matches for a client. They have
+//! `\Q…\E`, but no look-around and no back references, so a match costs at most the size of the
+//! automaton times that of the text.
 
 use regex_automata::meta;
 use regex_automata::util::syntax;
@@ -67,7 +68,8 @@ impl Re2 {
     }
 
     fn compile(source: &str, syntax: syntax::Config, bytes_max: usize) -> Result<Re2, Re2Error> {
-        // RE2 has neither flag. With them, Unicode classes could be case-folded, which no limit covers.
+        // RE2 has neither flag. With them, Unicode classes could be case-folded, which no limit
+        // covers.
         if flags(source).any(|flag| matches!(flag, 'u' | 'x')) {
             return Err(Re2Error::Invalid(
                 "the flags u and x are not supported".to_owned(),
@@ -117,7 +119,8 @@ fn flags(source: &str) -> impl Iterator<Item = char> {
     })
 }
 
-/// Rewrites what RE2 has and `regex-automata` lacks without Unicode: `\pL`, and the hyphen in `[\w-.]`.
+/// Rewrites what RE2 has and `regex-automata` lacks without Unicode: `\pL`, and the hyphen in
+/// `[\w-.]`.
 fn translated(mut rest: &str) -> String {
     let mut result = String::new();
     while let Some((before, after)) = rest.split_once('\\')

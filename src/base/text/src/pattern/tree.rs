@@ -23,7 +23,8 @@ pub struct Tree {
 pub struct Features {
     /// Look-around, an atomic group, a back reference or `\G`.
     pub needs_backtracking: bool,
-    /// A back reference or a look-behind without a maximum length: either may read the whole text in one go.
+    /// A back reference or a look-behind without a maximum length: either may read the whole text
+    /// in one go.
     pub has_long_reads: bool,
     pub has_unicode_back_reference: bool,
     pub has_last_line_end: bool,

@@ -1,5 +1,5 @@
-//! `milena cluster`: the state and the voters of the controllers' quorum, and the settings and contents of
-//! brokers.
+//! `milena cluster`: the state and the voters of the controllers' quorum, and the settings and
+//! contents of brokers.
 
 use std::time::Duration;
 
@@ -29,7 +29,8 @@ use crate::{Problem, output};
 
 /// The controllers' listener name if no voter has one.
 const LISTENER: &str = "CONTROLLER";
-/// Two replicas that fetched within this many milliseconds of each other count as running at the same time.
+/// Two replicas that fetched within this many milliseconds of each other count as running at the
+/// same time.
 const AT_ONCE_MS: i64 = 5_000;
 /// The timeout for the state of the quorum.
 const STATUS_MAX: Duration = Duration::from_secs(5);
@@ -336,7 +337,8 @@ fn show(quorum: &Quorum, as_json: bool) {
     );
 }
 
-/// The time since the last fetch of a replica, by the leader's clock. It shows first which replica is down.
+/// The time since the last fetch of a replica, by the leader's clock. It shows first which replica
+/// is down.
 fn heard(now: i64, at: i64) -> String {
     match (now - at).max(0) / 1_000 {
         _ if at < 0 => "never".to_owned(),
@@ -442,8 +444,8 @@ async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Resu
     Ok(())
 }
 
-/// Unregisters the node as broker and as controller. A registered controller limits the features of the
-/// cluster, even if it no longer runs (KIP-1312).
+/// Unregisters the node as broker and as controller. A registered controller limits the features of
+/// the cluster, even if it no longer runs (KIP-1312).
 async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(), Problem> {
     let cluster = bootstrap
         .client(runtime)
@@ -467,7 +469,8 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
         ));
     }
 
-    // remove the cordon that draining has set, or the next broker with this id would get no partitions
+    // remove the cordon that draining has set, or the next broker with this id would get no
+    // partitions
     if let Err(problem) = moves::lift_cordon(&bootstrap.client(runtime).await?, id).await {
         // brokers of Apache Kafka cannot change the settings of other brokers
         output::problem(format_args!(

@@ -41,8 +41,8 @@ pub struct Consume {
     /// Read only this partition
     #[arg(long, short = 'p')]
     partition: Option<i32>,
-    /// Share the partitions with the other consumers of this group, and commit what was printed. --from counts
-    /// only where the group has not committed an offset yet
+    /// Share the partitions with the other consumers of this group, and commit what was printed.
+    /// --from counts only where the group has not committed an offset yet
     #[arg(long, short = 'g', conflicts_with = "partition")]
     group: Option<String>,
     /// How the group assigns partitions
@@ -133,8 +133,8 @@ struct Source {
 }
 
 impl Source {
-    /// Retention may move the beginning before the first fetch. Later, deleted records are an error, since the output
-    /// would have a gap.
+    /// Retention may move the beginning before the first fetch. Later, deleted records are an
+    /// error, since the output would have a gap.
     async fn next(&mut self, options: &FetchOptions) -> Result<Fetched, ClientError> {
         loop {
             match self.reader.next(options).await {
@@ -389,7 +389,8 @@ impl<'a> Printer<'a> {
     }
 }
 
-/// Inserts the decoded parts as text, because a `Value` would round their decimals and sort their fields.
+/// Inserts the decoded parts as text, because a `Value` would round their decimals and sort their
+/// fields.
 fn with_decoded(mut record: Value, key: Option<Decoded>, value: Option<Decoded>) -> String {
     let mut more = String::new();
     for (name, decoded) in [("key", key), ("value", value)] {

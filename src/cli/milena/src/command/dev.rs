@@ -1,5 +1,6 @@
-//! `milena dev`: a cluster of several nodes in one process, for trying one out. It uses real files and
-//! connections, but a crash stops all nodes. In production, each node needs its own process and machine.
+//! `milena dev`: a cluster of several nodes in one process, for trying one out. It uses real files
+//! and connections, but a crash stops all nodes. In production, each node needs its own process and
+//! machine.
 
 use clap::Args;
 use milena_config::{Endpoint, Origin, ServerConfig, Setting, parse_set};
@@ -244,8 +245,8 @@ impl Dev {
         Ok(config)
     }
 
-    /// Formats the directories at the first start. Later starts must use the same number of nodes and the
-    /// same ports, because the controllers have stored them.
+    /// Formats the directories at the first start. Later starts must use the same number of nodes
+    /// and the same ports, because the controllers have stored them.
     async fn format(&self, runtime: &Runtime, configs: &[ServerConfig]) -> Result<(), Problem> {
         let mut known = Vec::new();
         for number in 1..=NODES_MAX {

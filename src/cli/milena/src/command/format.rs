@@ -1,5 +1,5 @@
-//! `milena format`: assigns the directories of a node to a cluster, and sets the initial voters, like
-//! kafka-storage. `milena serve` does the same for a new node whose environment asks for it.
+//! `milena format`: assigns the directories of a node to a cluster, and sets the initial voters,
+//! like kafka-storage. `milena serve` does the same for a new node whose environment asks for it.
 
 use clap::Args;
 use milena_config::{FirstStart, ScramUser, ServerConfig};
@@ -11,8 +11,8 @@ use milena_types::Uuid;
 use crate::input::configuration::{Configuration, Configured};
 use crate::{Problem, output};
 
-/// Formats a node's directories for a cluster. A single node does not need this, because `milena serve` does
-/// it.
+/// Formats a node's directories for a cluster. A single node does not need this, because
+/// `milena serve` does it.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -52,15 +52,16 @@ pub struct FormatNode {
     /// This node joins an existing quorum
     #[arg(long, short = 'N', group = "first")]
     no_initial_controllers: bool,
-    /// Start the cluster with the features of this Kafka release (4.0 to 4.4, the default), so that its
-    /// brokers can join
+    /// Start the cluster with the features of this Kafka release (4.0 to 4.4, the default), so that
+    /// its brokers can join
     #[arg(long, short = 'r', value_name = "RELEASE")]
     release_version: Option<String>,
     /// Start the cluster with this feature level; may be given several times
     #[arg(long = "feature", short = 'f', value_name = "NAME=LEVEL")]
     features: Vec<String>,
-    /// Start the cluster with this user: SCRAM-SHA-256=[name=NAME,password=PASSWORD], or SCRAM-SHA-512; also
-    /// iterations, salt and saltedpassword. May be given several times; give all controllers the same
+    /// Start the cluster with this user: SCRAM-SHA-256=[name=NAME,password=PASSWORD], or
+    /// SCRAM-SHA-512; also iterations, salt and saltedpassword. May be given several times; give
+    /// all controllers the same
     // parsed in `run`, because clap's errors would repeat the password
     #[arg(long, short = 'S', value_name = "CREDENTIAL")]
     add_scram: Vec<String>,

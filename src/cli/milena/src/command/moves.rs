@@ -1,5 +1,5 @@
-//! Moves partitions to other brokers, cancels and lists moves, and elects leaders. The new placement for a
-//! broker that is drained is computed here by pure functions.
+//! Moves partitions to other brokers, cancels and lists moves, and elects leaders. The new
+//! placement for a broker that is drained is computed here by pure functions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +16,8 @@ use crate::{Problem, output};
 /// The interval for checking whether moves are complete.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// The topic settings that select the throttled replicas, and the broker settings with their rates (KIP-73).
+/// The topic settings that select the throttled replicas, and the broker settings with their rates
+/// (KIP-73).
 const THROTTLED: [&str; 2] = [
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
@@ -40,8 +41,8 @@ pub struct Pace {
     throttle: Option<u64>,
 }
 
-/// Moves all partitions of a topic, or one of them, to `brokers`. The order of the brokers differs between
-/// partitions, so that the leaders are spread.
+/// Moves all partitions of a topic, or one of them, to `brokers`. The order of the brokers differs
+/// between partitions, so that the leaders are spread.
 pub async fn send(
     (host, client): (&Host, &Client),
     name: &str,
@@ -79,7 +80,8 @@ pub async fn send(
     at_pace(host, client, &cluster, moves, pace).await
 }
 
-/// Moves all partitions of broker `id` to other brokers, and cordons it so that it gets no new ones.
+/// Moves all partitions of broker `id` to other brokers, and cordons it so that it gets no new
+/// ones.
 pub async fn drain(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<(), Problem> {
     let mut cluster = client
         .list_topics()
@@ -148,8 +150,8 @@ pub async fn lift_cordon(client: &Client, id: i32) -> Result<(), Problem> {
         .map_err(|error| error.to_string())
 }
 
-/// If `wait` is set, waits until all moves away from `broker` are complete. Then prints whether the broker is
-/// empty.
+/// If `wait` is set, waits until all moves away from `broker` are complete. Then prints whether the
+/// broker is empty.
 async fn until_empty(
     runtime: &Runtime,
     client: &Client,
@@ -283,7 +285,8 @@ async fn at_pace(
     done.and(alter(Configured::Brokers, &unset(RATES)).await)
 }
 
-/// For each topic, the throttled replicas on the sending and on the receiving side, as partition:broker.
+/// For each topic, the throttled replicas on the sending and on the receiving side, as
+/// partition:broker.
 fn throttled(cluster: &Cluster, moves: &[Move]) -> BTreeMap<TopicName, [String; 2]> {
     let mut all: BTreeMap<TopicName, [Vec<String>; 2]> = BTreeMap::new();
     for Move { partition, to } in moves {
@@ -471,8 +474,8 @@ fn settled(mut cluster: Cluster, under_way: &[Reassignment]) -> Cluster {
     cluster
 }
 
-/// The moves that empty the broker `leaving`. Each replica is replaced by one on the broker with the fewest
-/// replicas that does not have this partition yet.
+/// The moves that empty the broker `leaving`. Each replica is replaced by one on the broker with
+/// the fewest replicas that does not have this partition yet.
 fn away_from(cluster: &Cluster, leaving: NodeId) -> Result<Vec<Move>, Problem> {
     let mut held: BTreeMap<NodeId, usize> = cluster
         .brokers

@@ -1,5 +1,5 @@
-//! `milena produce`: sends each line of standard input as a record. Prints the number of acknowledged
-//! records, and fails if a record was not acknowledged.
+//! `milena produce`: sends each line of standard input as a record. Prints the number of
+//! acknowledged records, and fails if a record was not acknowledged.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead};
@@ -199,8 +199,8 @@ fn read_some() -> io::Result<Vec<u8>> {
     Ok(read)
 }
 
-/// Removes the complete lines from `buffer`, without line ends. At the end of the input, the rest counts as a
-/// line.
+/// Removes the complete lines from `buffer`, without line ends. At the end of the input, the rest
+/// counts as a line.
 fn whole_lines(buffer: &mut Vec<u8>, ended: bool) -> Vec<Vec<u8>> {
     let end = match buffer.iter().rposition(|byte| *byte == b'\n') {
         _ if ended => buffer.len(),

@@ -1,4 +1,5 @@
-//! `milena serve`: runs one node with the configuration from flags and files, until a signal or a failure.
+//! `milena serve`: runs one node with the configuration from flags and files, until a signal or a
+//! failure.
 
 use std::net::SocketAddr;
 
@@ -80,7 +81,8 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
     Ok(())
 }
 
-/// The reason why the node did not start. `id_from`: the environment variable that sets the node id.
+/// The reason why the node did not start. `id_from`: the environment variable that sets the node
+/// id.
 fn explain(error: &StartError, id_from: Option<String>) -> Problem {
     match (error, id_from) {
         (StartError::Directory(DirectoryError::OtherNode { .. }), Some(variable)) => {

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use crate::{Problem, output};
 
-/// Applies the settings `set` (KEY=VALUE) and removes those in `unset`. Either all changes are made or none.
+/// Applies the settings `set` (KEY=VALUE) and removes those in `unset`. Either all changes are made
+/// or none.
 pub async fn alter(
     client: &Client,
     of: Configured<'_>,

@@ -1,4 +1,5 @@
-//! `milena topic`: creates, deletes, lists, describes, changes and moves topics, and elects leaders.
+//! `milena topic`: creates, deletes, lists, describes, changes and moves topics, and elects
+//! leaders.
 
 use clap::{Args, Subcommand};
 use milena_client::{Client, Cluster, Configured, NewTopic, TopicInfo};
@@ -145,7 +146,8 @@ enum Action {
     Elect {
         /// The topic; all topics by default
         name: Option<String>,
-        /// For partitions without a leader, elect any live replica, even if it lacks acknowledged records
+        /// For partitions without a leader, elect any live replica, even if it lacks acknowledged
+        /// records
         #[arg(long)]
         unclean: bool,
         #[command(flatten)]

@@ -39,7 +39,8 @@ enum Action {
         after_help = "Examples:\n  milena txn list\n  milena txn list --state ongoing --older-than 5m"
     )]
     List {
-        /// Only ids in these states, separated by commas: empty, ongoing, preparecommit, completeabort, …
+        /// Only ids in these states, separated by commas: empty, ongoing, preparecommit,
+        /// completeabort, …
         #[arg(long, value_name = "STATES", value_delimiter = ',')]
         state: Vec<TransactionState>,
         /// Only ids whose latest transaction began longer ago, for example 30s or 1h
@@ -60,7 +61,8 @@ enum Action {
         #[command(flatten)]
         common: Common,
     },
-    /// Abort an open transaction and fence its producer, or abort a hanging transaction in one partition
+    /// Abort an open transaction and fence its producer, or abort a hanging transaction in one
+    /// partition
     #[command(after_help = "Examples:
   milena txn abort billing-1
   milena txn abort --topic orders:2 --start-offset 1550     as find-hanging shows it")]
@@ -82,7 +84,8 @@ enum Action {
         after_help = "Examples:\n  milena txn find-hanging\n  milena txn find-hanging --topic orders --older-than 15m"
     )]
     FindHanging {
-        /// Search only this topic, or some partitions: orders, orders:0,1; may be given several times
+        /// Search only this topic, or some partitions: orders, orders:0,1; may be given several
+        /// times
         #[arg(long, value_name = "TOPIC")]
         topic: Vec<Scope>,
         /// Only transactions whose last record is older, for example 30s or 1h

@@ -96,7 +96,8 @@ impl ClientFile {
         Ok(())
     }
 
-    /// As in Kafka's tools, a SASL client without a login of its own takes that of the JAAS file in `KAFKA_OPTS`.
+    /// As in Kafka's tools, a SASL client without a login of its own takes that of the JAAS file in
+    /// `KAFKA_OPTS`.
     fn add_jaas_file(&mut self) -> Result<(), Problem> {
         let uses_sasl = self
             .get("security.protocol")
@@ -177,7 +178,8 @@ impl ClientFile {
     }
 }
 
-/// The addresses in a value of `bootstrap.servers`. As in Kafka's clients, a protocol in front of one is ignored.
+/// The addresses in a value of `bootstrap.servers`. As in Kafka's clients, a protocol in front of
+/// one is ignored.
 pub fn brokers(text: &str) -> Result<Vec<HostPort>, Problem> {
     let parse = |text: &str| {
         text.split_once("://")

@@ -1,5 +1,5 @@
-//! Reads a node's configuration from flags, the environment and a file, for all commands that use a local
-//! node's configuration.
+//! Reads a node's configuration from flags, the environment and a file, for all commands that use a
+//! local node's configuration.
 
 use clap::Args;
 use milena_config::{
@@ -33,8 +33,8 @@ pub struct Configured {
 }
 
 impl Configuration {
-    /// Reads the configuration. Logs warnings, and prints which environment variables are used. If a key is
-    /// set several times, the last source wins: file, environment, flags, `--set`.
+    /// Reads the configuration. Logs warnings, and prints which environment variables are used. If
+    /// a key is set several times, the last source wins: file, environment, flags, `--set`.
     pub fn read(self, flags: impl IntoIterator<Item = Setting>) -> Result<Configured, Problem> {
         let file = match &self.config {
             Some(file) => {
@@ -104,8 +104,8 @@ fn told(settings: &[Setting]) -> Vec<String> {
         .collect()
 }
 
-/// Fails if an environment variable would make the node use other directories than the one that already has
-/// its data. `without`: the settings without the environment.
+/// Fails if an environment variable would make the node use other directories than the one that
+/// already has its data. `without`: the settings without the environment.
 fn keep_data(without: &[Setting], settings: &[Setting]) -> Result<(), Problem> {
     let before = directories_of(without);
     let after = directories_of(settings);

@@ -84,7 +84,8 @@ impl HttpLogin {
 }
 
 impl HttpSettings {
-    /// The address `text`, which `flag` has given. Clap does not parse it, because its errors would repeat a password.
+    /// The address `text`, which `flag` has given. Clap does not parse it, because its errors would
+    /// repeat a password.
     pub fn url(&self, flag: &str, text: &str) -> Result<Url, Problem> {
         let url: Url = text.parse().map_err(|error| format!("{flag}: {error}"))?;
         let mut keys = self.keys.clone();
@@ -99,7 +100,8 @@ impl HttpSettings {
     }
 }
 
-/// The keys for one HTTP service, without `prefix`. If it has no `ssl.*` key, it gets the trust store of the brokers.
+/// The keys for one HTTP service, without `prefix`. If it has no `ssl.*` key, it gets the trust
+/// store of the brokers.
 pub fn service_keys(values: &BTreeMap<String, String>, prefix: &str) -> BTreeMap<String, String> {
     let own = |(key, value): (&String, &String)| {
         Some((

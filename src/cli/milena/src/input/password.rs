@@ -1,5 +1,5 @@
-//! Reads a password from a terminal, from standard input or from a file. It never comes from an argument, which other
-//! users of the machine can see.
+//! Reads a password from a terminal, from standard input or from a file. It never comes from an
+//! argument, which other users of the machine can see.
 
 #![allow(
     clippy::disallowed_methods,
@@ -44,7 +44,8 @@ pub fn prompt(question: &str) -> Result<String, Problem> {
     one_line(line.as_bytes())
 }
 
-/// A new password: the content of `file`, or of standard input, or what is typed twice at a terminal.
+/// A new password: the content of `file`, or of standard input, or what is typed twice at a
+/// terminal.
 pub fn new(file: Option<&str>) -> Result<String, Problem> {
     let mut bytes = Vec::new();
     let read = match file {

@@ -3,8 +3,8 @@
 use std::convert::Infallible;
 use std::str::FromStr;
 
-/// A separator's bytes. A tab is hard to type in a shell, so `\t`, `\r`, `\n` and `\xNN` stand for one byte each.
-/// Any other backslash stands for itself.
+/// A separator's bytes. A tab is hard to type in a shell, so `\t`, `\r`, `\n` and `\xNN` stand for
+/// one byte each. Any other backslash stands for itself.
 #[derive(Clone, Debug)]
 pub struct Separator(Vec<u8>);
 
@@ -14,7 +14,8 @@ impl Separator {
         &self.0
     }
 
-    /// What stands before and after the first separator in `line`. An empty separator is found nowhere.
+    /// What stands before and after the first separator in `line`. An empty separator is found
+    /// nowhere.
     pub fn split<'l>(&self, line: &'l [u8]) -> Option<(&'l [u8], &'l [u8])> {
         if self.0.is_empty() {
             return None;

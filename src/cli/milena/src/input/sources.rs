@@ -1,4 +1,5 @@
-//! The sources of a configuration: files and environment variables of this machine, read before a node runs.
+//! The sources of a configuration: files and environment variables of this machine, read before a
+//! node runs.
 
 #![allow(
     clippy::disallowed_methods,
@@ -13,7 +14,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use milena_config::{ConfigSources, ForbiddenPath, PathRules};
 
-/// The files and variables that this process has read as its configuration. Connectors are kept away from them.
+/// The files and variables that this process has read as its configuration. Connectors are kept
+/// away from them.
 #[derive(Clone)]
 pub struct Recorded {
     pub paths: BTreeSet<String>,

@@ -9,8 +9,8 @@ const SECOND_MS: i64 = 1_000;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 
-/// Parses `2026-11-05T14:30:00.000+01:00`. Everything after the day may be missing. Without a time zone, it
-/// is UTC, as in Kafka's tools. `@` and a number are milliseconds since 1970.
+/// Parses `2026-11-05T14:30:00.000+01:00`. Everything after the day may be missing. Without a time
+/// zone, it is UTC, as in Kafka's tools. `@` and a number are milliseconds since 1970.
 pub fn parse_time(text: &str) -> Result<Timestamp, String> {
     let expected = || {
         format!(
@@ -34,7 +34,8 @@ pub fn parse_time(text: &str) -> Result<Timestamp, String> {
         .ok_or_else(expected)
 }
 
-/// Unlike `iso::parse_timestamp`, it wants the day and the minutes, and takes `t`, `z` and a decimal comma.
+/// Unlike `iso::parse_timestamp`, it wants the day and the minutes, and takes `t`, `z` and a
+/// decimal comma.
 fn read_time(text: &str) -> Option<i64> {
     let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00"));
     let (time, offset) = split_zone(time)?;
@@ -82,7 +83,8 @@ pub fn show_time(Timestamp(time): Timestamp) -> String {
     format!("{}Z", iso::format_timestamp(time).trim_start_matches('+'))
 }
 
-/// Parses a duration: `P1DT2H30M` as Kafka's tools want it, or `1d2h30m`. Units are d, h, m, s and ms.
+/// Parses a duration: `P1DT2H30M` as Kafka's tools want it, or `1d2h30m`. Units are d, h, m, s and
+/// ms.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let expected =
         || format!("`{text}` is not a duration: expected for example 30m, 1d12h or PT1H30M");

@@ -1,4 +1,5 @@
-//! `milena connect`: runs a Connect worker beside any Kafka cluster, or as the child of `milena serve`.
+//! `milena connect`: runs a Connect worker beside any Kafka cluster, or as the child of
+//! `milena serve`.
 
 use std::sync::Arc;
 
@@ -24,7 +25,8 @@ Examples:
 Workers with the same group.id share their connectors. The keys are Kafka Connect's, milena.http.* and
 milena.connect.allowed.paths.")]
 pub struct RunConnect {
-    /// The brokers to connect to first, separated by commas [default: bootstrap.servers, or 127.0.0.1:9092]
+    /// The brokers to connect to first, separated by commas [default: bootstrap.servers, or
+    /// 127.0.0.1:9092]
     #[arg(
         long,
         short = 'b',
@@ -59,7 +61,8 @@ fn worker_config(settings: Vec<Setting>) -> Result<WorkerConfig, Problem> {
     WorkerConfig::with_sources(settings, Arc::new(LocalSources)).map_err(|error| error.to_string())
 }
 
-/// The worker of a node: the file that `milena.connect.config` names, with the node's listeners and HTTP settings.
+/// The worker of a node: the file that `milena.connect.config` names, with the node's listeners and
+/// HTTP settings.
 pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
     let mut settings = read(http.connect_config.as_deref())?;

@@ -1,5 +1,5 @@
-//! The Schema Registry, Connect and the SQL server: the commands that run them, and how `milena serve` keeps them
-//! running as its children.
+//! The Schema Registry, Connect and the SQL server: the commands that run them, and how
+//! `milena serve` keeps them running as its children.
 
 mod child;
 #[cfg(feature = "connect")]

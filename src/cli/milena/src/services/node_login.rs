@@ -30,7 +30,8 @@ pub struct NodeLogin {
     pub caller: HttpUser,
 }
 
-/// What the child that is `service` is told. `advertised` is the broker's address on the inter-broker listener.
+/// What the child that is `service` is told. `advertised` is the broker's address on the
+/// inter-broker listener.
 pub fn to_json(
     config: &ServerConfig,
     listeners: &ServiceListeners,
@@ -88,8 +89,8 @@ impl NodeLogin {
         })
     }
 
-    /// The service's login. If its own file names a `security.protocol`, it logs in with that, at the file's `bootstrap`
-    /// servers or else at the inter-broker listener.
+    /// The service's login. If its own file names a `security.protocol`, it logs in with that, at
+    /// the file's `bootstrap` servers or else at the inter-broker listener.
     pub async fn login(
         &self,
         runtime: &Runtime,

@@ -1,7 +1,8 @@
-//! Collects the files and environment variables of a node or a worker, which connectors must not reach.
+//! Collects the files and environment variables of a node or a worker, which connectors must not
+//! reach.
 //!
-//! Whatever this process reads through [`sources`] is recorded as it happens. So a new kind of configuration
-//! file is protected without an entry here.
+//! Whatever this process reads through [`sources`] is recorded as it happens. So a new kind of
+//! configuration file is protected without an entry here.
 
 #![allow(
     clippy::disallowed_methods,
@@ -23,7 +24,8 @@ use crate::input::sources::{self, LocalSources, Recorded};
 
 /// The variables of Kafka's container images and of Milena's commands.
 const VARIABLE_PREFIXES: [&str; 2] = ["KAFKA_", "MILENA_"];
-/// The variables that every JVM reads. The node takes settings from them, such as the password of a trust store.
+/// The variables that every JVM reads. The node takes settings from them, such as the password of a
+/// trust store.
 const JAVA_VARIABLES: [&str; 2] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS"];
 
 /// What the Connect worker of a node keeps from its connectors.
@@ -70,8 +72,8 @@ pub fn recorded() -> OwnSecrets {
     OwnSecrets { paths, variables }
 }
 
-/// The secrets of the node that this process has configured, with those of its SQL server. The Connect worker adds
-/// what its own file names.
+/// The secrets of the node that this process has configured, with those of its SQL server. The
+/// Connect worker adds what its own file names.
 fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
     let mut own = OwnSecrets::default();
     for (key, value, _) in config.settings.iter() {
@@ -110,7 +112,8 @@ fn add_environment(own: &mut OwnSecrets) {
             continue;
         }
 
-        // Such a file holds the value of a variable. A start script may have read it, or only other nodes need it.
+        // Such a file holds the value of a variable. A start script may have read it, or only other
+        // nodes need it.
         if name.ends_with("_FILE") {
             own.paths.insert(value.trim().to_owned());
         }

@@ -1,4 +1,5 @@
-//! `milena registry`: runs the Schema Registry beside any Kafka cluster, or as the child of `milena serve`.
+//! `milena registry`: runs the Schema Registry beside any Kafka cluster, or as the child of
+//! `milena serve`.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,8 @@ Examples:
 The keys are http.listeners, milena.http.* and milena.registry.*; for the brokers, kafkastore.bootstrap.servers,
 kafkastore.security.protocol, kafkastore.ssl.* and kafkastore.sasl.*.")]
 pub struct RunRegistry {
-    /// The brokers to connect to first, separated by commas [default: kafkastore.bootstrap.servers, or 127.0.0.1:9092]
+    /// The brokers to connect to first, separated by commas [default: kafkastore.bootstrap.servers,
+    /// or 127.0.0.1:9092]
     #[arg(
         long,
         short = 'b',
@@ -39,7 +41,8 @@ pub struct RunRegistry {
         value_delimiter = ','
     )]
     bootstrap: Vec<HostPort>,
-    /// The address for HTTP; port 0 selects a free port [default: http.listeners, or 127.0.0.1:8081]
+    /// The address for HTTP; port 0 selects a free port [default: http.listeners, or
+    /// 127.0.0.1:8081]
     #[arg(long, value_name = "HOST:PORT", value_parser = Endpoint::parse)]
     listen: Option<Endpoint>,
     /// A properties file

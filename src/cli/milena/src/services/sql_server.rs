@@ -1,4 +1,5 @@
-//! `milena sql-server`: runs the SQL server beside any Kafka cluster, or as the child of `milena serve`.
+//! `milena sql-server`: runs the SQL server beside any Kafka cluster, or as the child of
+//! `milena serve`.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +34,8 @@ Examples:
 Servers with the same ksql.service.id share their streams, tables and queries. The keys are ksqlDB's,
 milena.sql.* and milena.http.*.")]
 pub struct RunSqlServer {
-    /// The brokers to connect to first, separated by commas [default: bootstrap.servers, or 127.0.0.1:9092]
+    /// The brokers to connect to first, separated by commas [default: bootstrap.servers, or
+    /// 127.0.0.1:9092]
     #[arg(
         long,
         short = 'b',
@@ -98,7 +100,8 @@ fn listeners(setting: &Setting) -> Result<(Vec<Endpoint>, bool), Problem> {
     Ok((all.ok_or_else(wrong)?, is_https))
 }
 
-/// `own` are the keys `milena.http.*`. As in ksqlDB, https listeners also take the `ssl.*` keys among `values`.
+/// `own` are the keys `milena.http.*`. As in ksqlDB, https listeners also take the `ssl.*` keys
+/// among `values`.
 fn http_config(
     own: Vec<Setting>,
     listeners: Option<(Vec<Endpoint>, bool)>,
@@ -208,8 +211,9 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
     })
 }
 
-/// The server of a node: the file that `milena.sql.config` names, with the node's listeners and HTTP settings. By default it
-/// uses the node's registry and Connect worker, where it logs in as `caller`, or else as the first of `milena.http.users`.
+/// The server of a node: the file that `milena.sql.config` names, with the node's listeners and
+/// HTTP settings. By default it uses the node's registry and Connect worker, where it logs in as
+/// `caller`, or else as the first of `milena.http.users`.
 pub fn of_node(node: &Settings, caller: Option<&HttpUser>) -> Result<Config, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
     let mut settings = read(http.sql_config.as_deref())?;

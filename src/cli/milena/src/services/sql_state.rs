@@ -1,7 +1,8 @@
 //! Chooses and creates the directory for the state of SQL's persistent queries.
 //!
-//! The state has the content of records, so only the server's own user may read it. It is also only a copy of the
-//! changelog topics: where the usual place cannot be used, a temporary one costs time but loses nothing.
+//! The state has the content of records, so only the server's own user may read it. It is also only
+//! a copy of the changelog topics: where the usual place cannot be used, a temporary one costs time
+//! but loses nothing.
 
 #![allow(
     clippy::disallowed_methods,
@@ -26,7 +27,8 @@ pub struct StateDirectory {
 }
 
 impl StateDirectory {
-    /// The directory that `ksql.streams.state.dir` names. If it exists, its permissions are the operator's choice.
+    /// The directory that `ksql.streams.state.dir` names. If it exists, its permissions are the
+    /// operator's choice.
     pub fn configured(path: &str) -> Result<StateDirectory, Problem> {
         create(Path::new(path))
             .map_err(|error| format!("ksql.streams.state.dir: {path}: {error}"))?;
@@ -41,8 +43,8 @@ impl StateDirectory {
         StateDirectory::private_or_temporary(runtime, beside(log_dirs))
     }
 
-    /// The default of a standalone server: below the user's directory for state. Each server on a machine needs its
-    /// own, and the port tells them apart.
+    /// The default of a standalone server: below the user's directory for state. Each server on a
+    /// machine needs its own, and the port tells them apart.
     pub fn standalone(runtime: &Runtime, port: u16) -> Result<StateDirectory, Problem> {
         if port == 0 {
             return StateDirectory::temporary(runtime);
@@ -165,7 +167,8 @@ fn create(path: &Path) -> io::Result<()> {
 fn make_private(path: &Path) -> io::Result<()> {
     create(path)?;
 
-    // The log directories may lie in /tmp, where anybody can take the name first, with a directory or with a link.
+    // The log directories may lie in /tmp, where anybody can take the name first, with a directory
+    // or with a link.
     let user = rustix::process::geteuid().as_raw();
     if fs::symlink_metadata(path)?.uid() != user || fs::metadata(path)?.uid() != user {
         return Err(io::Error::other("it belongs to another user"));

@@ -1,7 +1,8 @@
-//! Runs the services of `http.listeners` in child processes, so that a panic in one cannot end the broker.
+//! Runs the services of `http.listeners` in child processes, so that a panic in one cannot end the
+//! broker.
 //!
-//! A child gets its settings on standard input, where other users cannot see passwords. It ends when that
-//! pipe closes, which also happens if the parent is killed.
+//! A child gets its settings on standard input, where other users cannot see passwords. It ends
+//! when that pipe closes, which also happens if the parent is killed.
 
 #![allow(
     clippy::disallowed_methods,
@@ -40,7 +41,8 @@ const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A service of `http.listeners`.
 struct Service {
-    /// Its command, which takes `--child` and `--bootstrap`. Its own keys start with `milena.COMMAND.`, without `-server`.
+    /// Its command, which takes `--child` and `--bootstrap`. Its own keys start with
+    /// `milena.COMMAND.`, without `-server`.
     command: &'static str,
     /// What messages call it.
     title: &'static str,
@@ -79,7 +81,8 @@ const SERVICES: &[Service] = &[
     },
 ];
 
-/// The children of a node. Dropping this kills them, which loses nothing: all their state is in topics.
+/// The children of a node. Dropping this kills them, which loses nothing: all their state is in
+/// topics.
 #[derive(Default)]
 pub struct Companions {
     binary: PathBuf,
@@ -205,8 +208,9 @@ impl Companions {
         }
     }
 
-    /// Tells the Connect worker what to keep from connectors. The dynamic configuration can name other key stores
-    /// at any time. A running worker then starts again, which also closes a store that a task has open.
+    /// Tells the Connect worker what to keep from connectors. The dynamic configuration can name
+    /// other key stores at any time. A running worker then starts again, which also closes a store
+    /// that a task has open.
     #[cfg(feature = "connect")]
     fn tell_own_secrets(&mut self, node: &Node) {
         let worker = self
@@ -283,7 +287,8 @@ impl Companions {
         std::future::pending().await
     }
 
-    /// Asks the children to stop, and kills those that take too long. They still need the broker for that.
+    /// Asks the children to stop, and kills those that take too long. They still need the broker
+    /// for that.
     pub async fn stop(mut self, runtime: &Runtime) {
         let until = runtime.clock.now().after(STOP_TIMEOUT);
         let mut children: Vec<&mut Child> = self

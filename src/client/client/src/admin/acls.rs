@@ -14,7 +14,8 @@ use crate::client::Retry;
 use crate::{Client, ClientError};
 
 impl Client {
-    /// Creates ACLs; one that exists is no error. Fails with the first error, and the others may then exist.
+    /// Creates ACLs; one that exists is no error. Fails with the first error, and the others may
+    /// then exist.
     pub async fn create_acls(&self, acls: &[AclBinding]) -> Result<(), ClientError> {
         const WHAT: &str = "creating ACLs";
 
@@ -83,8 +84,9 @@ impl Client {
         .await
     }
 
-    /// Deletes the ACLs that one of `filters` selects, and returns them, sorted. If a connection breaks, the
-    /// request is repeated, and ACLs that the first attempt has deleted are missing in the result.
+    /// Deletes the ACLs that one of `filters` selects, and returns them, sorted. If a connection
+    /// breaks, the request is repeated, and ACLs that the first attempt has deleted are missing in
+    /// the result.
     pub async fn delete_acls(&self, filters: &[AclFilter]) -> Result<Vec<AclBinding>, ClientError> {
         const WHAT: &str = "deleting ACLs";
 

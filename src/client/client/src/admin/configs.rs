@@ -73,8 +73,8 @@ pub struct ConfigSetting {
 }
 
 impl Client {
-    /// Applies all of `changes` or none. Repeating this request is harmless, so it is repeated when its
-    /// outcome is unknown.
+    /// Applies all of `changes` or none. Repeating this request is harmless, so it is repeated when
+    /// its outcome is unknown.
     pub async fn alter(
         &self,
         of: Configured<'_>,
@@ -123,8 +123,8 @@ impl Client {
         }
     }
 
-    /// All values in effect, by key. For [`Configured::Brokers`], the values that were set as defaults. A
-    /// broker is asked directly.
+    /// All values in effect, by key. For [`Configured::Brokers`], the values that were set as
+    /// defaults. A broker is asked directly.
     pub async fn settings(&self, of: Configured<'_>) -> Result<Vec<ConfigSetting>, ClientError> {
         let (resource_type, resource_name) = of.resource();
         let resource = DescribeConfigsResource {

@@ -17,18 +17,20 @@ use milena_wire::messages::list_offsets_request::{
 use crate::metadata::Leader;
 use crate::{Client, ClientError, OffsetAt, OffsetSpec};
 
-/// The maximum number of partitions in a request, so that a broker answers other clients in between.
+/// The maximum number of partitions in a request, so that a broker answers other clients in
+/// between.
 const PARTITIONS_PER_REQUEST: usize = 2_000;
-/// How long to wait for the leader of a partition without one. An election takes less; after that, the
-/// partition's replicas are probably offline.
+/// How long to wait for the leader of a partition without one. An election takes less; after that,
+/// the partition's replicas are probably offline.
 const ELECTION_MAX: Duration = Duration::from_secs(2);
 
 /// A result for each partition.
 pub type PerPartition<T> = BTreeMap<TopicPartition, Result<T, ClientError>>;
 
 impl Client {
-    /// Looks up the offset that `spec` selects in each partition. Each partition has its own result, so the
-    /// offsets of the others are known even if some topic does not exist or some leader is down.
+    /// Looks up the offset that `spec` selects in each partition. Each partition has its own
+    /// result, so the offsets of the others are known even if some topic does not exist or some
+    /// leader is down.
     pub async fn partition_offsets(
         &self,
         partitions: &BTreeSet<TopicPartition>,

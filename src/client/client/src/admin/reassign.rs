@@ -34,9 +34,9 @@ pub struct Reassignment {
 }
 
 impl Client {
-    /// Starts or cancels moves, and returns an error for each one that was rejected. Accepted moves continue
-    /// in the background, see [`Client::reassignments`]. Repeating this request is harmless, so it is
-    /// repeated when its outcome is unknown.
+    /// Starts or cancels moves, and returns an error for each one that was rejected. Accepted moves
+    /// continue in the background, see [`Client::reassignments`]. Repeating this request is
+    /// harmless, so it is repeated when its outcome is unknown.
     pub async fn reassign(
         &self,
         moves: &[Move],
@@ -116,9 +116,9 @@ impl Client {
         }
     }
 
-    /// Makes the preferred replica of each partition its leader, for `topics` or for all partitions. With
-    /// `unclean`, a partition without a leader gets one even if that replica may lack records. Returns the
-    /// number of elections.
+    /// Makes the preferred replica of each partition its leader, for `topics` or for all
+    /// partitions. With `unclean`, a partition without a leader gets one even if that replica may
+    /// lack records. Returns the number of elections.
     pub async fn elect_leaders(
         &self,
         topics: Option<&[TopicPartition]>,

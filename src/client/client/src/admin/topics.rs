@@ -56,9 +56,9 @@ pub struct TopicDeleted {
 }
 
 impl Client {
-    /// Creates topics and returns one result per topic. If a connection breaks, the request is repeated and
-    /// may then find its own topics. So after an attempt that may have arrived, `TOPIC_ALREADY_EXISTS` counts
-    /// as success, with an unknown id.
+    /// Creates topics and returns one result per topic. If a connection breaks, the request is
+    /// repeated and may then find its own topics. So after an attempt that may have arrived,
+    /// `TOPIC_ALREADY_EXISTS` counts as success, with an unknown id.
     pub async fn create_topics(
         &self,
         topics: &[NewTopic],
@@ -102,8 +102,8 @@ impl Client {
         }
     }
 
-    /// Deletes topics and returns one result per topic. If a connection breaks, the request is repeated.
-    /// After an attempt that may have arrived, an unknown topic counts as deleted.
+    /// Deletes topics and returns one result per topic. If a connection breaks, the request is
+    /// repeated. After an attempt that may have arrived, an unknown topic counts as deleted.
     pub async fn delete_topics(
         &self,
         topics: &[TopicName],
@@ -210,8 +210,8 @@ fn to_wire(topic: &NewTopic) -> CreatableTopic {
     }
 }
 
-/// Whether the request should be repeated because of this error, for example when there is no active
-/// controller.
+/// Whether the request should be repeated because of this error, for example when there is no
+/// active controller.
 fn is_transient(code: i16) -> bool {
     let code = ErrorCode::from_wire(code);
     code.is_some_and(|code| code.is_retriable() && code != ErrorCode::ThrottlingQuotaExceeded)

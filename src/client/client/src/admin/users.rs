@@ -16,8 +16,8 @@ use crate::{Client, ClientError};
 pub type ScramUser = BTreeMap<ScramMechanism, i32>;
 
 impl Client {
-    /// Sets the password of the user `name` for one mechanism, and creates the user if necessary. Brokers accept
-    /// 4096 to 16384 `iterations`.
+    /// Sets the password of the user `name` for one mechanism, and creates the user if necessary.
+    /// Brokers accept 4096 to 16384 `iterations`.
     pub async fn set_scram_password(
         &self,
         name: &str,
@@ -50,7 +50,8 @@ impl Client {
             .await
     }
 
-    /// Deletes the password of the user `name` for one mechanism. Fails with `RESOURCE_NOT_FOUND` if there is none.
+    /// Deletes the password of the user `name` for one mechanism. Fails with `RESOURCE_NOT_FOUND`
+    /// if there is none.
     pub async fn delete_scram_password(
         &self,
         name: &str,

@@ -1,11 +1,12 @@
-//! Exponential backoff with a maximum, randomized by up to 20% so that clients do not reconnect at the same
-//! moment (KIP-580). The caller passes the random number.
+//! Exponential backoff with a maximum, randomized by up to 20% so that clients do not reconnect at
+//! the same moment (KIP-580). The caller passes the random number.
 
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
 
-/// The wait after `failures` earlier failures. `random` spreads it; `u64::MAX / 2` does not change it.
+/// The wait after `failures` earlier failures. `random` spreads it; `u64::MAX / 2` does not change
+/// it.
 pub(crate) fn backoff(first: Duration, most: Duration, failures: u32, random: u64) -> Duration {
     let spread = 0.8 + 0.4 * (random as f64 / u64::MAX as f64);
     exponential_backoff(first, most, failures).mul_f64(spread)

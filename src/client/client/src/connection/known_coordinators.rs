@@ -6,8 +6,8 @@ use milena_types::NodeId;
 
 use crate::{ClientError, HostPort};
 
-/// The maximum number of remembered coordinators. When there are more, all are forgotten, which only costs
-/// requests.
+/// The maximum number of remembered coordinators. When there are more, all are forgotten, which
+/// only costs requests.
 const REMEMBERED_MAX: usize = 10_000;
 
 /// The broker that coordinates a group or a transactional id.

@@ -1,5 +1,5 @@
-//! The connection pool: one connection per broker and purpose, opened when needed, with exponential backoff
-//! after failures. Concurrent callers wait for the same connection attempt.
+//! The connection pool: one connection per broker and purpose, opened when needed, with exponential
+//! backoff after failures. Concurrent callers wait for the same connection attempt.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use milena_types::Instant;
 use super::backoff::backoff;
 use crate::{ClientConfig, HostPort, Security};
 
-/// What a connection is used for. Brokers answer the requests of a connection in order, so a request that
-/// waits at the broker delays all later ones.
+/// What a connection is used for. Brokers answer the requests of a connection in order, so a
+/// request that waits at the broker delays all later ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Purpose {
     /// Metadata, produce requests, administration and everything else.

@@ -1,13 +1,14 @@
-//! Remembers the follower that a leader named as the preferred read replica of a partition (KIP-392). It is
-//! used until the entry expires or a fetch from it fails. Then the client reads from the leader again.
+//! Remembers the follower that a leader named as the preferred read replica of a partition
+//! (KIP-392). It is used until the entry expires or a fetch from it fails. Then the client reads
+//! from the leader again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_types::{Instant, NodeId, TopicPartition};
 
-/// After a fetch from a follower failed, the client reads from the leader for this long and does not ask for
-/// another follower.
+/// After a fetch from a follower failed, the client reads from the leader for this long and does
+/// not ask for another follower.
 const LEADER_ONLY_TIME: Duration = Duration::from_secs(5);
 
 /// The replica to read each partition from.
@@ -59,7 +60,8 @@ impl PreferredReplicas {
         );
     }
 
-    /// A fetch failed. Returns whether it went to a follower; if so, the leader is used for a while.
+    /// A fetch failed. Returns whether it went to a follower; if so, the leader is used for a
+    /// while.
     pub(crate) fn failed(&mut self, partition: &TopicPartition, now: Instant) -> bool {
         let Some(known) = self
             .0

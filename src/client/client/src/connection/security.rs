@@ -7,7 +7,8 @@ use milena_runtime::Runtime;
 
 use crate::HostPort;
 
-/// The start of the client id with which a service of `milena serve` names itself to other brokers than its own.
+/// The start of the client id with which a service of `milena serve` names itself to other brokers
+/// than its own.
 pub const SERVICE_CLIENT_ID: &str = "milena-service:";
 
 /// The TLS and the login of a client's connections. The default is plaintext. Clones are cheap.

@@ -1,4 +1,5 @@
-//! Kafka's keys `security.protocol`, `ssl.*` and `sasl.*`, and how a [`Security`] is loaded from them.
+//! Kafka's keys `security.protocol`, `ssl.*` and `sasl.*`, and how a [`Security`] is loaded from
+//! them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -84,7 +85,8 @@ impl SecuritySettings {
         self.load_with_tokens_from(runtime, runtime).await
     }
 
-    /// Like [`SecuritySettings::load`], but OAuth tokens are read through `tokens`, whose storage may be confined.
+    /// Like [`SecuritySettings::load`], but OAuth tokens are read through `tokens`, whose storage
+    /// may be confined.
     pub async fn load_with_tokens_from(
         &self,
         runtime: &Runtime,

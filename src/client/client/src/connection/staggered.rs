@@ -1,13 +1,13 @@
-//! Runs several attempts and returns the first success. The next attempt starts when an earlier one failed or
-//! took too long. Slow attempts keep running, because they may still succeed.
+//! Runs several attempts and returns the first success. The next attempt starts when an earlier one
+//! failed or took too long. Slow attempts keep running, because they may still succeed.
 
 use std::task::Poll;
 use std::time::Duration;
 
 use milena_runtime::{BoxFuture, Runtime};
 
-/// The first success, or the last error if all attempts fail. `None` if there are no attempts. The next
-/// attempt starts after `silence`.
+/// The first success, or the last error if all attempts fail. `None` if there are no attempts. The
+/// next attempt starts after `silence`.
 pub(crate) async fn first_to_succeed<T, E>(
     runtime: &Runtime,
     attempts: impl IntoIterator<Item = BoxFuture<'_, Result<T, E>>>,

@@ -1,5 +1,6 @@
-//! Commits offsets to the group, one request after another. During a rebalance, the coordinator may refuse a
-//! commit that it accepts soon after, so this waits for the end of the rebalance where that helps.
+//! Commits offsets to the group, one request after another. During a rebalance, the coordinator may
+//! refuse a commit that it accepts soon after, so this waits for the end of the rebalance where
+//! that helps.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +20,8 @@ use crate::{ClientError, CommittedOffset, CommittedOffsets, ConsumerError};
 
 /// The last version of OffsetCommit that identifies topics by name.
 const LAST_WITH_NAMES: i16 = 9;
-/// The maximum number of partitions in a request. The coordinator writes one batch of records for it, which
-/// must not exceed the maximum batch size of its topic.
+/// The maximum number of partitions in a request. The coordinator writes one batch of records for
+/// it, which must not exceed the maximum batch size of its topic.
 const PARTITIONS_PER_REQUEST: usize = 1_000;
 
 /// What to commit.
@@ -43,7 +44,8 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let is_chosen = matches!(what, What::Chosen(_));
     let received = matches!(what, What::Received);
 
-    // other consumers may commit the same partitions if no group assigns them, so nothing is left out then
+    // other consumers may commit the same partitions if no group assigns them, so nothing is left
+    // out then
     let news = inner
         .standing
         .with(|standing| *standing != Standing::Alone)
@@ -68,7 +70,8 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
         let ids = topic_ids(inner, &standing, &mut left, is_chosen).await?;
 
         if left.is_empty() {
-            // the rebalance has taken the partitions whose offsets the application wants to have stored
+            // the rebalance has taken the partitions whose offsets the application wants to have
+            // stored
             let is_lost = has_waited && received;
             return if is_lost {
                 Err(ConsumerError::MembershipLost {
@@ -137,8 +140,8 @@ fn of_positions(positions: BTreeMap<TopicPartition, Position>) -> CommittedOffse
         .collect()
 }
 
-/// The topic ids of the partitions in `left`. A member commits only partitions that it has: the others may be
-/// read by another member, whose commit must not be replaced.
+/// The topic ids of the partitions in `left`. A member commits only partitions that it has: the
+/// others may be read by another member, whose commit must not be replaced.
 async fn topic_ids(
     inner: &Inner,
     standing: &Standing,
@@ -301,8 +304,8 @@ async fn accepted(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) 
         .await;
 }
 
-/// Whether the topic of a refused partition was deleted. A new topic may only be unknown to the coordinator
-/// yet.
+/// Whether the topic of a refused partition was deleted. A new topic may only be unknown to the
+/// coordinator yet.
 async fn is_gone(inner: &Inner, at: &TopicPartition, code: ErrorCode) -> bool {
     if !matches!(
         code,
@@ -398,7 +401,8 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
     }
 }
 
-/// The coordinator of a consumer group has raised the member's epoch. The next heartbeat brings the new one.
+/// The coordinator of a consumer group has raised the member's epoch. The next heartbeat brings the
+/// new one.
 async fn stale(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
     let Standing::Member {
         identity: Some(identity),

@@ -7,12 +7,13 @@ use milena_types::Isolation;
 
 use crate::ConsumerError;
 
-/// The maximum length of a group id and of a `group.instance.id`, which brokers store in one string.
+/// The maximum length of a group id and of a `group.instance.id`, which brokers store in one
+/// string.
 const NAME_MAX: usize = i16::MAX as usize;
 
-/// Where to start in a partition if the group has no committed offset for it, or if the offset does not exist
-/// any more: `auto.offset.reset`. A leader that is older than the leader epoch of the offset cannot tell, so the
-/// consumer waits for a newer one.
+/// Where to start in a partition if the group has no committed offset for it, or if the offset does
+/// not exist any more: `auto.offset.reset`. A leader that is older than the leader epoch of the
+/// offset cannot tell, so the consumer waits for a newer one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OffsetReset {
     /// `earliest`: at the first record.
@@ -28,13 +29,14 @@ pub enum OffsetReset {
 /// How the members of a group share the partitions: `partition.assignment.strategy`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Assignor {
-    /// `range`: each member gets consecutive partitions of each topic. Topics with the same number of
-    /// partitions are split in the same way.
+    /// `range`: each member gets consecutive partitions of each topic. Topics with the same number
+    /// of partitions are split in the same way.
     Range,
     /// `roundrobin`: the partitions of all topics are dealt to the members one by one.
     RoundRobin,
-    /// `cooperative-sticky`: balanced, and members keep the partitions that they have. If this is the only
-    /// assignor of a consumer, it reads on during a rebalance and gives up only what moves.
+    /// `cooperative-sticky`: balanced, and members keep the partitions that they have. If this is
+    /// the only assignor of a consumer, it reads on during a rebalance and gives up only what
+    /// moves.
     CooperativeSticky,
 }
 
@@ -69,17 +71,18 @@ impl fmt::Display for Assignor {
     }
 }
 
-/// How a consumer gets its partitions from its group: `group.protocol`. A group can have members of both
-/// protocols, so its consumers can change one after another.
+/// How a consumer gets its partitions from its group: `group.protocol`. A group can have members of
+/// both protocols, so its consumers can change one after another.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub enum GroupProtocol {
-    /// `classic`: all members join again for each rebalance, and one of them assigns the partitions.
+    /// `classic`: all members join again for each rebalance, and one of them assigns the
+    /// partitions.
     #[default]
     Classic,
-    /// `consumer` (KIP-848): the coordinator assigns the partitions, and only those that move are paused. The
-    /// group's settings on the broker replace `session_timeout`, `heartbeat_interval` and `assignors`. Needs
-    /// Apache Kafka 4.0 or newer.
+    /// `consumer` (KIP-848): the coordinator assigns the partitions, and only those that move are
+    /// paused. The group's settings on the broker replace `session_timeout`, `heartbeat_interval`
+    /// and `assignors`. Needs Apache Kafka 4.0 or newer.
     Consumer {
         /// `group.remote.assignor`, such as `uniform` or `range`. `None`: the coordinator chooses.
         assignor: Option<String>,
@@ -89,17 +92,18 @@ pub enum GroupProtocol {
 /// The settings of a consumer.
 #[derive(Clone, Debug)]
 pub struct ConsumerConfig {
-    /// `group.id`. Without it, the consumer cannot subscribe or commit, only assign partitions to itself.
+    /// `group.id`. Without it, the consumer cannot subscribe or commit, only assign partitions to
+    /// itself.
     pub group: Option<String>,
-    /// `group.instance.id`: makes this a static member, which keeps its partitions if it restarts within the
-    /// session timeout. Each running consumer of the group needs its own.
+    /// `group.instance.id`: makes this a static member, which keeps its partitions if it restarts
+    /// within the session timeout. Each running consumer of the group needs its own.
     pub instance: Option<String>,
     /// `session.timeout.ms`: the group continues without a member that is silent for this long.
     pub session_timeout: Duration,
     /// `heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
-    /// `max.poll.interval.ms`: how long the application may process one result before the consumer leaves the
-    /// group. It is also how long the others wait for this member in a rebalance.
+    /// `max.poll.interval.ms`: how long the application may process one result before the consumer
+    /// leaves the group. It is also how long the others wait for this member in a rebalance.
     pub max_poll_interval: Duration,
     /// `partition.assignment.strategy`, by preference. The group uses one that all members support.
     pub assignors: Vec<Assignor>,
@@ -119,10 +123,11 @@ pub struct ConsumerConfig {
     pub fetch_max_bytes: i32,
     /// `max.partition.fetch.bytes`.
     pub partition_max_bytes: i32,
-    /// How many bytes of records are fetched ahead. When there are more, nothing is fetched until the
-    /// application has read some. Kafka's consumer has no such setting.
+    /// How many bytes of records are fetched ahead. When there are more, nothing is fetched until
+    /// the application has read some. Kafka's consumer has no such setting.
     pub buffer_bytes: usize,
-    /// How long [`Consumer::close`](crate::Consumer::close) may take; Kafka's default for its `close`.
+    /// How long [`Consumer::close`](crate::Consumer::close) may take; Kafka's default for its
+    /// `close`.
     pub close_timeout: Duration,
 }
 

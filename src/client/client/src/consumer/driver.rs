@@ -1,5 +1,6 @@
-//! Runs the membership of a consumer: sends its requests, shows changes to the application, and commits.
-//! Every request has a task of its own, so heartbeats never wait for a rebalance or the application.
+//! Runs the membership of a consumer: sends its requests, shows changes to the application, and
+//! commits. Every request has a task of its own, so heartbeats never wait for a rebalance or the
+//! application.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,8 +36,8 @@ struct Driver {
     inner: Arc<Inner>,
     membership: Box<dyn Protocol>,
     answers: mpsc::Sender<Answer>,
-    /// The connection on which the member joins. The coordinator answers JoinGroup after minutes, so no other
-    /// request may wait behind it.
+    /// The connection on which the member joins. The coordinator answers JoinGroup after minutes,
+    /// so no other request may wait behind it.
     line: Option<RpcClient>,
     subscription: Subscription,
     changes: u64,
@@ -277,8 +278,8 @@ impl Driver {
         self.feed(Event::Timer).await;
     }
 
-    /// The application has finished with the revoked partitions. Commits them before they go to other
-    /// members.
+    /// The application has finished with the revoked partitions. Commits them before they go to
+    /// other members.
     async fn release(&mut self) {
         self.is_releasing = true;
         let has_revoked = self.inner.inbox.with(|inbox| inbox.has_revoked()).await;
@@ -326,8 +327,8 @@ impl Driver {
 
         self.commit_at = now.after(interval);
 
-        // as Kafka's consumer, commits unchanged offsets too if no group assigns the partitions: the offsets
-        // of a consumer that is not a member expire
+        // as Kafka's consumer, commits unchanged offsets too if no group assigns the partitions:
+        // the offsets of a consumer that is not a member expire
         let is_member = self.is_member();
         if self
             .inner
@@ -499,7 +500,8 @@ impl Driver {
         match action {
             Action::Join(attempt, request) => {
                 self.line = None;
-                // so that a new topic causes one rebalance, and not one for each member that finds it
+                // so that a new topic causes one rebalance, and not one for each member that finds
+                // it
                 self.list_at = now;
                 self.start(async move { requests::join(&inner, attempt, request).await });
             }
@@ -571,8 +573,9 @@ impl Driver {
         }
     }
 
-    /// Until a broker was reached for the first time, the application gets an error from time to time,
-    /// because the address may be wrong. Later, the consumer waits until the brokers are back.
+    /// Until a broker was reached for the first time, the application gets an error from time to
+    /// time, because the address may be wrong. Later, the consumer waits until the brokers are
+    /// back.
     fn look_for_brokers(&self) {
         let inner = self.inner.clone();
         let answers = self.answers.clone();

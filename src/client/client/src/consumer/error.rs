@@ -4,16 +4,16 @@ use milena_types::{ErrorCode, Offset, TopicPartition};
 
 use crate::ClientError;
 
-/// The error of a consumer. After an error from [`Consumer::next`](crate::Consumer::next) the consumer can be
-/// used further: the next call tries again.
+/// The error of a consumer. After an error from [`Consumer::next`](crate::Consumer::next) the
+/// consumer can be used further: the next call tries again.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConsumerError {
     /// An error of the connection or of a broker.
     #[error(transparent)]
     Client(#[from] ClientError),
-    /// The group has no committed offset for the partition, and [`OffsetReset::None`](crate::OffsetReset) is
-    /// set. Seek to continue.
+    /// The group has no committed offset for the partition, and
+    /// [`OffsetReset::None`](crate::OffsetReset) is set. Seek to continue.
     #[error(
         "the group has no committed offset for {partition}, and auto.offset.reset is `none`: seek first"
     )]
@@ -43,9 +43,9 @@ pub enum ConsumerError {
         /// The offset from which on its records differ from those that were read; -1: unknown.
         offset: Offset,
     },
-    /// The consumer is not a member of the group any more, for example because it took too long to process
-    /// records. Other members continue from the last commit. The consumer joins again with the next call of
-    /// `next`.
+    /// The consumer is not a member of the group any more, for example because it took too long to
+    /// process records. Other members continue from the last commit. The consumer joins again with
+    /// the next call of `next`.
     #[error(
         "the commit failed, because this consumer lost its membership in group {group:?}; other members \
          process the records after the last commit again"

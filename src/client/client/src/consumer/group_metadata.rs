@@ -3,14 +3,16 @@
 use super::Consumer;
 use super::membership::Standing;
 
-/// The membership of a consumer in its group, as of one moment. Kafka calls this `ConsumerGroupMetadata`.
+/// The membership of a consumer in its group, as of one moment. Kafka calls this
+/// `ConsumerGroupMetadata`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupMetadata {
     /// The group id.
     pub group: String,
     /// The id that the coordinator has given to the member.
     pub member_id: String,
-    /// The generation of the group: it rises with each rebalance. In a consumer group, the member epoch.
+    /// The generation of the group: it rises with each rebalance. In a consumer group, the member
+    /// epoch.
     pub generation: i32,
     /// The `group.instance.id` of a static member.
     pub instance: Option<String>,

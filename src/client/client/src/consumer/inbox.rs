@@ -1,8 +1,8 @@
-//! What the application gets next: changes of the assignment, errors, and the records that were fetched
-//! ahead. No I/O and no clock.
+//! What the application gets next: changes of the assignment, errors, and the records that were
+//! fetched ahead. No I/O and no clock.
 //!
-//! By asking for the next item, the application shows that it has finished with the one before. Only then may
-//! a record be committed or a partition go to another member.
+//! By asking for the next item, the application shows that it has finished with the one before.
+//! Only then may a record be committed or a partition go to another member.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -75,7 +75,8 @@ pub(super) struct Wanted {
     pub(super) at: TopicPartition,
     pub(super) stamp: u64,
     pub(super) from: Position,
-    /// Fetch only from a leader whose epoch is not newer. A newer one may lack the records before `from`.
+    /// Fetch only from a leader whose epoch is not newer. A newer one may lack the records before
+    /// `from`.
     pub(super) checked: LeaderEpoch,
     pub(super) topic_id: TopicId,
 }
@@ -83,7 +84,8 @@ pub(super) struct Wanted {
 /// The partitions, their records, and the notices.
 pub(super) struct Inbox {
     partitions: BTreeMap<TopicPartition, Partition>,
-    /// The partitions with something for the application, in the order in which they get their turn.
+    /// The partitions with something for the application, in the order in which they get their
+    /// turn.
     queue: VecDeque<TopicPartition>,
     notices: VecDeque<Notice>,
     hand: Hand,
@@ -309,8 +311,8 @@ impl Inbox {
             self.remove(at);
         }
 
-        // revocations that the application has not seen become losses; the one that it has seen stays what it
-        // is
+        // revocations that the application has not seen become losses; the one that it has seen
+        // stays what it is
         let before = self.notices.len();
         self.notices
             .retain(|notice| !matches!(notice, Notice::Revoked(_)));
@@ -508,8 +510,9 @@ impl Inbox {
             .map(|(end, position)| end.since(position.offset).max(0)))
     }
 
-    /// The positions to commit: after the records that the application has finished with, or with `received`
-    /// after those that it has. With `news`, those that are sure to be committed already are left out.
+    /// The positions to commit: after the records that the application has finished with, or with
+    /// `received` after those that it has. With `news`, those that are sure to be committed already
+    /// are left out.
     pub(super) fn processed(
         &mut self,
         received: bool,
@@ -533,7 +536,8 @@ impl Inbox {
         processed
     }
 
-    /// The topic id of an assigned partition; zero if it is unknown. `None`: the partition is not assigned.
+    /// The topic id of an assigned partition; zero if it is unknown. `None`: the partition is not
+    /// assigned.
     pub(super) fn topic_id(&self, at: &TopicPartition) -> Option<TopicId> {
         self.partitions.get(at).map(|partition| partition.topic_id)
     }
@@ -554,7 +558,8 @@ impl Inbox {
 
     // for the reader
 
-    /// Whether the reader should look at the partitions again, because the application has seen an error.
+    /// Whether the reader should look at the partitions again, because the application has seen an
+    /// error.
     pub(super) fn take_request(&mut self) -> bool {
         std::mem::take(&mut self.has_request)
     }
@@ -625,8 +630,8 @@ impl Inbox {
         }
     }
 
-    /// The log of the partition was truncated, and has other records from `end` on. Continues there, or at
-    /// the position if the application has not come so far.
+    /// The log of the partition was truncated, and has other records from `end` on. Continues
+    /// there, or at the position if the application has not come so far.
     pub(super) fn truncated(&mut self, at: &TopicPartition, stamp: u64, end: Position) {
         self.park();
         let Some(partition) = self.with_stamp(at, stamp) else {
@@ -641,8 +646,8 @@ impl Inbox {
         always!(sought.is_ok(), "the partition is assigned");
     }
 
-    /// The partition belongs to the topic with this id. If it was another one before, the topic was deleted
-    /// and created again, and the application gets all records of the new one.
+    /// The partition belongs to the topic with this id. If it was another one before, the topic was
+    /// deleted and created again, and the application gets all records of the new one.
     pub(super) fn identify(&mut self, at: &TopicPartition, topic_id: TopicId) {
         let Some(partition) = self.partitions.get_mut(at) else {
             return;

@@ -1,9 +1,10 @@
-//! The membership of a consumer in its group, in Kafka's classic protocol. No I/O and no clock: the driver
-//! sends the requests and passes the answers on.
+//! The membership of a consumer in its group, in Kafka's classic protocol. No I/O and no clock: the
+//! driver sends the requests and passes the answers on.
 //!
-//! A member joins, the leader of the new generation assigns the partitions, and every member learns its own
-//! from SyncGroup. Partitions are given up only after the application has finished with them, which it shows
-//! by asking for the next record. So a slow application delays a rebalance, but no partition has two owners.
+//! A member joins, the leader of the new generation assigns the partitions, and every member learns
+//! its own from SyncGroup. Partitions are given up only after the application has finished with
+//! them, which it shows by asking for the next record. So a slow application delays a rebalance,
+//! but no partition has two owners.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -84,8 +85,8 @@ pub(super) trait Protocol: React<Event = Event, Action = Action> + Send + Sync {
     /// Whether the member is out of the group until the application goes on.
     fn has_left(&self) -> bool;
 
-    /// The topics whose partitions the driver must count from time to time, because this member is the
-    /// leader.
+    /// The topics whose partitions the driver must count from time to time, because this member is
+    /// the leader.
     fn watched(&self) -> Option<&BTreeSet<TopicName>>;
 }
 
@@ -94,7 +95,8 @@ pub(super) trait Protocol: React<Event = Event, Action = Action> + Send + Sync {
 pub(super) enum Event {
     /// The application wants to read these topics; at least one.
     Subscribed(BTreeSet<TopicName>),
-    /// The application wants to read the topics that the coordinator finds with this regular expression.
+    /// The application wants to read the topics that the coordinator finds with this regular
+    /// expression.
     SubscribedToPattern(String),
     /// The application has finished with everything that it had to give up, and wants more.
     Released,
@@ -104,7 +106,8 @@ pub(super) enum Event {
     Counted(BTreeSet<TopicName>, PartitionCounts),
     /// The answer to `Action::Sync` of this attempt.
     Synced(u64, Result<SyncGroupResponse, ClientError>),
-    /// The answer to `Action::Describe` of this attempt: the partitions of all members, if it was possible to ask.
+    /// The answer to `Action::Describe` of this attempt: the partitions of all members, if it was
+    /// possible to ask.
     Described(u64, Option<BTreeSet<TopicPartition>>),
     /// The answer to a heartbeat of this generation.
     Beat(i32, Result<(), ClientError>),
@@ -186,16 +189,17 @@ enum Phase {
     Stable,
 }
 
-/// What the leader knows about the assignment of its generation. No other member and no coordinator notices a
-/// partition without an owner.
+/// What the leader knows about the assignment of its generation. No other member and no coordinator
+/// notices a partition without an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Coverage {
     /// Each partition has an owner, or this member does not lead.
     Complete,
-    /// It came back as a static member and made no assignment. The stored one may be older than some partitions.
+    /// It came back as a static member and made no assignment. The stored one may be older than
+    /// some partitions.
     Unknown,
-    /// Some partitions move. Their former owners join again, unless they are static and restart first. So at this
-    /// time the leader starts the second round itself.
+    /// Some partitions move. Their former owners join again, unless they are static and restart
+    /// first. So at this time the leader starts the second round itself.
     PartialUntil(Instant),
 }
 
@@ -219,7 +223,8 @@ pub(super) struct Membership {
     attempt: u64,
     /// Failed attempts to join in a row.
     failures: u32,
-    /// If this member is the leader: the topics of the group and their partitions at the last assignment.
+    /// If this member is the leader: the topics of the group and their partitions at the last
+    /// assignment.
     watched: Option<(BTreeSet<TopicName>, Option<PartitionCounts>)>,
     coverage: Coverage,
     beat_at: Instant,
@@ -347,7 +352,8 @@ impl Membership {
         }
     }
 
-    /// Whether the coordinator expects heartbeats. It does not while it holds the answer to JoinGroup.
+    /// Whether the coordinator expects heartbeats. It does not while it holds the answer to
+    /// JoinGroup.
     fn is_member(&self) -> bool {
         self.generation >= 0 && !matches!(self.phase, Phase::Outside | Phase::Joining)
     }
@@ -400,7 +406,8 @@ impl Membership {
         }
     }
 
-    /// Starts to join again, once the application has finished with what this member must give up first.
+    /// Starts to join again, once the application has finished with what this member must give up
+    /// first.
     fn rejoin(&mut self, reason: &'static str, actions: &mut Vec<Action>) {
         self.reason = reason;
         let wanted = &self.wanted;
@@ -508,7 +515,8 @@ impl Membership {
         }
 
         let member = |one: milena_wire::messages::join_group_response::JoinGroupResponseMember| {
-            // a member with an unreadable subscription gets no partitions, and the others are not affected
+            // a member with an unreadable subscription gets no partitions, and the others are not
+            // affected
             let subscription = Subscription::decode(one.metadata).unwrap_or_default();
             (
                 one.member_id.to_string(),
@@ -625,7 +633,8 @@ impl Membership {
         }
     }
 
-    /// Without an answer it joins again too: a needless rebalance does less harm than an unread partition.
+    /// Without an answer it joins again too: a needless rebalance does less harm than an unread
+    /// partition.
     fn described(&mut self, owned: Option<BTreeSet<TopicPartition>>, actions: &mut Vec<Action>) {
         let (Phase::Stable, Some((_, Some(counts)))) = (&self.phase, &self.watched) else {
             return;
@@ -735,8 +744,8 @@ impl Membership {
         }
     }
 
-    /// The application takes too long, so other members get its partitions. This member joins again when the
-    /// application goes on.
+    /// The application takes too long, so other members get its partitions. This member joins again
+    /// when the application goes on.
     fn overdue(&mut self, actions: &mut Vec<Action>) {
         if self.has_left() {
             return;
@@ -767,7 +776,8 @@ impl Membership {
         self.failures = 0;
     }
 
-    /// A static member does not leave: it may come back with the same partitions within the session timeout.
+    /// A static member does not leave: it may come back with the same partitions within the session
+    /// timeout.
     fn send_leave(&self, reason: &'static str, actions: &mut Vec<Action>) {
         if !self.member_id.is_empty() && self.settings.instance.is_none() {
             actions.push(Action::Leave(self.leave_request(&self.member_id, reason)));
@@ -788,8 +798,8 @@ impl Membership {
         }
     }
 
-    /// An answer to JoinGroup arrived after this consumer had left. If it made the consumer a member, it
-    /// leaves again, so that the group does not wait for it.
+    /// An answer to JoinGroup arrived after this consumer had left. If it made the consumer a
+    /// member, it leaves again, so that the group does not wait for it.
     fn leave_again(
         &self,
         answer: Result<JoinGroupResponse, ClientError>,

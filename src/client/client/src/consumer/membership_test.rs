@@ -426,8 +426,8 @@ fn a_refused_commit_ends_only_the_generation_that_sent_it() {
     assert_eq!(lost, [Action::Lose(partitions(&[0]))]);
 }
 
-/// Makes the member the leader of a group with one other member, which says that it owns `others`, and with three
-/// partitions. Returns its request to sync.
+/// Makes the member the leader of a group with one other member, which says that it owns `others`,
+/// and with three partitions. Returns its request to sync.
 fn lead(test: &mut Test, others: &[i32], skip_assignment: bool) -> (u64, SyncGroupRequest) {
     let assignor = test.member.settings.assignors[0];
     let (attempt, _) = Test::join(test.feed(Event::Subscribed([topic("t")].into())));

@@ -1,6 +1,7 @@
-//! The consumer. This file has the public API. Pure cores decide: `membership` (the classic protocol) or
-//! `reconciler` (KIP-848) about the group, and `inbox` about what the application gets next. `driver` runs the
-//! membership, `reader` fetches records ahead, and `commits` writes offsets, each in tasks of their own.
+//! The consumer. This file has the public API. Pure cores decide: `membership` (the classic
+//! protocol) or `reconciler` (KIP-848) about the group, and `inbox` about what the application gets
+//! next. `driver` runs the membership, `reader` fetches records ahead, and `commits` writes
+//! offsets, each in tasks of their own.
 
 mod answer;
 mod assignor;
@@ -44,7 +45,8 @@ pub use stream::RecordStream;
 
 /// A record with its place.
 ///
-/// Key and value share the memory of the fetched batch. Copy them if you keep few records for a long time.
+/// Key and value share the memory of the fetched batch. Copy them if you keep few records for a
+/// long time.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ConsumerRecord {
     /// Its topic.
@@ -110,11 +112,11 @@ pub enum ConsumerEvent {
     Records(RecordBatch),
     /// A rebalance has ended, and the consumer reads these partitions too. There may be none.
     Assigned(Vec<TopicPartition>),
-    /// These partitions go to other members. No more records follow from them, but they can still be
-    /// committed, until the next call of a `next` function.
+    /// These partitions go to other members. No more records follow from them, but they can still
+    /// be committed, until the next call of a `next` function.
     Revoked(Vec<TopicPartition>),
-    /// Other members may already read these partitions, because this consumer was cut off or too slow. Their
-    /// records cannot be committed any more.
+    /// Other members may already read these partitions, because this consumer was cut off or too
+    /// slow. Their records cannot be committed any more.
     Lost(Vec<TopicPartition>),
 }
 
@@ -201,17 +203,17 @@ struct Inner {
 /// # }
 /// ```
 ///
-/// **Every record is processed at least once.** By asking for the next record, the application shows that it has
-/// finished with the one before. Only then is that one committed: every few seconds, when its partition goes
-/// to another member, and by [`close`](Consumer::close). After a crash, the group continues at the last
-/// commit.
+/// **Every record is processed at least once.** By asking for the next record, the application
+/// shows that it has finished with the one before. Only then is that one committed: every few
+/// seconds, when its partition goes to another member, and by [`close`](Consumer::close). After a
+/// crash, the group continues at the last commit.
 ///
-/// The consumer fetches ahead and sends heartbeats in the background, so processing may take time, but at
-/// most `max.poll.interval.ms` for each result. All functions can be cancelled, for example in a `select!`,
-/// without losing a record.
+/// The consumer fetches ahead and sends heartbeats in the background, so processing may take time,
+/// but at most `max.poll.interval.ms` for each result. All functions can be cancelled, for example
+/// in a `select!`, without losing a record.
 ///
-/// Dropping the consumer leaves the group in the background. The record that the application has is then not
-/// committed, so that an error in the middle of it causes no loss.
+/// Dropping the consumer leaves the group in the background. The record that the application has is
+/// then not committed, so that an error in the middle of it causes no loss.
 pub struct Consumer {
     inner: Arc<Inner>,
 }
@@ -247,8 +249,8 @@ impl Consumer {
         Consumer { inner }
     }
 
-    /// Reads these topics together with the other members of the group. Replaces an earlier subscription.
-    /// Topics that do not exist are read once they are created.
+    /// Reads these topics together with the other members of the group. Replaces an earlier
+    /// subscription. Topics that do not exist are read once they are created.
     pub fn subscribe(
         &self,
         topics: impl IntoIterator<Item = impl AsRef<str>>,
@@ -270,8 +272,9 @@ impl Consumer {
         self.inner.subscribe(Subscription::Topics(topics))
     }
 
-    /// Reads all topics that `matches` selects, also those that are created later, together with the other
-    /// members of the group. Internal topics are left out. New topics are found within `metadata.max.age.ms`.
+    /// Reads all topics that `matches` selects, also those that are created later, together with
+    /// the other members of the group. Internal topics are left out. New topics are found within
+    /// `metadata.max.age.ms`.
     pub fn subscribe_matching(
         &self,
         matches: impl Fn(&TopicName) -> bool + Send + Sync + 'static,
@@ -281,9 +284,9 @@ impl Consumer {
             .subscribe(Subscription::Matching(Arc::new(matches)))
     }
 
-    /// Reads all topics whose whole name matches `pattern`, a regular expression in RE2's syntax, together
-    /// with the other members of the group. The coordinator finds the topics, so this needs
-    /// [`GroupProtocol::Consumer`]. If it refuses the pattern, the `next` functions return
+    /// Reads all topics whose whole name matches `pattern`, a regular expression in RE2's syntax,
+    /// together with the other members of the group. The coordinator finds the topics, so this
+    /// needs [`GroupProtocol::Consumer`]. If it refuses the pattern, the `next` functions return
     /// `INVALID_REGULAR_EXPRESSION`.
     pub fn subscribe_pattern(&self, pattern: &str) -> Result<(), ConsumerError> {
         self.inner.config.check_membership()?;
@@ -301,8 +304,9 @@ impl Consumer {
             .subscribe(Subscription::Pattern(pattern.to_owned()))
     }
 
-    /// Reads these partitions without sharing them with a group. Replaces all partitions from before; commit
-    /// those first. Starts at the committed offsets if the consumer has a group, and can commit to it.
+    /// Reads these partitions without sharing them with a group. Replaces all partitions from
+    /// before; commit those first. Starts at the committed offsets if the consumer has a group, and
+    /// can commit to it.
     pub fn assign(
         &self,
         partitions: impl IntoIterator<Item = TopicPartition>,
@@ -344,8 +348,8 @@ impl Consumer {
 
     /// The next record. Waits until there is one.
     ///
-    /// An error may be temporary; see [`ConsumerError::is_retriable`]. The next call continues at the same
-    /// record.
+    /// An error may be temporary; see [`ConsumerError::is_retriable`]. The next call continues at
+    /// the same record.
     pub async fn next(&mut self) -> Result<ConsumerRecord, ConsumerError> {
         loop {
             match self.inner.take(Inbox::next_record).await {
@@ -357,7 +361,8 @@ impl Consumer {
         }
     }
 
-    /// The next records of one partition, up to `max_batch_records`. This is faster than [`Consumer::next`].
+    /// The next records of one partition, up to `max_batch_records`. This is faster than
+    /// [`Consumer::next`].
     pub async fn next_batch(&mut self) -> Result<RecordBatch, ConsumerError> {
         loop {
             if let ConsumerEvent::Records(batch) = self.next_event().await? {
@@ -366,8 +371,8 @@ impl Consumer {
         }
     }
 
-    /// The next records, or a change of the assigned partitions. A rebalance continues with the next call, so
-    /// the application can finish its work and commit when partitions are revoked.
+    /// The next records, or a change of the assigned partitions. A rebalance continues with the
+    /// next call, so the application can finish its work and commit when partitions are revoked.
     pub async fn next_event(&mut self) -> Result<ConsumerEvent, ConsumerError> {
         let most = self.inner.config.max_batch_records;
         loop {
@@ -389,8 +394,8 @@ impl Consumer {
         RecordStream::new(self)
     }
 
-    /// Commits all records that the application has got, including the last one. Returns when the group has
-    /// stored that.
+    /// Commits all records that the application has got, including the last one. Returns when the
+    /// group has stored that.
     pub async fn commit(&self) -> Result<(), ConsumerError> {
         self.inner.commit(What::Received).await
     }
@@ -407,7 +412,8 @@ impl Consumer {
         }
     }
 
-    /// The offsets that the group has committed for these partitions. Those without one are left out.
+    /// The offsets that the group has committed for these partitions. Those without one are left
+    /// out.
     pub async fn committed(
         &self,
         partitions: impl IntoIterator<Item = TopicPartition>,
@@ -428,8 +434,8 @@ impl Consumer {
         self.inner.inbox.with_now(|inbox| inbox.assigned())
     }
 
-    /// The offset after the last record that the application got from `partition`. Waits until the start is
-    /// known.
+    /// The offset after the last record that the application got from `partition`. Waits until the
+    /// start is known.
     pub async fn position(&self, partition: &TopicPartition) -> Result<Offset, ConsumerError> {
         let inner = &self.inner;
         let find = || {
@@ -445,8 +451,8 @@ impl Consumer {
             .ok_or(ConsumerError::Closed)
     }
 
-    /// How many records of `partition` the application has not got yet, according to the last fetch. `None`:
-    /// nothing was fetched yet.
+    /// How many records of `partition` the application has not got yet, according to the last
+    /// fetch. `None`: nothing was fetched yet.
     pub fn lag(&self, partition: &TopicPartition) -> Result<Option<i64>, ConsumerError> {
         let is_committed = self.inner.config.isolation == Isolation::ReadCommitted;
         self.inner
@@ -470,14 +476,15 @@ impl Consumer {
             .change(|inbox| inbox.seek(partition, Start::At(position)))
     }
 
-    /// Continues `partition` at the offset that `to` selects: its beginning, its end, or the first record
-    /// with at least some timestamp. If there is no such record, continues at the end.
+    /// Continues `partition` at the offset that `to` selects: its beginning, its end, or the first
+    /// record with at least some timestamp. If there is no such record, continues at the end.
     pub fn seek_to(&self, partition: &TopicPartition, to: OffsetSpec) -> Result<(), ConsumerError> {
         self.inner
             .change(|inbox| inbox.seek(partition, Start::Find(to)))
     }
 
-    /// Stops returning records of these partitions. They stay assigned, unless a rebalance takes them away.
+    /// Stops returning records of these partitions. They stay assigned, unless a rebalance takes
+    /// them away.
     pub fn pause<'p>(
         &self,
         partitions: impl IntoIterator<Item = &'p TopicPartition>,
@@ -506,10 +513,11 @@ impl Consumer {
         self.inner.inbox.with_now(|inbox| inbox.paused())
     }
 
-    /// Commits all records that the application has got (with `auto_commit`), and leaves the group, so that
-    /// the other members continue at once. Returns the error if the commit failed.
+    /// Commits all records that the application has got (with `auto_commit`), and leaves the group,
+    /// so that the other members continue at once. Returns the error if the commit failed.
     ///
-    /// To leave the last record uncommitted, because processing it failed, drop the consumer instead.
+    /// To leave the last record uncommitted, because processing it failed, drop the consumer
+    /// instead.
     pub async fn close(self) -> Result<(), ConsumerError> {
         let inner = self.inner.clone();
         inner.close(Close::Finished);
@@ -539,8 +547,8 @@ pub struct Committer {
 
 impl Committer {
     /// Commits these offsets: in each partition, that of the next record to process. Fails with
-    /// [`ConsumerError::NotAssigned`] if a partition has gone to another member, which processes the record
-    /// again.
+    /// [`ConsumerError::NotAssigned`] if a partition has gone to another member, which processes
+    /// the record again.
     pub async fn commit(&self, offsets: CommittedOffsets) -> Result<(), ConsumerError> {
         self.inner.commit(What::Chosen(offsets)).await
     }
@@ -557,8 +565,8 @@ impl Inner {
         }
     }
 
-    /// Starts a task. If it panics, or the runtime ends, the consumer is closed instead of waiting for it
-    /// forever.
+    /// Starts a task. If it panics, or the runtime ends, the consumer is closed instead of waiting
+    /// for it forever.
     fn spawn(
         self: &Arc<Self>,
         name: &'static str,
@@ -678,7 +686,8 @@ impl Inner {
         })
     }
 
-    /// Commits in a task of its own, so that the commit is complete even if the caller stops waiting.
+    /// Commits in a task of its own, so that the commit is complete even if the caller stops
+    /// waiting.
     async fn commit(self: &Arc<Self>, what: What) -> Result<(), ConsumerError> {
         let (sender, receiver) = oneshot::channel();
         let inner = self.clone();

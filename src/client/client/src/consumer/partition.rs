@@ -1,5 +1,5 @@
-//! One partition that a consumer reads: the position of the application, and the records that were fetched
-//! ahead.
+//! One partition that a consumer reads: the position of the application, and the records that were
+//! fetched ahead.
 
 use std::collections::VecDeque;
 use std::vec::IntoIter;
@@ -18,13 +18,14 @@ const RECORD_OVERHEAD: usize = size_of::<Record>();
 pub(super) struct Position {
     /// The offset of the next record.
     pub(super) offset: Offset,
-    /// The leader epoch of the record before; -1: unknown. It shows whether a new leader has that record.
+    /// The leader epoch of the record before; -1: unknown. It shows whether a new leader has that
+    /// record.
     pub(super) epoch: LeaderEpoch,
 }
 
 impl Position {
-    /// Whether the record before it is from a later epoch than `leader_epoch` (-1: unknown). A leader in that epoch was
-    /// replaced, and may call the position out of range.
+    /// Whether the record before it is from a later epoch than `leader_epoch` (-1: unknown). A
+    /// leader in that epoch was replaced, and may call the position out of range.
     pub(super) fn is_newer_than(self, leader_epoch: LeaderEpoch) -> bool {
         leader_epoch.get() >= 0 && leader_epoch < self.epoch
     }

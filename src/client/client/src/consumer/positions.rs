@@ -1,6 +1,6 @@
-//! Finds where to start in a partition: at the committed offset, or at one that `auto.offset.reset` or the
-//! application selects. Also checks after a change of the leader that the new one has the records that were
-//! read.
+//! Finds where to start in a partition: at the committed offset, or at one that `auto.offset.reset`
+//! or the application selects. Also checks after a change of the leader that the new one has the
+//! records that were read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,8 +33,8 @@ const STABLE_SINCE: i16 = 7;
 /// The first version of OffsetForLeaderEpoch that consumers may use.
 const EPOCHS_SINCE: i16 = 3;
 
-/// Looks up the starts of these partitions, as far as possible. Returns an error if it should be tried again
-/// after a pause.
+/// Looks up the starts of these partitions, as far as possible. Returns an error if it should be
+/// tried again after a pause.
 pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), ClientError> {
     let asked: BTreeSet<TopicPartition> = unknown
         .iter()
@@ -329,8 +329,8 @@ fn read(
     Ok(found)
 }
 
-/// Asks the new leader `node` whether it has the records before the positions of `wanted`. After an unclean
-/// election, it may lack some, and have others in their place.
+/// Asks the new leader `node` whether it has the records before the positions of `wanted`. After an
+/// unclean election, it may lack some, and have others in their place.
 pub(super) async fn check(
     inner: &Inner,
     node: NodeId,
@@ -419,7 +419,8 @@ pub(super) async fn check(
 
 /// Compares the position of `one` with the `end` of its epoch at the leader.
 async fn judge(inner: &Inner, one: &Wanted, leader_epoch: LeaderEpoch, end: Position) {
-    // a broker that knows no epochs, because the records are old, does not know of a truncation either
+    // a broker that knows no epochs, because the records are old, does not know of a truncation
+    // either
     let is_known = end.offset >= Offset::ZERO && end.epoch.get() >= 0;
     if !is_known || (end.offset >= one.from.offset && end.epoch >= one.from.epoch) {
         return inner

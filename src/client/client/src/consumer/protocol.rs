@@ -1,5 +1,5 @@
-//! The bytes that members of a group exchange through the coordinator: subscriptions and assignments of
-//! Kafka's consumers. Members of any client can read them.
+//! The bytes that members of a group exchange through the coordinator: subscriptions and
+//! assignments of Kafka's consumers. Members of any client can read them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,8 +99,8 @@ pub(super) fn encode_assignment(assigned: &BTreeSet<TopicPartition>) -> Result<B
     })
 }
 
-/// Reads an assignment. `None` if the bytes are not one. No bytes at all mean that the leader did not know
-/// this member.
+/// Reads an assignment. `None` if the bytes are not one. No bytes at all mean that the leader did
+/// not know this member.
 pub(super) fn decode_assignment(bytes: Bytes) -> Option<BTreeSet<TopicPartition>> {
     let message: ConsumerProtocolAssignment = without_version(bytes)?;
     Some(partitions(

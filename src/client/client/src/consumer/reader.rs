@@ -1,6 +1,6 @@
-//! Fetches records ahead of the application: one request at a time from each broker, in a fetch session, with
-//! all partitions that it leads. Also finds the starts of new partitions and refreshes the metadata that this
-//! needs.
+//! Fetches records ahead of the application: one request at a time from each broker, in a fetch
+//! session, with all partitions that it leads. Also finds the starts of new partitions and
+//! refreshes the metadata that this needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,8 +26,8 @@ use crate::{ClientError, ConsumerError};
 /// The capacity of the queue of ended jobs. The reader takes them at once.
 const ENDED_JOBS_MAX: usize = 16;
 
-/// Something that the reader does in a task of its own. Each job runs once at a time, and rests after an
-/// error.
+/// Something that the reader does in a task of its own. Each job runs once at a time, and rests
+/// after an error.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Job {
     FindPositions,
@@ -142,7 +142,8 @@ impl Reader {
         }
     }
 
-    /// Groups the partitions by the broker to fetch from, and those whose position must be checked first.
+    /// Groups the partitions by the broker to fetch from, and those whose position must be checked
+    /// first.
     async fn by_leader(
         &self,
         wanted: Vec<Wanted>,

@@ -1,8 +1,8 @@
-//! The membership of a consumer in a group whose coordinator assigns the partitions (KIP-848). No I/O and no
-//! clock: the driver sends the heartbeats and passes the answers on.
+//! The membership of a consumer in a group whose coordinator assigns the partitions (KIP-848). No
+//! I/O and no clock: the driver sends the heartbeats and passes the answers on.
 //!
-//! An answer may bring a new assignment. The member first gives up what is not in it, reports that with the
-//! next heartbeat, and reads its other partitions all the while.
+//! An answer may bring a new assignment. The member first gives up what is not in it, reports that
+//! with the next heartbeat, and reads its other partitions all the while.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,10 +22,12 @@ use crate::ClientError;
 const JOIN: i32 = 0;
 /// The member epoch of a request to leave.
 const LEAVE: i32 = -1;
-/// The member epoch with which a static member leaves. The group keeps its partitions for the session timeout.
+/// The member epoch with which a static member leaves. The group keeps its partitions for the
+/// session timeout.
 const LEAVE_STATIC: i32 = -2;
 
-/// A partition as the coordinator identifies it. A topic that is created again has other partitions.
+/// A partition as the coordinator identifies it. A topic that is created again has other
+/// partitions.
 type PartitionId = (TopicId, PartitionIndex);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,8 +155,8 @@ impl Protocol for Reconciler {
 }
 
 impl Reconciler {
-    /// A consumer that is not in its group yet. Its member ids and the times of its retries follow from
-    /// `seed`.
+    /// A consumer that is not in its group yet. Its member ids and the times of its retries follow
+    /// from `seed`.
     pub(super) fn new(settings: Settings, assignor: Option<String>, seed: u64) -> Reconciler {
         let mut random = SplitMix64::new(seed);
         Reconciler {
@@ -222,8 +224,9 @@ impl Reconciler {
 
     /// A heartbeat with all fields. Its answer has the assignment, even if that has not changed.
     fn full_request(&self) -> ConsumerGroupHeartbeatRequest {
-        // Assigned partitions count even if they are not read yet. Reading may begin while this request is on
-        // its way, and the coordinator gives away at once what a member does not report.
+        // Assigned partitions count even if they are not read yet. Reading may begin while this
+        // request is on its way, and the coordinator gives away at once what a member does not
+        // report.
         let mut held: BTreeMap<TopicId, BTreeSet<i32>> = BTreeMap::new();
         for (topic, index) in self
             .assigned
@@ -267,7 +270,8 @@ impl Reconciler {
         }
 
         if (&topics, &pattern) != (&self.topics, &self.pattern) {
-            // a request for metadata creates missing topics where that is allowed; a heartbeat does not
+            // a request for metadata creates missing topics where that is allowed; a heartbeat does
+            // not
             actions.push(Action::Count(topics.clone()));
             self.topics = topics;
             self.pattern = pattern;
@@ -345,7 +349,8 @@ impl Reconciler {
         self.reconcile(actions);
     }
 
-    /// Takes one step towards the assignment: gives up partitions, or else starts to read the new ones.
+    /// Takes one step towards the assignment: gives up partitions, or else starts to read the new
+    /// ones.
     fn reconcile(&mut self, actions: &mut Vec<Action>) {
         if self.epoch == JOIN || !self.releasing.is_empty() {
             return;
@@ -411,7 +416,8 @@ impl Reconciler {
         }
     }
 
-    /// Makes the next heartbeat a request to join. Returns the partitions that the application still has.
+    /// Makes the next heartbeat a request to join. Returns the partitions that the application
+    /// still has.
     fn reset(&mut self) -> BTreeSet<TopicPartition> {
         self.epoch = JOIN;
         self.has_news = true;
@@ -436,8 +442,8 @@ impl Reconciler {
         self.beat_failures = 0;
     }
 
-    /// An answer arrived after this consumer had left. Its request may have joined the group after that, so
-    /// the consumer leaves again.
+    /// An answer arrived after this consumer had left. Its request may have joined the group after
+    /// that, so the consumer leaves again.
     fn leave_again(
         &self,
         answer: Option<ConsumerGroupHeartbeatResponse>,

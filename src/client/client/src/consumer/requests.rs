@@ -1,5 +1,5 @@
-//! The requests of a member to its group. Each is sent once; the membership decides what follows from an
-//! error.
+//! The requests of a member to its group. Each is sent once; the membership decides what follows
+//! from an error.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,11 +23,11 @@ use crate::error::forbidden_topic;
 use crate::groups::check;
 use crate::{Client, ClientError};
 
-/// How much longer than the rebalance timeout the coordinator may take to answer JoinGroup, as in Kafka's
-/// client.
+/// How much longer than the rebalance timeout the coordinator may take to answer JoinGroup, as in
+/// Kafka's client.
 const JOIN_GRACE: Duration = Duration::from_secs(5);
-/// While a member waits for the others, it looks this often whether its coordinator has changed. A frozen
-/// broker would not answer for minutes.
+/// While a member waits for the others, it looks this often whether its coordinator has changed. A
+/// frozen broker would not answer for minutes.
 const COORDINATOR_CHECK: Duration = Duration::from_secs(10);
 /// The first version of LeaveGroup with several members in a request.
 const SEVERAL_MEMBERS_SINCE: i16 = 3;
@@ -220,7 +220,8 @@ pub(super) async fn consumer_leave(inner: &Inner, request: ConsumerGroupHeartbea
             return;
         }
 
-        // a static member joins again with the same id, and a late request would end that membership
+        // a static member joins again with the same id, and a late request would end that
+        // membership
         let outside = Standing::Member {
             identity: None,
             is_settled: true,
@@ -304,7 +305,8 @@ pub(super) async fn leave(inner: &Inner, request: LeaveGroupRequest) {
     }
 }
 
-/// Counts the partitions of `topics`. Tries until it succeeds, because the whole group waits for its leader.
+/// Counts the partitions of `topics`. Tries until it succeeds, because the whole group waits for
+/// its leader.
 pub(super) async fn count(inner: &Inner, topics: BTreeSet<TopicName>) -> Event {
     let client = &inner.client;
     let mut failures = 0;

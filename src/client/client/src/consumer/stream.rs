@@ -10,7 +10,8 @@ use super::inbox::{Inbox, Item};
 use super::{Consumer, ConsumerRecord};
 use crate::ConsumerError;
 
-/// The records of a consumer. It ends when the consumer has nothing to read. See [`Consumer::stream`].
+/// The records of a consumer. It ends when the consumer has nothing to read. See
+/// [`Consumer::stream`].
 pub struct RecordStream<'c> {
     consumer: &'c mut Consumer,
     /// Waits until the inbox has something.

@@ -9,8 +9,8 @@ use super::{Consumer, ConsumerConfig, ConsumerError, GroupMetadata, Inner, Offse
 
 impl ConsumerConfig {
     /// The settings for a member of `group` whose records are read by
-    /// [`Transaction::consume`](crate::Transaction::consume): `read_committed`, no automatic commits, and a
-    /// start at the first record.
+    /// [`Transaction::consume`](crate::Transaction::consume): `read_committed`, no automatic
+    /// commits, and a start at the first record.
     pub fn transactional(group: &str) -> ConsumerConfig {
         ConsumerConfig {
             isolation: Isolation::ReadCommitted,
@@ -51,8 +51,8 @@ impl Source {
         Arc::ptr_eq(&self.0, &consumer.inner)
     }
 
-    /// Continues these partitions at their committed offsets. The coordinator reports those only after the
-    /// transaction has ended, so this is right for both outcomes.
+    /// Continues these partitions at their committed offsets. The coordinator reports those only
+    /// after the transaction has ended, so this is right for both outcomes.
     pub(crate) fn rewind<'p>(&self, partitions: impl IntoIterator<Item = &'p TopicPartition>) {
         for at in partitions {
             // fails only for a partition that has gone to another member, which starts there too

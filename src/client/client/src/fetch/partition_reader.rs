@@ -1,5 +1,5 @@
-//! Reads a partition. Records start exactly at the requested offset. The next offset skips batches without
-//! records, such as transaction markers.
+//! Reads a partition. Records start exactly at the requested offset. The next offset skips batches
+//! without records, such as transaction markers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -163,8 +163,8 @@ impl Client {
         })
     }
 
-    /// Fetches from `offset` on. Waits for a leader and while throttled, but for records only as long as
-    /// `options.max_wait`.
+    /// Fetches from `offset` on. Waits for a leader and while throttled, but for records only as
+    /// long as `options.max_wait`.
     pub async fn fetch(
         &self,
         topic: &TopicName,
@@ -379,7 +379,8 @@ fn read_batches(
     Ok((records, next))
 }
 
-/// Calls `visit` with each batch that has records for a reader at `offset`. Returns the offset to fetch next.
+/// Calls `visit` with each batch that has records for a reader at `offset`. Returns the offset to
+/// fetch next.
 pub(crate) fn visit_batches(
     mut bytes: Bytes,
     offset: Offset,
@@ -391,7 +392,8 @@ pub(crate) fn visit_batches(
     let mut open_aborted = BTreeSet::new();
     let mut next = offset;
 
-    // The broker may return part of the last batch. `split_first` ignores that part, and it is fetched again.
+    // The broker may return part of the last batch. `split_first` ignores that part, and it is
+    // fetched again.
     while let Some(batch) = Batch::split_first(&mut bytes)? {
         batch.check_crc()?;
         let header = batch.header;

@@ -50,8 +50,9 @@ impl From<&FetchOptions> for FetchLimits {
     }
 }
 
-/// Fetches all partitions in `asked`, which the broker of `connection` leads. The response has only those
-/// with news. It is empty if the broker has forgotten the session; the next request starts a new one.
+/// Fetches all partitions in `asked`, which the broker of `connection` leads. The response has only
+/// those with news. It is empty if the broker has forgotten the session; the next request starts a
+/// new one.
 pub(crate) async fn fetch(
     connection: &RpcClient,
     session: &mut Session,

@@ -1,5 +1,5 @@
-//! Reads many partitions with one request per broker, in incremental fetch sessions (KIP-227). The position
-//! of a partition must advance exactly past the returned records.
+//! Reads many partitions with one request per broker, in incremental fetch sessions (KIP-227). The
+//! position of a partition must advance exactly past the returned records.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -50,9 +50,9 @@ impl SessionReader {
         self.positions.insert(partition.clone(), offset);
     }
 
-    /// Fetches from the next broker all partitions that it leads, and returns those with news, possibly none.
-    /// Positions advance past the returned records. An error concerns the whole request: call this again
-    /// after a pause.
+    /// Fetches from the next broker all partitions that it leads, and returns those with news,
+    /// possibly none. Positions advance past the returned records. An error concerns the whole
+    /// request: call this again after a pause.
     pub async fn next(&mut self, options: &FetchOptions) -> Result<Vec<FetchedPart>, ClientError> {
         let mut by_broker = self.by_broker().await?;
         let later = by_broker.range((Excluded(self.last), Unbounded)).next();

@@ -1,6 +1,6 @@
-//! Asks the coordinators of many groups: one request for each coordinator and batch of groups, all at the
-//! same time. Groups whose answer suggests a retry are asked about again, while the others keep their
-//! answers.
+//! Asks the coordinators of many groups: one request for each coordinator and batch of groups, all
+//! at the same time. Groups whose answer suggests a retry are asked about again, while the others
+//! keep their answers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,8 @@ use crate::client::Retry;
 use crate::connection::known_coordinators::Coordinator;
 use crate::{Client, ClientError, HostPort};
 
-/// The maximum number of groups in a request. A group may have thousands of committed offsets, so this keeps
-/// replies at a few megabytes, and the coordinator answers other clients in between.
+/// The maximum number of groups in a request. A group may have thousands of committed offsets, so
+/// this keeps replies at a few megabytes, and the coordinator answers other clients in between.
 const GROUPS_PER_REQUEST: usize = 200;
 
 /// A result for each group, by group id.
@@ -49,8 +49,9 @@ pub(crate) struct Answers<T> {
 pub(crate) type Asked<T> = BoxFuture<'static, Result<PerGroup<T>, ClientError>>;
 
 impl Client {
-    /// Calls `ask` with every batch of `groups`, and again for those whose answer is a retriable error. Each
-    /// group gets an answer. The outer error concerns all of them, for example if no broker can be reached.
+    /// Calls `ask` with every batch of `groups`, and again for those whose answer is a retriable
+    /// error. Each group gets an answer. The outer error concerns all of them, for example if no
+    /// broker can be reached.
     pub(crate) async fn ask_coordinators<T: Send>(
         &self,
         mut retry: Retry<'_>,
@@ -112,8 +113,8 @@ impl Client {
         Ok(answers)
     }
 
-    /// Calls `ask` with a connection to the coordinator of `group` until it succeeds or fails permanently.
-    /// For requests that change the group.
+    /// Calls `ask` with a connection to the coordinator of `group` until it succeeds or fails
+    /// permanently. For requests that change the group.
     pub(crate) async fn ask_coordinator<T: Send + 'static>(
         &self,
         group: &str,
@@ -207,14 +208,14 @@ fn by_coordinator<T>(
     (coordinators, unknown)
 }
 
-/// Whether the same request about a group may succeed later. An administrator's commit is refused while
-/// members wait for their assignment.
+/// Whether the same request about a group may succeed later. An administrator's commit is refused
+/// while members wait for their assignment.
 pub(crate) fn is_retriable(error: &ClientError) -> bool {
     error.is_retriable() || error.code() == Some(ErrorCode::RebalanceInProgress)
 }
 
-/// Whether the coordinator may have done what was asked although it answered with an error. It answers
-/// `COORDINATOR_NOT_AVAILABLE` if its records were not replicated in time.
+/// Whether the coordinator may have done what was asked although it answered with an error. It
+/// answers `COORDINATOR_NOT_AVAILABLE` if its records were not replicated in time.
 fn may_have_taken_effect<T>(answer: &Result<T, ClientError>) -> bool {
     match answer {
         Err(ClientError::Rpc(error)) => !error.is_unsent(),

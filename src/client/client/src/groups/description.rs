@@ -22,7 +22,8 @@ const CONSUMER: &str = "consumer";
 pub struct GroupDescription {
     /// Its type: `Classic`, `Consumer` or `Streams`.
     pub group_type: GroupType,
-    /// The kind of its members, as in [`GroupListing::protocol_type`](crate::GroupListing::protocol_type).
+    /// The kind of its members, as in
+    /// [`GroupListing::protocol_type`](crate::GroupListing::protocol_type).
     pub protocol_type: String,
     /// Its state.
     pub state: GroupState,
@@ -49,13 +50,14 @@ pub struct GroupMember {
     pub host: String,
     /// Its epoch; `None` in classic groups.
     pub epoch: Option<i32>,
-    /// Its partitions; `None` if they are not in the format of consumers, as in groups of Kafka Connect.
+    /// Its partitions; `None` if they are not in the format of consumers, as in groups of Kafka
+    /// Connect.
     pub assignment: Option<Vec<TopicPartition>>,
 }
 
 impl Client {
-    /// Describes `groups`, with a result for each: `GROUP_ID_NOT_FOUND` if it does not exist. Share groups
-    /// cannot be described, and have that error too.
+    /// Describes `groups`, with a result for each: `GROUP_ID_NOT_FOUND` if it does not exist. Share
+    /// groups cannot be described, and have that error too.
     pub async fn describe_groups(
         &self,
         groups: &[impl AsRef<str>],
@@ -237,8 +239,8 @@ pub(crate) fn address(host: &str) -> String {
     host.rsplit('/').next().unwrap_or(host).to_owned()
 }
 
-/// Reads an assignment of the consumer protocol. A member that waits for its assignment has empty bytes. A
-/// version that is newer than ours starts with the fields of ours.
+/// Reads an assignment of the consumer protocol. A member that waits for its assignment has empty
+/// bytes. A version that is newer than ours starts with the fields of ours.
 fn read_assignment(mut bytes: Bytes) -> Option<Vec<TopicPartition>> {
     if bytes.is_empty() {
         return Some(Vec::new());

@@ -36,11 +36,11 @@ pub struct PartitionLag {
 pub enum Lag {
     /// This many offsets. Compacted records and transaction markers count too.
     Records(u64),
-    /// The group has not committed an offset for the partition yet. Where its consumers start depends on
-    /// `auto.offset.reset`.
+    /// The group has not committed an offset for the partition yet. Where its consumers start
+    /// depends on `auto.offset.reset`.
     NoCommit,
-    /// The committed offset is not in the log: its records were deleted, or the topic was created again. The
-    /// next consumer starts where `auto.offset.reset` says.
+    /// The committed offset is not in the log: its records were deleted, or the topic was created
+    /// again. The next consumer starts where `auto.offset.reset` says.
     OutOfRange,
     /// The end of the log is not known, for example because the topic does not exist.
     Unknown(ClientError),
@@ -62,8 +62,8 @@ impl Client {
             .map(|(id, _)| id)
             .collect();
 
-        // the offsets must be known before the ends of the logs, or a busy group would seem to be past the
-        // end
+        // the offsets must be known before the ends of the logs, or a busy group would seem to be
+        // past the end
         let mut offsets = self.committed_offsets(&found).await?;
         let mut read = BTreeSet::new();
         for (id, group) in &groups {

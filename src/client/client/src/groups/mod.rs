@@ -137,8 +137,8 @@ pub struct GroupListing {
     pub id: String,
     /// Its type.
     pub group_type: GroupType,
-    /// The kind of its members: `consumer` for consumers, `connect` for workers of Kafka Connect, empty if it
-    /// never had members.
+    /// The kind of its members: `consumer` for consumers, `connect` for workers of Kafka Connect,
+    /// empty if it never had members.
     pub protocol_type: String,
     /// Its state.
     pub state: GroupState,
@@ -219,9 +219,9 @@ impl Client {
         Ok(groups.into_values().collect())
     }
 
-    /// Deletes groups with their committed offsets. Each group has its own result: `NON_EMPTY_GROUP` if it
-    /// has members, `GROUP_ID_NOT_FOUND` if it does not exist. If the outcome of a request is unknown, it is
-    /// repeated; then a missing group counts as deleted.
+    /// Deletes groups with their committed offsets. Each group has its own result:
+    /// `NON_EMPTY_GROUP` if it has members, `GROUP_ID_NOT_FOUND` if it does not exist. If the
+    /// outcome of a request is unknown, it is repeated; then a missing group counts as deleted.
     pub async fn delete_groups(
         &self,
         groups: &[impl AsRef<str>],
@@ -258,9 +258,9 @@ impl Client {
         Ok(answers.by_group)
     }
 
-    /// Removes `members` from `group`, and returns those that were refused. A consumer that still runs joins
-    /// again. If the outcome of a request is unknown, it is repeated; then missing members count as removed.
-    /// Needs Apache Kafka 2.4 or newer.
+    /// Removes `members` from `group`, and returns those that were refused. A consumer that still
+    /// runs joins again. If the outcome of a request is unknown, it is repeated; then missing
+    /// members count as removed. Needs Apache Kafka 2.4 or newer.
     pub async fn remove_members(
         &self,
         group: &str,

@@ -1,4 +1,5 @@
-//! Reads, changes and deletes the committed offsets of groups as an administrator, without being a member.
+//! Reads, changes and deletes the committed offsets of groups as an administrator, without being a
+//! member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,13 +18,14 @@ use super::calls::{GroupBatch, PerGroup};
 use super::check;
 use crate::{Client, ClientError};
 
-/// The last version of OffsetFetch and OffsetCommit that identifies topics by name. Newer versions fail for
-/// partitions of topics that were deleted.
+/// The last version of OffsetFetch and OffsetCommit that identifies topics by name. Newer versions
+/// fail for partitions of topics that were deleted.
 const LAST_WITH_NAMES: i16 = 9;
 /// The first version of OffsetFetch with several groups in a request.
 const SEVERAL_GROUPS_SINCE: i16 = 8;
-/// The maximum number of partitions in a request that commits or deletes offsets. The coordinator writes one
-/// batch of records for a request, which must not exceed the maximum batch size of its topic.
+/// The maximum number of partitions in a request that commits or deletes offsets. The coordinator
+/// writes one batch of records for a request, which must not exceed the maximum batch size of its
+/// topic.
 const PARTITIONS_PER_REQUEST: usize = 1_000;
 
 /// An offset that a group has committed for a partition.
@@ -52,8 +54,8 @@ impl CommittedOffset {
 pub type CommittedOffsets = BTreeMap<TopicPartition, CommittedOffset>;
 
 impl Client {
-    /// All committed offsets of `groups`, with a result for each group. A group that does not exist has none.
-    /// Offsets of open transactions are left out.
+    /// All committed offsets of `groups`, with a result for each group. A group that does not exist
+    /// has none. Offsets of open transactions are left out.
     pub async fn committed_offsets(
         &self,
         groups: &[impl AsRef<str>],
@@ -63,10 +65,10 @@ impl Client {
         Ok(answers.await?.by_group)
     }
 
-    /// Commits `offsets` for a group without members, which is created if it does not exist. Returns the
-    /// partitions that were refused, for example because they do not exist. Fails with `UNKNOWN_MEMBER_ID` if
-    /// the group has members. Large numbers of offsets are committed in several requests, so an error may
-    /// leave a part of them committed.
+    /// Commits `offsets` for a group without members, which is created if it does not exist.
+    /// Returns the partitions that were refused, for example because they do not exist. Fails with
+    /// `UNKNOWN_MEMBER_ID` if the group has members. Large numbers of offsets are committed in
+    /// several requests, so an error may leave a part of them committed.
     pub async fn alter_offsets(
         &self,
         group: &str,
@@ -76,7 +78,8 @@ impl Client {
         self.commit_as(group, ("", -1), offsets).await
     }
 
-    /// Commits `offsets` as the member with this id and epoch. Returns the partitions that were refused.
+    /// Commits `offsets` as the member with this id and epoch. Returns the partitions that were
+    /// refused.
     pub(crate) async fn commit_as(
         &self,
         group: &str,
@@ -112,8 +115,8 @@ impl Client {
     }
 
     /// Deletes the committed offsets of `partitions`. Returns those that were refused, with
-    /// `GROUP_SUBSCRIBED_TO_TOPIC` if members of the group read the topic. It is no error if there is no
-    /// committed offset. Needs Apache Kafka 2.4 or newer.
+    /// `GROUP_SUBSCRIBED_TO_TOPIC` if members of the group read the topic. It is no error if there
+    /// is no committed offset. Needs Apache Kafka 2.4 or newer.
     pub async fn delete_offsets(
         &self,
         group: &str,
@@ -146,7 +149,8 @@ impl Client {
     }
 }
 
-/// Fetches all committed offsets of the groups in a batch, with one request if the broker supports that.
+/// Fetches all committed offsets of the groups in a batch, with one request if the broker supports
+/// that.
 async fn fetch_batch(batch: GroupBatch) -> Result<PerGroup<CommittedOffsets>, ClientError> {
     let connection = &batch.connection;
     let version = connection
@@ -323,7 +327,8 @@ fn delete_request(group: &str, partitions: &[&TopicPartition]) -> OffsetDeleteRe
     }
 }
 
-/// The partitions with an error of their own. An error that concerns the group fails the whole request.
+/// The partitions with an error of their own. An error that concerns the group fails the whole
+/// request.
 fn refused_partitions<'a>(
     codes: impl Iterator<Item = (&'a Str, i32, i16)>,
     what: &str,

@@ -38,8 +38,8 @@ impl Payload {
     }
 }
 
-/// The producer id, epoch and base sequence of a batch. They never change once an attempt may have been
-/// appended.
+/// The producer id, epoch and base sequence of a batch. They never change once an attempt may have
+/// been appended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Stamp {
     /// The producer id.
@@ -50,7 +50,8 @@ pub struct Stamp {
     pub base: Sequence,
 }
 
-/// A batch for one partition. The tokens of type `T` identify the callers that wait for its records.
+/// A batch for one partition. The tokens of type `T` identify the callers that wait for its
+/// records.
 #[derive(Debug)]
 pub(super) struct Batch<T> {
     /// The number of its first record. Batches are sent in this order, also after a split.
@@ -109,7 +110,8 @@ impl<T> Batch<T> {
         self.tokens.is_empty()
     }
 
-    /// Splits a batch that is too large for the broker in two. The halves keep its sequence numbers.
+    /// Splits a batch that is too large for the broker in two. The halves keep its sequence
+    /// numbers.
     pub(super) fn split(mut self) -> [Batch<T>; 2] {
         always!(self.records.len() > 1 && self.tokens.len() == self.records.len());
         let at = self.records.len() / 2;

@@ -7,9 +7,9 @@ use super::{Core, Delivery, Payload, Producer, Token};
 use crate::ProduceError;
 
 impl Producer {
-    /// Queues `records` for partition `at`, in order. Returns the result of the last one, if there is one;
-    /// [`Producer::flush_all`] reports a failure of any. Waits up to `max_block` for buffer space. After an
-    /// error, the first records may have been queued.
+    /// Queues `records` for partition `at`, in order. Returns the result of the last one, if there
+    /// is one; [`Producer::flush_all`] reports a failure of any. Waits up to `max_block` for buffer
+    /// space. After an error, the first records may have been queued.
     pub async fn send_all(
         &self,
         at: &TopicPartition,

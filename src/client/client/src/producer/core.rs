@@ -1,19 +1,19 @@
-//! The producer as a pure state machine: batches, order, sequences, retries, and the result of each record.
-//! It does no I/O and reads no clock; the shell passes events and the time.
+//! The producer as a pure state machine: batches, order, sequences, retries, and the result of each
+//! record. It does no I/O and reads no clock; the shell passes events and the time.
 //!
 //! The rules follow the Java client (KIP-98, KIP-360) and are stricter in two points:
 //!
-//! 1. The batches of a partition are sent and retried in order. With idempotence, only the first unresolved
-//!    batch is ever retried. Without it, `max_in_flight` 1 keeps the order. The first batch under a producer
-//!    id and epoch is sent alone: a leader that does not know them accepts any sequence, so it would accept
-//!    the second batch although the first is missing. (Java relies on both failing with their shared
-//!    connection.)
+//! 1. The batches of a partition are sent and retried in order. With idempotence, only the first
+//!    unresolved batch is ever retried. Without it, `max_in_flight` 1 keeps the order. The first
+//!    batch under a producer id and epoch is sent alone: a leader that does not know them accepts
+//!    any sequence, so it would accept the second batch although the first is missing. (Java relies
+//!    on both failing with their shared connection.)
 //! 2. A batch that may have been appended is retried with the same sequences or not at all.
-//! 3. `DUPLICATE_SEQUENCE_NUMBER` is success. `OUT_OF_ORDER_SEQUENCE_NUMBER` is retried if an earlier batch
-//!    is unresolved. For the first unresolved batch it means a gap. Then, once all other batches of the
-//!    partition are resolved, the producer raises its epoch and restarts the sequences at 0. A batch that was
-//!    certainly not appended is sent again under the new epoch. One that may have been appended fails. (Java
-//!    sends it again and may write it twice.)
+//! 3. `DUPLICATE_SEQUENCE_NUMBER` is success. `OUT_OF_ORDER_SEQUENCE_NUMBER` is retried if an
+//!    earlier batch is unresolved. For the first unresolved batch it means a gap. Then, once all
+//!    other batches of the partition are resolved, the producer raises its epoch and restarts the
+//!    sequences at 0. A batch that was certainly not appended is sent again under the new epoch.
+//!    One that may have been appended fails. (Java sends it again and may write it twice.)
 //! 4. A batch that is too large for the broker is split, and its halves keep its sequences.
 
 use std::collections::BTreeMap;
@@ -33,7 +33,8 @@ use crate::{Acks, ClientError, ProduceError, ProducerConfig};
 /// A successful result for a record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Acknowledged {
-    /// The offset; -1 if unknown (`acks=0`, or a duplicate whose offset the broker no longer knows).
+    /// The offset; -1 if unknown (`acks=0`, or a duplicate whose offset the broker no longer
+    /// knows).
     pub offset: i64,
     /// The append time; -1 if the record keeps its own timestamp.
     pub append_time: i64,
@@ -99,8 +100,8 @@ pub struct Core<T> {
     identity: IdentityState,
     next_request: u64,
     next_record: u64,
-    /// The last partition that was sent to. The next request starts after it, so that every partition gets
-    /// its turn.
+    /// The last partition that was sent to. The next request starts after it, so that every
+    /// partition gets its turn.
     cursor: Option<TopicPartition>,
     buffered: usize,
     flushing: usize,
@@ -155,7 +156,8 @@ impl<T> Core<T> {
         }
     }
 
-    /// Whether all records so far were acknowledged. `None` while some are pending and none has failed.
+    /// Whether all records so far were acknowledged. `None` while some are pending and none has
+    /// failed.
     pub fn outcome(&self) -> Option<Result<(), ProduceError>> {
         self.failure
             .clone()
@@ -179,8 +181,8 @@ impl<T> Core<T> {
         self.partitions.values().all(Partition::is_idle)
     }
 
-    /// Ends the producer if it is idle. Check and end are one step, so that no record is accepted and then
-    /// never sent.
+    /// Ends the producer if it is idle. Check and end are one step, so that no record is accepted
+    /// and then never sent.
     pub fn end_if_idle(&mut self) -> bool {
         self.has_ended = self.is_idle();
         self.has_ended
@@ -289,7 +291,8 @@ impl<T> Core<T> {
         outgoing
     }
 
-    /// Whether `at` has a batch that may be sent. `Some(false)` means that it may still wait to be filled.
+    /// Whether `at` has a batch that may be sent. `Some(false)` means that it may still wait to be
+    /// filled.
     fn sendable(&self, at: &TopicPartition, now: Instant) -> Option<bool> {
         let partition = &self.partitions[at];
         let found = partition.sendable(now, self.idempotence(), self.sends_one_at_a_time())?;
@@ -363,7 +366,8 @@ impl<T> Core<T> {
         }
     }
 
-    /// A request was answered. Batches that the answer does not mention may or may not have been appended.
+    /// A request was answered. Batches that the answer does not mention may or may not have been
+    /// appended.
     pub fn answered(
         &mut self,
         request: u64,
@@ -465,8 +469,9 @@ impl<T> Core<T> {
                 self.out_of_order(at, batch, refused(true), now, done);
             }
             code if code.is_retriable() => {
-                // A leader that loses its leadership while it waits for replicas answers with the same code
-                // as for a rejection. Only these codes guarantee that nothing was appended.
+                // A leader that loses its leadership while it waits for replicas answers with the
+                // same code as for a rejection. Only these codes guarantee that nothing was
+                // appended.
                 let appended = !matches!(
                     code,
                     ErrorCode::NotEnoughReplicas
@@ -648,8 +653,9 @@ impl<T> Core<T> {
         }
     }
 
-    /// Fails all batches that are older than the delivery timeout. Batches in flight stay tracked until their
-    /// request ends. In a transaction, one failure also fails everything that is queued.
+    /// Fails all batches that are older than the delivery timeout. Batches in flight stay tracked
+    /// until their request ends. In a transaction, one failure also fails everything that is
+    /// queued.
     pub fn expire(&mut self, now: Instant) -> Vec<Completion<T>> {
         let timeout = self.config.delivery_timeout;
         let due = |batch: &Batch<T>| now >= batch.created.after(timeout);

@@ -1,5 +1,5 @@
-//! Tests the producer's rules with a broker that checks sequences like Kafka, over a network that loses
-//! requests and responses.
+//! Tests the producer's rules with a broker that checks sequences like Kafka, over a network that
+//! loses requests and responses.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -43,7 +43,8 @@ fn ms(ms: u64) -> Instant {
     Instant(ms * 1_000_000)
 }
 
-/// A core whose record 0 was acknowledged at offset 0, with records 1 to `count` queued for partition 0.
+/// A core whose record 0 was acknowledged at offset 0, with records 1 to `count` queued for
+/// partition 0.
 fn known_with_records(config: ProducerConfig, count: u32) -> Core<u32> {
     let mut core = with_records(config, 1);
     let first = drain_one(&mut core, ms(0));
@@ -376,8 +377,8 @@ fn batches_fill_while_they_linger_and_share_a_request() {
     assert_eq!(sizes, [3, 1]);
 }
 
-/// A partition leader that checks sequences like Kafka. It remembers the last five batches, and accepts any
-/// sequence from an unknown producer.
+/// A partition leader that checks sequences like Kafka. It remembers the last five batches, and
+/// accepts any sequence from an unknown producer.
 #[derive(Default)]
 struct Broker {
     log: Vec<u32>,

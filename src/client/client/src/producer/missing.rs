@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use milena_types::{Instant, TopicPartition};
 
-/// For how long all answers must lack a partition. A single answer proves nothing: the broker may not yet have
-/// heard of a new topic or of added partitions.
+/// For how long all answers must lack a partition. A single answer proves nothing: the broker may
+/// not yet have heard of a new topic or of added partitions.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The partitions that the last answer to Metadata lacked, each with the time of the first such answer.
+/// The partitions that the last answer to Metadata lacked, each with the time of the first such
+/// answer.
 #[derive(Default)]
 pub(super) struct MissingPartitions(BTreeMap<TopicPartition, Instant>);
 

@@ -1,4 +1,5 @@
-//! The producer. This file has the public API, `core` makes the decisions and `sender` does the I/O.
+//! The producer. This file has the public API, `core` makes the decisions and `sender` does the
+//! I/O.
 
 mod batch;
 mod bulk;
@@ -80,7 +81,8 @@ impl ProducerRecord {
 pub struct Delivered {
     /// The partition.
     pub partition: TopicPartition,
-    /// The offset; `None` with `acks=0`, and for a duplicate whose offset the broker no longer knows.
+    /// The offset; `None` with `acks=0`, and for a duplicate whose offset the broker no longer
+    /// knows.
     pub offset: Option<Offset>,
     /// The record's timestamp.
     pub timestamp: Timestamp,
@@ -105,8 +107,8 @@ struct Token {
     sender: oneshot::Sender<Result<Delivered, ProduceError>>,
 }
 
-/// Sends records. Clones share buffer, batches and sequences. After the last clone is dropped, all accepted
-/// records are still sent.
+/// Sends records. Clones share buffer, batches and sequences. After the last clone is dropped, all
+/// accepted records are still sent.
 #[derive(Clone)]
 pub struct Producer(Arc<Handle>);
 
@@ -130,8 +132,9 @@ struct Status {
     closed: bool,
     finished: bool,
     refreshing: bool,
-    /// Whether a record has named its partition. Such a record is queued without a look at the metadata, so the
-    /// sender task must create its topic, or find out that the partition does not exist.
+    /// Whether a record has named its partition. Such a record is queued without a look at the
+    /// metadata, so the sender task must create its topic, or find out that the partition does not
+    /// exist.
     has_named_partitions: bool,
     missing: MissingPartitions,
 }
@@ -174,10 +177,10 @@ impl Producer {
         Producer(Arc::new(Handle(inner)))
     }
 
-    /// Queues `record`. The records of a partition are sent in the order of these calls. Waits up to
-    /// `max_block` for metadata and buffer space. If the call is dropped while it waits, the record is not
-    /// sent. The delivery fails with `UNKNOWN_TOPIC_OR_PARTITION` if the record names a partition that the brokers
-    /// do not know for five seconds.
+    /// Queues `record`. The records of a partition are sent in the order of these calls. Waits up
+    /// to `max_block` for metadata and buffer space. If the call is dropped while it waits, the
+    /// record is not sent. The delivery fails with `UNKNOWN_TOPIC_OR_PARTITION` if the record names
+    /// a partition that the brokers do not know for five seconds.
     pub async fn send(&self, record: ProducerRecord) -> Result<Delivery, ProduceError> {
         let inner = &self.0.0;
         let timestamp = record
@@ -232,8 +235,8 @@ impl Producer {
         }
     }
 
-    /// Sends all queued records without waiting for full batches, and returns when every record has its
-    /// result.
+    /// Sends all queued records without waiting for full batches, and returns when every record has
+    /// its result.
     pub async fn flush(&self) {
         let inner = &self.0.0;
         inner.core.with(Core::flush_begins).await;
@@ -245,7 +248,8 @@ impl Producer {
         inner.core.with(Core::flush_ends).await;
     }
 
-    /// Accepts no more records, sends the queued ones, and returns when every record has its result.
+    /// Accepts no more records, sends the queued ones, and returns when every record has its
+    /// result.
     pub async fn close(&self) {
         let inner = &self.0.0;
         inner.close();

@@ -1,5 +1,5 @@
-//! One partition of a producer: its queue, its batches in flight and its sequences. It decides about order
-//! and sequences.
+//! One partition of a producer: its queue, its batches in flight and its sequences. It decides
+//! about order and sequences.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,8 +8,8 @@ use milena_types::{Instant, ProducerEpoch, ProducerId, Sequence};
 
 use super::batch::{Batch, Stamp};
 
-/// A broker remembers the last five batches of a producer, so it cannot recognize duplicates among more
-/// unresolved ones.
+/// A broker remembers the last five batches of a producer, so it cannot recognize duplicates among
+/// more unresolved ones.
 pub(super) const UNRESOLVED_MAX: usize = 5;
 
 /// A producer id and its epoch.
@@ -26,8 +26,8 @@ pub(super) struct Partition<T> {
     next: Sequence,
     /// The sequence after the last acknowledged record.
     acked: Sequence,
-    /// Whether a batch was acknowledged under this identity. Before that, the leader may not know the
-    /// producer and accept any sequence.
+    /// Whether a batch was acknowledged under this identity. Before that, the leader may not know
+    /// the producer and accept any sequence.
     is_known_to_leader: bool,
     /// A batch with sequences failed, so the broker may lack them.
     pub(super) gap: bool,
@@ -78,8 +78,8 @@ impl<T> Partition<T> {
         queued.into_iter().chain(in_flight).min()
     }
 
-    /// The queue index of the batch that may be sent now. With idempotence, only the first unresolved batch
-    /// is retried, and no new batch is sent while there is a gap.
+    /// The queue index of the batch that may be sent now. With idempotence, only the first
+    /// unresolved batch is retried, and no new batch is sent while there is a gap.
     pub(super) fn sendable(
         &self,
         now: Instant,
@@ -104,8 +104,8 @@ impl<T> Partition<T> {
 
         let may_start = identity.is_some() && !self.gap && self.unresolved() < UNRESOLVED_MAX;
 
-        // Sequences of two identities must not be unresolved at the same time. And if the first batch under
-        // an identity got lost, the leader would accept the second as the first.
+        // Sequences of two identities must not be unresolved at the same time. And if the first
+        // batch under an identity got lost, the leader would accept the second as the first.
         let may_follow =
             (self.identity == identity && self.is_known_to_leader) || self.unresolved() == 0;
         (may_start && may_follow).then_some(at)
@@ -158,8 +158,8 @@ impl<T> Partition<T> {
         }
     }
 
-    /// Once every batch with sequences is resolved: whether the broker lacks sequences, so that a new epoch
-    /// is needed. `None` while batches are unresolved, or if there was no gap.
+    /// Once every batch with sequences is resolved: whether the broker lacks sequences, so that a
+    /// new epoch is needed. `None` while batches are unresolved, or if there was no gap.
     pub(super) fn resolve(&mut self) -> Option<bool> {
         if !self.gap || !self.in_flight.is_empty() || self.first_unresolved().is_some() {
             return None;

@@ -1,5 +1,5 @@
-//! Selects the partition of a record. Records with a key use the same hash as the Java client. Records
-//! without a key stay on one partition until it got a full batch (KIP-794).
+//! Selects the partition of a record. Records with a key use the same hash as the Java client.
+//! Records without a key stay on one partition until it got a full batch (KIP-794).
 
 use milena_probe::always;
 use milena_types::PartitionIndex;
@@ -41,8 +41,8 @@ pub(crate) struct Sticky {
 }
 
 impl Sticky {
-    /// Selects the partition for a record of `size` bytes from `available`, with random numbers from
-    /// `random_below`.
+    /// Selects the partition for a record of `size` bytes from `available`, with random numbers
+    /// from `random_below`.
     pub(crate) fn select_partition(
         &mut self,
         size: usize,

@@ -1,6 +1,6 @@
-//! The tasks of the producer. The main task runs the core: it expires batches, requests missing metadata and
-//! the producer id, and drains the requests to send. Each broker has two more tasks, one that sends requests
-//! in order and one that receives the responses.
+//! The tasks of the producer. The main task runs the core: it expires batches, requests missing
+//! metadata and the producer id, and drains the requests to send. Each broker has two more tasks,
+//! one that sends requests in order and one that receives the responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -174,8 +174,8 @@ async fn refresh(inner: Arc<Inner>, topics: BTreeSet<TopicName>) {
     inner.changed.notify_one();
 }
 
-/// Fails the records that wait for a partition that does not exist. `asked` and `errors` belong to the newest
-/// answer to Metadata.
+/// Fails the records that wait for a partition that does not exist. `asked` and `errors` belong to
+/// the newest answer to Metadata.
 async fn refuse_missing_partitions(
     inner: &Inner,
     asked: &[TopicName],

@@ -11,7 +11,8 @@ pub(crate) struct InTransaction {
     /// The transactional id.
     pub(crate) id: Str,
     pub(crate) identity: Identity,
-    /// The newest version of Produce to use. It tells the broker which version of transactions is meant.
+    /// The newest version of Produce to use. It tells the broker which version of transactions is
+    /// meant.
     pub(crate) newest_produce: i16,
 }
 

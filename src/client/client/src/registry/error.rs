@@ -12,7 +12,8 @@ pub enum RegistryError {
     Refused {
         /// The HTTP status, such as 409 for an incompatible schema.
         status: u16,
-        /// The registry's error code, such as 40401 for an unknown subject; the status if there is none.
+        /// The registry's error code, such as 40401 for an unknown subject; the status if there is
+        /// none.
         code: i32,
         /// The registry's explanation.
         message: String,

@@ -1,5 +1,5 @@
-//! A client of a Schema Registry, Milena's or Confluent's, and serialisers for serde types. It needs the cargo
-//! feature `registry`; `registry-client` gives the client without the serialisers.
+//! A client of a Schema Registry, Milena's or Confluent's, and serialisers for serde types. It
+//! needs the cargo feature `registry`; `registry-client` gives the client without the serialisers.
 //!
 //! ```no_run
 //! # #[cfg(feature = "registry")]

@@ -15,7 +15,8 @@ pub enum RecordPart {
 }
 
 impl RecordPart {
-    /// The schema id and the payload of `data`, which is this part of a record. An id in `headers` comes first.
+    /// The schema id and the payload of `data`, which is this part of a record. An id in `headers`
+    /// comes first.
     pub fn split<'a>(
         self,
         data: &'a [u8],

@@ -102,7 +102,8 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// A client of the registry at `url`, which may contain a user and a password. It connects on first use.
+    /// A client of the registry at `url`, which may contain a user and a password. It connects on
+    /// first use.
     pub fn new(runtime: &Runtime, url: Url) -> Registry {
         let http = HttpClient::new(runtime, url, TIMEOUT);
         Registry {
@@ -113,7 +114,8 @@ impl Registry {
         }
     }
 
-    /// Sets whether the registry normalises the schemas that this client registers, looks up and checks.
+    /// Sets whether the registry normalises the schemas that this client registers, looks up and
+    /// checks.
     pub fn normalizing(self, normalize: bool) -> Registry {
         Registry { normalize, ..self }
     }
@@ -123,7 +125,8 @@ impl Registry {
         let mut all = Vec::new();
         let mut seen = BTreeSet::new();
 
-        // a registry may return fewer than asked for, so only a page without a new subject is the last
+        // a registry may return fewer than asked for, so only a page without a new subject is the
+        // last
         loop {
             let offset = all.len();
             let page: Vec<SubjectVersion> = self
@@ -157,7 +160,8 @@ impl Registry {
             .await
     }
 
-    /// A reference for a schema of the subject `user`. It names the number that `version` of `subject` has now.
+    /// A reference for a schema of the subject `user`. It names the number that `version` of
+    /// `subject` has now.
     pub async fn reference(
         &self,
         user: &str,
@@ -176,7 +180,8 @@ impl Registry {
         })
     }
 
-    /// Adds `source` as the next version of `subject`, unless it has it already. Returns the schema's id.
+    /// Adds `source` as the next version of `subject`, unless it has it already. Returns the
+    /// schema's id.
     pub async fn register(
         &self,
         subject: &str,
@@ -203,7 +208,8 @@ impl Registry {
             .await
     }
 
-    /// The registry's reasons against `source` as the next version of `subject`. Empty if it is compatible.
+    /// The registry's reasons against `source` as the next version of `subject`. Empty if it is
+    /// compatible.
     pub async fn check(
         &self,
         subject: &str,
@@ -241,8 +247,8 @@ impl Registry {
         }
     }
 
-    /// Deletes one version of `subject`, or all, and returns their numbers. Records stay readable until the
-    /// deletion is repeated with `permanent`.
+    /// Deletes one version of `subject`, or all, and returns their numbers. Records stay readable
+    /// until the deletion is repeated with `permanent`.
     pub async fn delete(
         &self,
         subject: &str,

@@ -31,9 +31,11 @@ impl Codec {
     }
 }
 
-/// Writes values with one Avro schema or JSON Schema. It calls the registry only when it is created.
+/// Writes values with one Avro schema or JSON Schema. It calls the registry only when it is
+/// created.
 ///
-/// Other clients expect the subject `TOPIC-value` or `TOPIC-key` unless they are configured otherwise.
+/// Other clients expect the subject `TOPIC-value` or `TOPIC-key` unless they are configured
+/// otherwise.
 #[derive(Clone, Debug)]
 pub struct Serializer {
     id: i32,
@@ -41,7 +43,8 @@ pub struct Serializer {
 }
 
 impl Serializer {
-    /// Registers `source` under `subject` if it is new. Refused with the status 409 if it is incompatible.
+    /// Registers `source` under `subject` if it is new. Refused with the status 409 if it is
+    /// incompatible.
     pub async fn register(
         registry: &Registry,
         subject: &str,
@@ -54,7 +57,8 @@ impl Serializer {
         })
     }
 
-    /// Uses a version that is already registered; [`Registry::look_up`] finds that of a given schema.
+    /// Uses a version that is already registered; [`Registry::look_up`] finds that of a given
+    /// schema.
     pub async fn of_version(
         registry: &Registry,
         subject: &str,
@@ -72,8 +76,8 @@ impl Serializer {
         self.id
     }
 
-    /// The key or value of a record. Fails with [`RegistryError::Data`] if `value` does not fit the schema;
-    /// see [`Schema::check_json`] for the keywords that are not checked.
+    /// The key or value of a record. Fails with [`RegistryError::Data`] if `value` does not fit the
+    /// schema; see [`Schema::check_json`] for the keywords that are not checked.
     pub fn serialize<T: Serialize>(&self, value: &T) -> Result<Bytes, RegistryError> {
         let payload = match &self.codec {
             Codec::Avro(avro) => avro.encode(value).map_err(RegistryError::data)?,
@@ -89,7 +93,8 @@ impl Serializer {
 
 /// Reads Avro and JSON Schema records. It fetches each writer's schema once.
 ///
-/// For Avro, a struct needs the name of its record, if necessary by `#[serde(rename)]`; see [`AvroCodec`].
+/// For Avro, a struct needs the name of its record, if necessary by `#[serde(rename)]`; see
+/// [`AvroCodec`].
 #[derive(Clone)]
 pub struct Deserializer {
     registry: Registry,
@@ -98,7 +103,8 @@ pub struct Deserializer {
 }
 
 impl Deserializer {
-    /// Reads each record as it was written. Fields that some versions lack need `Option` or `#[serde(default)]`.
+    /// Reads each record as it was written. Fields that some versions lack need `Option` or
+    /// `#[serde(default)]`.
     pub fn new(registry: &Registry) -> Deserializer {
         Deserializer {
             registry: registry.clone(),
@@ -107,7 +113,8 @@ impl Deserializer {
         }
     }
 
-    /// Reads each record with the schema `reader`: Avro is converted to it, and JSON is checked against it.
+    /// Reads each record with the schema `reader`: Avro is converted to it, and JSON is checked
+    /// against it.
     pub fn with_reader(registry: &Registry, reader: Schema) -> Result<Deserializer, RegistryError> {
         Ok(Deserializer {
             reader: Some(Codec::new(reader)?),

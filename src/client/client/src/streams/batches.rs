@@ -1,4 +1,5 @@
-//! Fetches whole batches, for readers that limit their memory and decode records only when they need them.
+//! Fetches whole batches, for readers that limit their memory and decode records only when they
+//! need them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,18 +20,19 @@ use crate::{Client, ClientError, FetchOptions, PerPartition};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct FetchedBatches {
-    /// Their checksums are verified. Markers and, with `read_committed`, aborted batches are left out. The first
-    /// batch may start before the requested offset.
+    /// Their checksums are verified. Markers and, with `read_committed`, aborted batches are left
+    /// out. The first batch may start before the requested offset.
     pub batches: Vec<Batch>,
     /// The offset to fetch next.
     pub next_offset: Offset,
-    /// The end of what can be read: the high watermark or, with `read_committed`, the last stable offset.
+    /// The end of what can be read: the high watermark or, with `read_committed`, the last stable
+    /// offset.
     pub end_offset: Offset,
 }
 
 impl Client {
-    /// The leaders of those of `partitions` that have one according to the current metadata. The flag says
-    /// whether [`Client::refresh_metadata`] is due for them.
+    /// The leaders of those of `partitions` that have one according to the current metadata. The
+    /// flag says whether [`Client::refresh_metadata`] is due for them.
     pub async fn leaders(
         &self,
         partitions: &[TopicPartition],
@@ -53,9 +55,10 @@ impl Client {
             .map(drop)
     }
 
-    /// Sends one fetch to broker `node`, for each partition from its offset on. `options.max_bytes` holds for
-    /// each partition; only the first one with records may get a larger batch. Partitions without a known leader
-    /// are left out. The batches of a partition do not keep those of another one in memory.
+    /// Sends one fetch to broker `node`, for each partition from its offset on. `options.max_bytes`
+    /// holds for each partition; only the first one with records may get a larger batch. Partitions
+    /// without a known leader are left out. The batches of a partition do not keep those of another
+    /// one in memory.
     pub async fn fetch_batches(
         &self,
         node: NodeId,

@@ -18,7 +18,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StreamsGroupDescription {
-    /// What all types of groups have. The partitions of a member are those that its active tasks read.
+    /// What all types of groups have. The partitions of a member are those that its active tasks
+    /// read.
     pub group: GroupDescription,
     /// The topology of the application.
     pub topology: StreamsTopology,
@@ -41,8 +42,8 @@ pub struct StreamsGroupMember {
 }
 
 impl Client {
-    /// Describes streams groups, with a result for each: `GROUP_ID_NOT_FOUND` if it does not exist or has another
-    /// type.
+    /// Describes streams groups, with a result for each: `GROUP_ID_NOT_FOUND` if it does not exist
+    /// or has another type.
     pub async fn describe_streams_groups(
         &self,
         groups: &[impl AsRef<str>],

@@ -15,7 +15,8 @@ use super::{InternalTopic, StreamsTopology, Subtopology, TaskId, Tasks};
 use crate::groups::check;
 use crate::{Client, ClientError, CommittedOffsets, GroupMetadata, HostPort};
 
-/// The member epochs of requests to join, to leave, and to leave as a static member that will come back.
+/// The member epochs of requests to join, to leave, and to leave as a static member that will come
+/// back.
 const JOIN: i32 = 0;
 const LEAVE: i32 = -1;
 const LEAVE_STATIC: i32 = -2;
@@ -32,8 +33,8 @@ pub struct StreamsMemberConfig {
     pub topology: StreamsTopology,
     /// `group.instance.id`: makes this a static member. Needs Milena, or Apache Kafka 4.4 or newer.
     pub instance: Option<String>,
-    /// The member id; `None` for a random one. A member that restarts with the same id gets its tasks back at
-    /// once. No two running members may have the same id.
+    /// The member id; `None` for a random one. A member that restarts with the same id gets its
+    /// tasks back at once. No two running members may have the same id.
     pub member_id: Option<String>,
     /// `application.server`: where the process answers interactive queries.
     pub endpoint: Option<HostPort>,
@@ -105,8 +106,8 @@ pub struct StreamsAssignment {
     pub heartbeat_interval: Duration,
 }
 
-/// A member of a streams group. The application sends the heartbeats and runs the tasks. Needs Milena, or
-/// Apache Kafka 4.2 or newer.
+/// A member of a streams group. The application sends the heartbeats and runs the tasks. Needs
+/// Milena, or Apache Kafka 4.2 or newer.
 ///
 /// ```no_run
 /// # use milena_client::{Client, ClientError, StreamsMember, StreamsMemberConfig, Subtopology, Tasks};
@@ -146,11 +147,11 @@ impl StreamsMember {
         }
     }
 
-    /// Reports the `running` tasks, and returns those to run. A task goes to another member only after a
-    /// heartbeat without it. Temporary errors are retried for `default.api.timeout.ms`.
+    /// Reports the `running` tasks, and returns those to run. A task goes to another member only
+    /// after a heartbeat without it. Temporary errors are retried for `default.api.timeout.ms`.
     ///
-    /// If [`group_metadata`](StreamsMember::group_metadata) is `None` after an error, the group has removed this
-    /// member. Stop all tasks without committing them; the next heartbeat joins again.
+    /// If [`group_metadata`](StreamsMember::group_metadata) is `None` after an error, the group has
+    /// removed this member. Stop all tasks without committing them; the next heartbeat joins again.
     pub async fn heartbeat(&mut self, running: &Tasks) -> Result<StreamsAssignment, ClientError> {
         let request = if self.epoch == JOIN {
             self.join_request()
@@ -193,8 +194,9 @@ impl StreamsMember {
         Ok(self.last.clone())
     }
 
-    /// Commits the offsets of active tasks: in each partition, that of the next record to process. Fails with
-    /// `UNKNOWN_MEMBER_ID` or `STALE_MEMBER_EPOCH` if the tasks have gone to other members.
+    /// Commits the offsets of active tasks: in each partition, that of the next record to process.
+    /// Fails with `UNKNOWN_MEMBER_ID` or `STALE_MEMBER_EPOCH` if the tasks have gone to other
+    /// members.
     pub async fn commit(&self, offsets: &CommittedOffsets) -> Result<(), ClientError> {
         let refused = self
             .client
@@ -206,7 +208,8 @@ impl StreamsMember {
             .map_or(Ok(()), |(_, error)| Err(error))
     }
 
-    /// The membership, with which a transaction commits the offsets of tasks. `None` while this is no member.
+    /// The membership, with which a transaction commits the offsets of tasks. `None` while this is
+    /// no member.
     pub fn group_metadata(&self) -> Option<GroupMetadata> {
         (self.epoch > JOIN).then(|| GroupMetadata {
             group: self.config.group.clone(),

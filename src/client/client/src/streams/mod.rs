@@ -1,4 +1,5 @@
-//! Streams groups (KIP-1071): the members send their topology, and the coordinator assigns its tasks.
+//! Streams groups (KIP-1071): the members send their topology, and the coordinator assigns its
+//! tasks.
 
 mod batches;
 mod description;
@@ -30,8 +31,8 @@ pub struct Subtopology {
     pub repartition_sinks: BTreeSet<String>,
     /// The changelog topics of its stores, by name. The coordinator creates them.
     pub changelogs: BTreeMap<String, InternalTopic>,
-    /// Sets of topics that it reads and joins, so that they need the same number of partitions. Descriptions of
-    /// groups do not have them.
+    /// Sets of topics that it reads and joins, so that they need the same number of partitions.
+    /// Descriptions of groups do not have them.
     pub copartitioned: Vec<BTreeSet<String>>,
 }
 
@@ -46,7 +47,8 @@ pub struct InternalTopic {
     pub configs: BTreeMap<String, String>,
 }
 
-/// The work on one partition of the topics that a subtopology reads. Shown as in Kafka Streams: `0_3`.
+/// The work on one partition of the topics that a subtopology reads. Shown as in Kafka Streams:
+/// `0_3`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct TaskId {
     /// The id of the subtopology.
@@ -73,7 +75,8 @@ pub struct Tasks {
 }
 
 impl Tasks {
-    /// Reads the three lists of a message. `entry` gives the subtopology and the partitions of an entry.
+    /// Reads the three lists of a message. `entry` gives the subtopology and the partitions of an
+    /// entry.
     fn from_lists<T>(lists: [&[T]; 3], entry: impl Fn(&T) -> (&Str, &Vec<i32>)) -> Tasks {
         let task = |id: &Str, index: &i32| TaskId {
             subtopology: id.to_string(),

@@ -12,8 +12,8 @@ use crate::consumer::positions::ask_committed;
 use crate::{Client, ClientError, CommittedOffsets, GroupMetadata};
 
 impl Client {
-    /// The committed offsets of `group` in `partitions`. Waits while an open transaction has offsets for one of
-    /// them.
+    /// The committed offsets of `group` in `partitions`. Waits while an open transaction has
+    /// offsets for one of them.
     pub async fn stable_offsets(
         &self,
         group: &str,
@@ -28,8 +28,8 @@ impl Client {
         }
     }
 
-    /// Commits `offsets` as `member`. Fails with `UNKNOWN_MEMBER_ID` or `STALE_MEMBER_EPOCH` if its partitions
-    /// have gone to other members.
+    /// Commits `offsets` as `member`. Fails with `UNKNOWN_MEMBER_ID` or `STALE_MEMBER_EPOCH` if its
+    /// partitions have gone to other members.
     pub async fn commit_as_member(
         &self,
         member: &GroupMetadata,

@@ -1,4 +1,5 @@
-//! Lists and describes transactional ids, and fences their producers (KIP-664). Needs Apache Kafka 3.0 or newer.
+//! Lists and describes transactional ids, and fences their producers (KIP-664). Needs Apache Kafka
+//! 3.0 or newer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -160,7 +161,8 @@ impl Client {
         Ok(listed.into_values().collect())
     }
 
-    /// Describes a transactional id. Fails with `TRANSACTIONAL_ID_NOT_FOUND` if it is unknown or has expired.
+    /// Describes a transactional id. Fails with `TRANSACTIONAL_ID_NOT_FOUND` if it is unknown or
+    /// has expired.
     pub async fn describe_transaction(
         &self,
         id: &str,
@@ -205,8 +207,8 @@ impl Client {
         })
     }
 
-    /// Fences the producer of a transactional id, and aborts its open transaction in all partitions. Returns when
-    /// that is complete. An unknown id is created.
+    /// Fences the producer of a transactional id, and aborts its open transaction in all
+    /// partitions. Returns when that is complete. An unknown id is created.
     pub async fn fence_producer(&self, id: &str) -> Result<(), ClientError> {
         // no transaction uses this timeout, and every broker accepts it
         Link::new(self, id)

@@ -9,14 +9,16 @@ use crate::{Acks, ProducerConfig, TransactionError};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct TransactionConfig {
-    /// `transactional.id`, of 1 to 32,767 bytes. Each running producer needs its own, and keeps it across restarts.
+    /// `transactional.id`, of 1 to 32,767 bytes. Each running producer needs its own, and keeps it
+    /// across restarts.
     pub id: String,
-    /// `transaction.timeout.ms`: the coordinator aborts a transaction that is open for this long. One minute by
-    /// default, and at most the brokers' `transaction.max.timeout.ms`.
+    /// `transaction.timeout.ms`: the coordinator aborts a transaction that is open for this long.
+    /// One minute by default, and at most the brokers' `transaction.max.timeout.ms`.
     pub timeout: Duration,
     /// How records are sent. It must be idempotent. Its `delivery_timeout` is cut to `timeout`.
     pub producer: ProducerConfig,
-    /// The highest `transaction.version` to use, 2 by default. A lower level of the cluster takes precedence.
+    /// The highest `transaction.version` to use, 2 by default. A lower level of the cluster takes
+    /// precedence.
     pub max_version: i16,
 }
 

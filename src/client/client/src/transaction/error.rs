@@ -25,12 +25,14 @@ pub enum TransactionError {
     /// A call that sends a record or offsets was dropped before it returned.
     #[error("the transaction cannot be committed, because sending a part of it was cancelled")]
     Cancelled,
-    /// The commit was sent, but its answer is missing. The transaction is either committed or aborted as a whole.
-    /// Records that [`Transaction::consume`](crate::Transaction::consume) returned are read again only if it was
-    /// aborted. Other work may be done twice if the application repeats it.
+    /// The commit was sent, but its answer is missing. The transaction is either committed or
+    /// aborted as a whole. Records that [`Transaction::consume`](crate::Transaction::consume)
+    /// returned are read again only if it was aborted. Other work may be done twice if the
+    /// application repeats it.
     #[error("it is unknown whether the transaction is committed: {0}")]
     InDoubt(ClientError),
-    /// Another producer or an administrator has taken over the transactional id. This producer must stop.
+    /// Another producer or an administrator has taken over the transactional id. This producer must
+    /// stop.
     #[error("the producer is fenced: another one has taken over the transactional id {id:?}")]
     Fenced {
         /// The transactional id.
@@ -42,8 +44,9 @@ pub enum TransactionError {
 }
 
 impl TransactionError {
-    /// Whether a new transaction of the same producer may succeed. Brokers give the same codes to a producer
-    /// whose transaction timed out and to a fenced one; the next `begin` finds out which it is.
+    /// Whether a new transaction of the same producer may succeed. Brokers give the same codes to a
+    /// producer whose transaction timed out and to a fenced one; the next `begin` finds out which
+    /// it is.
     pub fn is_retriable(&self) -> bool {
         use TransactionError as Error;
 

@@ -1,5 +1,6 @@
-//! The producers of partitions, and hanging transactions (KIP-664): those that are open in a partition although no
-//! coordinator will end them. They hold up consumers with `read_committed` and compaction for ever.
+//! The producers of partitions, and hanging transactions (KIP-664): those that are open in a
+//! partition although no coordinator will end them. They hold up consumers with `read_committed`
+//! and compaction for ever.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -55,8 +56,8 @@ pub struct HangingTransaction {
 type Producers = BTreeMap<TopicPartition, Vec<ProducerState>>;
 
 impl Client {
-    /// The producers of each of `partitions`, according to its leader. Fails if one of them has no leader within
-    /// the client's `api_timeout`.
+    /// The producers of each of `partitions`, according to its leader. Fails if one of them has no
+    /// leader within the client's `api_timeout`.
     pub async fn describe_producers(
         &self,
         partitions: &BTreeSet<TopicPartition>,
@@ -130,8 +131,8 @@ impl Client {
         missing.map_or(Ok(()), |at| Err(ClientError::Incomplete(what(at))))
     }
 
-    /// The hanging transactions in `partitions` whose last record is at least `older_than` old. Fails while a
-    /// coordinator is missing, because its transactions would look like hanging ones.
+    /// The hanging transactions in `partitions` whose last record is at least `older_than` old.
+    /// Fails while a coordinator is missing, because its transactions would look like hanging ones.
     pub async fn find_hanging_transactions(
         &self,
         partitions: &BTreeSet<TopicPartition>,
@@ -213,8 +214,8 @@ impl Client {
         }
     }
 
-    /// Aborts a hanging transaction by writing a marker to its partition. To abort any other transaction, use
-    /// [`Client::fence_producer`].
+    /// Aborts a hanging transaction by writing a marker to its partition. To abort any other
+    /// transaction, use [`Client::fence_producer`].
     pub async fn abort_hanging_transaction(
         &self,
         hanging: &HangingTransaction,

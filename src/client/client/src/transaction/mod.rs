@@ -1,5 +1,5 @@
-//! Transactions. This file has the public API of the producer, `session` talks to the coordinator, and `admin`
-//! and `hanging` have the calls of administrators.
+//! Transactions. This file has the public API of the producer, `session` talks to the coordinator,
+//! and `admin` and `hanging` have the calls of administrators.
 
 mod admin;
 mod config;
@@ -25,8 +25,9 @@ pub use error::TransactionError;
 pub use hanging::{HangingTransaction, ProducerState};
 use session::Session;
 
-/// Writes records to several partitions atomically, together with the offsets of the records that they were
-/// computed from. Consumers with `read_committed` get all records of a transaction, or none.
+/// Writes records to several partitions atomically, together with the offsets of the records that
+/// they were computed from. Consumers with `read_committed` get all records of a transaction, or
+/// none.
 ///
 /// ```no_run
 /// # use milena_client::*;
@@ -51,8 +52,8 @@ pub struct TransactionalProducer {
 }
 
 impl TransactionalProducer {
-    /// Takes over the transactional id: fences its earlier producer, and aborts that one's open transaction.
-    /// Tries for the client's `api_timeout`.
+    /// Takes over the transactional id: fences its earlier producer, and aborts that one's open
+    /// transaction. Tries for the client's `api_timeout`.
     pub async fn init(
         client: &Client,
         config: TransactionConfig,
@@ -67,8 +68,9 @@ impl TransactionalProducer {
         })
     }
 
-    /// Begins a transaction. Waits until the one before has ended, if that was dropped or has failed. The
-    /// timeout runs from the first record or offset that is sent, so a transaction may wait for its input.
+    /// Begins a transaction. Waits until the one before has ended, if that was dropped or has
+    /// failed. The timeout runs from the first record or offset that is sent, so a transaction may
+    /// wait for its input.
     pub async fn begin(&mut self) -> Result<Transaction<'_>, TransactionError> {
         let (number, records) = self.session.lock().await.begin().await?;
         Ok(Transaction {
@@ -82,8 +84,8 @@ impl TransactionalProducer {
         })
     }
 
-    /// Waits until a dropped transaction is aborted. If the process ends without this, such a transaction may
-    /// hold up consumers until its timeout.
+    /// Waits until a dropped transaction is aborted. If the process ends without this, such a
+    /// transaction may hold up consumers until its timeout.
     pub async fn close(self) -> Result<(), TransactionError> {
         Ok(self.session.lock().await.abort().await?)
     }
@@ -91,8 +93,8 @@ impl TransactionalProducer {
 
 /// An open transaction. If it is dropped, it is aborted in the background.
 ///
-/// Once sending has failed or was cancelled, the transaction cannot be committed. So an error that the
-/// application ignores never leads to the commit of a part.
+/// Once sending has failed or was cancelled, the transaction cannot be committed. So an error that
+/// the application ignores never leads to the commit of a part.
 #[must_use = "a transaction that is dropped is aborted"]
 pub struct Transaction<'p> {
     producer: &'p mut TransactionalProducer,
@@ -116,7 +118,8 @@ struct Input {
 }
 
 impl Transaction<'_> {
-    /// Queues `record`, like [`Producer::send`]. There is no need to wait for the [`Delivery`]: the commit does.
+    /// Queues `record`, like [`Producer::send`]. There is no need to wait for the [`Delivery`]: the
+    /// commit does.
     pub async fn send(&mut self, mut record: ProducerRecord) -> Result<Delivery, TransactionError> {
         self.start_step()?;
         let sent = async {
@@ -162,12 +165,12 @@ impl Transaction<'_> {
         self.end_step(flushed.map_err(Into::into))
     }
 
-    /// Waits for the next records of `consumer`, and makes their offsets a part of this transaction. If it is not
-    /// committed, the consumer goes back, so that the next transaction gets the same records. The wait can be
-    /// cancelled without losing a record.
+    /// Waits for the next records of `consumer`, and makes their offsets a part of this
+    /// transaction. If it is not committed, the consumer goes back, so that the next transaction
+    /// gets the same records. The wait can be cancelled without losing a record.
     ///
-    /// The consumer needs [`ConsumerConfig::transactional`](crate::ConsumerConfig::transactional), and all its
-    /// records must be read by this function.
+    /// The consumer needs [`ConsumerConfig::transactional`](crate::ConsumerConfig::transactional),
+    /// and all its records must be read by this function.
     pub async fn consume(
         &mut self,
         consumer: &mut Consumer,
@@ -216,9 +219,9 @@ impl Transaction<'_> {
         Ok(batch)
     }
 
-    /// Commits `offsets` for the group of `member` if this transaction is committed: in each partition, that of the
-    /// next record to process. Unlike with [`Transaction::consume`], the application must move its consumer back
-    /// after an abort.
+    /// Commits `offsets` for the group of `member` if this transaction is committed: in each
+    /// partition, that of the next record to process. Unlike with [`Transaction::consume`], the
+    /// application must move its consumer back after an abort.
     pub async fn send_offsets(
         &mut self,
         member: &GroupMetadata,
@@ -236,8 +239,8 @@ impl Transaction<'_> {
     }
 
     /// Waits until all records are acknowledged, and commits. After any error but
-    /// [`TransactionError::InDoubt`], nothing of the transaction is committed. If the call is cancelled, the
-    /// outcome is unknown too.
+    /// [`TransactionError::InDoubt`], nothing of the transaction is committed. If the call is
+    /// cancelled, the outcome is unknown too.
     pub async fn commit(mut self) -> Result<(), TransactionError> {
         self.check()?;
         self.records.finish();
@@ -261,7 +264,8 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Aborts, and waits until the coordinator has stored that. Nothing is committed, even if this fails.
+    /// Aborts, and waits until the coordinator has stored that. Nothing is committed, even if this
+    /// fails.
     pub async fn abort(self) -> Result<(), TransactionError> {
         self.records.abandon();
         Ok(self.producer.session.lock().await.abort().await?)

@@ -1,8 +1,9 @@
 //! A producer's conversation with its transaction coordinator.
 //!
-//! Each transaction has an epoch of its own, so that a request that arrives late never becomes a part of the next
-//! one (KAFKA-17754). With version 2 of the protocol (KIP-890), EndTxn returns the next epoch. With version 1, and
-//! after errors, InitProducerId does. Every request may be repeated, so every call may be cancelled.
+//! Each transaction has an epoch of its own, so that a request that arrives late never becomes a
+//! part of the next one (KAFKA-17754). With version 2 of the protocol (KIP-890), EndTxn returns the
+//! next epoch. With version 1, and after errors, InitProducerId does. Every request may be
+//! repeated, so every call may be cancelled.
 
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
@@ -78,8 +79,8 @@ impl Link {
         }
     }
 
-    /// Sends `request` in a version up to `newest`, until it succeeds or fails permanently. `code` finds the error
-    /// code in a response.
+    /// Sends `request` in a version up to `newest`, until it succeeds or fails permanently. `code`
+    /// finds the error code in a response.
     pub(super) async fn call<R: Request>(
         &mut self,
         doing: &str,
@@ -339,7 +340,8 @@ impl Session {
             return Ok(());
         };
 
-        // a refusal says nothing about an earlier attempt, which may have committed before the producer was fenced
+        // a refusal says nothing about an earlier attempt, which may have committed before the
+        // producer was fenced
         let refusals = u32::from(error.code().is_some_and(needs_new_epoch));
         Err(if self.link.attempts > refusals {
             TransactionError::InDoubt(error)
@@ -355,12 +357,14 @@ impl Session {
         }
 
         if let Some(records) = self.records.as_ref().filter(|_| self.protocol == VERSION_1) {
-            // on brokers that do not verify batches, one that follows the marker opens a transaction for ever
+            // on brokers that do not verify batches, one that follows the marker opens a
+            // transaction for ever
             records.close().await;
         }
 
         match self.end(false).await {
-            // it never began, has timed out, was committed after all, or belongs to a fenced producer
+            // it never began, has timed out, was committed after all, or belongs to a fenced
+            // producer
             Err(error) if error.code().is_some_and(needs_new_epoch) => self.stage = Stage::Spent,
             result => result?,
         }

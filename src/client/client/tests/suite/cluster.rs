@@ -1,5 +1,5 @@
-//! Tests the client with brokers in the same process. They keep their logs in memory, move leaders, break
-//! connections and lose responses.
+//! Tests the client with brokers in the same process. They keep their logs in memory, move leaders,
+//! break connections and lose responses.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -1,5 +1,5 @@
-//! Debezium's `BinaryDataConverter`: bytes that an application has serialised pass unchanged. Other data, such as
-//! heartbeats, go to a second converter, the delegate.
+//! Debezium's `BinaryDataConverter`: bytes that an application has serialised pass unchanged. Other
+//! data, such as heartbeats, go to a second converter, the delegate.
 
 use bytes::Bytes;
 use milena_connect_api::{Data, Key, KeyType, Result, Type, Value};

@@ -69,7 +69,8 @@ fn text(schema: Option<&Schema>, value: &Value, is_nested: bool) -> Result<Strin
     })
 }
 
-/// Kafka drops what follows a number and turns other bytes than UTF-8 into U+FFFD. Here both stay whole.
+/// Kafka drops what follows a number and turns other bytes than UTF-8 into U+FFFD. Here both stay
+/// whole.
 pub fn decode(bytes: Option<Bytes>) -> Data {
     let Some(bytes) = bytes else {
         return Data::default();

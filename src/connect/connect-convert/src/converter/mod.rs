@@ -241,8 +241,8 @@ pub struct Converter {
 }
 
 impl Converter {
-    /// `config` has the converter's keys without a prefix. Fails with `Error::Fatal` if the class is unknown or
-    /// a key is wrong. It does no I/O.
+    /// `config` has the converter's keys without a prefix. Fails with `Error::Fatal` if the class
+    /// is unknown or a key is wrong. It does no I/O.
     pub fn new(runtime: &Runtime, class: &str, config: &Config, is_key: bool) -> Result<Converter> {
         let key = if is_key {
             "key.converter"
@@ -258,8 +258,8 @@ impl Converter {
         })
     }
 
-    /// What is wrong with `key.converter`, `value.converter`, `header.converter` and their keys in a connector's
-    /// or worker's configuration. Those that it does not name are not checked.
+    /// What is wrong with `key.converter`, `value.converter`, `header.converter` and their keys in
+    /// a connector's or worker's configuration. Those that it does not name are not checked.
     pub fn problems(config: &Config) -> Vec<Problem> {
         let roles = [
             (Role::Converter, "key.converter"),
@@ -279,8 +279,8 @@ impl Converter {
 
     /// The bytes of a key or value. A format with a registry registers the schema first.
     ///
-    /// Fails with `Error::Retriable` if the registry is unavailable, and with `Error::Data` if the format or the
-    /// registry refuses the data. The converter stays usable after both.
+    /// Fails with `Error::Retriable` if the registry is unavailable, and with `Error::Data` if the
+    /// format or the registry refuses the data. The converter stays usable after both.
     pub async fn encode(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>> {
         let writer = match &mut self.delegate {
             Some(delegate) if binary::needs_delegate(data) => delegate,

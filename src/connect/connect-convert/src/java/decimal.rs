@@ -10,10 +10,12 @@ use crate::model::refuse;
 
 /// Printing takes quadratic time. This is enough for the largest `numeric` of Postgres.
 const BYTES_MAX: usize = 64 << 10;
-/// The longest text that is parsed, as in Kafka's JSON parser, and the most zeroes that rescaling adds.
+/// The longest text that is parsed, as in Kafka's JSON parser, and the most zeroes that rescaling
+/// adds.
 const DIGITS_MAX: usize = 1000;
 
-/// A number with any scale of 32 bits, on which no operation takes long. It prints like `BigDecimal.toString`.
+/// A number with any scale of 32 bits, on which no operation takes long. It prints like
+/// `BigDecimal.toString`.
 pub struct Decimal(decimal::Decimal);
 
 impl Decimal {

@@ -95,8 +95,8 @@ pub fn to_java_string(schema: Option<&Schema>, value: &Value) -> Result<String> 
     })
 }
 
-/// A single value for people: dates and times in ISO 8601, decimals without an exponent, bytes in base64.
-/// Other values are written like [`to_java_string`].
+/// A single value for people: dates and times in ISO 8601, decimals without an exponent, bytes in
+/// base64. Other values are written like [`to_java_string`].
 pub fn plain_text(schema: Option<&Schema>, value: &Value) -> Result<String> {
     let Some(logical) = schema.and_then(Logical::of) else {
         return to_java_string(schema, value);

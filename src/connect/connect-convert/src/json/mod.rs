@@ -49,7 +49,8 @@ impl PlainJson {
     }
 
     /// A value without a schema: objects become maps, and numbers `Int64` or `Float64`.
-    /// Fails with `Error::Data` if `text` is not one JSON value, or has an integer that needs more than 64 bits.
+    /// Fails with `Error::Data` if `text` is not one JSON value, or has an integer that needs more
+    /// than 64 bits.
     pub fn read(text: &str) -> Result<Value> {
         read::schemaless(&parse(text)?)
     }

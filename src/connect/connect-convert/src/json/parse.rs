@@ -14,7 +14,8 @@ pub fn parse(text: &str) -> Result<Json<'_>> {
     })
 }
 
-/// The value of an object's last member, from the text after its colon. `None` if that is not all of the text.
+/// The value of an object's last member, from the text after its colon. `None` if that is not all
+/// of the text.
 pub fn parse_last_member(text: &str) -> Option<Json<'_>> {
     let (value, rest) = Json::parse_first(text, Syntax::Lenient, MAX_DEPTH - 1).ok()?;
     (rest == "}").then_some(value)

@@ -1,4 +1,5 @@
-//! Turns a document into a value. Kafka reads a value of the wrong type as 0 or null; here it is an error.
+//! Turns a document into a value. Kafka reads a value of the wrong type as 0 or null; here it is an
+//! error.
 
 use std::str::FromStr;
 
@@ -87,7 +88,8 @@ impl Reader {
         })
     }
 
-    /// An object belongs to the struct that has most of its keys, and any other value to the first type that fits.
+    /// An object belongs to the struct that has most of its keys, and any other value to the first
+    /// type that fits.
     fn union(&mut self, branches: &[Field], json: &Json) -> Result<Value> {
         let mut find = json.finder();
         let scores = branches

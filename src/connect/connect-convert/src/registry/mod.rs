@@ -437,7 +437,8 @@ async fn resolve(
     Ok((id, parsed))
 }
 
-/// The texts of all schemas that `source` refers to, directly or not, by the names of the references.
+/// The texts of all schemas that `source` refers to, directly or not, by the names of the
+/// references.
 async fn referenced(
     registry: &Registry,
     source: &SchemaSource,
@@ -478,7 +479,8 @@ fn failed_in(subject: &str, error: RegistryError) -> Error {
     }
 }
 
-/// Connect's schemas are trees, so each use of a named type is written out. This keeps the tree finite and small.
+/// Connect's schemas are trees, so each use of a named type is written out. This keeps the tree
+/// finite and small.
 #[derive(Default)]
 struct Unfolding {
     open: BTreeSet<String>,

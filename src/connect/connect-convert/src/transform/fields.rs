@@ -68,7 +68,8 @@ fn extract_field(config: &Config, side: Side) -> Built {
     })
 }
 
-/// Splits at dots, except between backticks. A backtick that would close a name can be escaped with a backslash.
+/// Splits at dots, except between backticks. A backtick that would close a name can be escaped with
+/// a backslash.
 fn path(text: &str) -> Option<Vec<String>> {
     let mut steps = Vec::new();
     let mut parts = text.split('.');

@@ -311,7 +311,8 @@ impl Router {
         })
     }
 
-    /// Java's `replaceFirst` if the pattern matches the whole name. The first match may be shorter than that.
+    /// Java's `replaceFirst` if the pattern matches the whole name. The first match may be shorter
+    /// than that.
     pub fn route(&mut self, topic: &Arc<str>) -> Result<Option<Arc<str>>> {
         if let Some(known) = self.known.get(topic) {
             return Ok(known.clone());

@@ -139,18 +139,20 @@ struct Stage {
 pub struct Transforms(Vec<Stage>);
 
 impl Transforms {
-    /// Reads `transforms`, `predicates` and the keys under them. Fails with `Error::Fatal` if there are
-    /// [`Transforms::problems`].
+    /// Reads `transforms`, `predicates` and the keys under them. Fails with `Error::Fatal` if there
+    /// are [`Transforms::problems`].
     pub fn new(connector_config: &Config) -> Result<Transforms> {
         build(connector_config).map(Transforms).map_err(fatal)
     }
 
-    /// What is wrong with the transforms and predicates of a connector, under the full names of the keys.
+    /// What is wrong with the transforms and predicates of a connector, under the full names of the
+    /// keys.
     pub fn problems(connector_config: &Config) -> Vec<Problem> {
         build(connector_config).err().unwrap_or_default()
     }
 
-    /// The keys that the configured transforms and predicates have, each with its prefix, for `config/validate`.
+    /// The keys that the configured transforms and predicates have, each with its prefix, for
+    /// `config/validate`.
     pub fn keys(connector_config: &Config) -> Vec<(String, Key)> {
         let mut keys = Vec::new();
         for (list, role, common) in [
@@ -181,7 +183,8 @@ impl Transforms {
         self.0.is_empty()
     }
 
-    /// The record after all transforms; `None` if one of them dropped it. `origin` is where a sink read it.
+    /// The record after all transforms; `None` if one of them dropped it. `origin` is where a sink
+    /// read it.
     pub fn apply(
         &mut self,
         mut record: Record,

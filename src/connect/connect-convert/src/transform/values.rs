@@ -16,7 +16,8 @@ use crate::model::{
     DAY_MS, Logical, in_field, integer, integer_as, primitive_type, refuse, type_name, value_name,
 };
 
-/// Replaces the values of the named fields, of a struct or of a map, which gets those that it lacks.
+/// Replaces the values of the named fields, of a struct or of a map, which gets those that it
+/// lacks.
 fn change_fields<'a, T>(
     shape: &mut Shape,
     named: impl IntoIterator<Item = (&'a String, T)>,

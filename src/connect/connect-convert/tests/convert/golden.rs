@@ -130,7 +130,8 @@ fn answer(verb: &str, class: &str, parts: &[&str]) -> String {
     }
 }
 
-/// Written bytes must be equal. In data, the order of a map's keys is Java's hash order, and does not count.
+/// Written bytes must be equal. In data, the order of a map's keys is Java's hash order, and does
+/// not count.
 fn comparable(verb: &str, class: &str, answer: &str) -> Vec<Value> {
     let has_registry = matches!(verb, "register" | "foreign");
     let part = |(index, part): (usize, &str)| match index {

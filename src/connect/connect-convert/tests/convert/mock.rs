@@ -101,7 +101,8 @@ impl Mock {
         Converter::new(&host().runtime(), class, &keys, false).unwrap()
     }
 
-    /// Registers a schema, and returns how its records start. `references` are subjects and names at once.
+    /// Registers a schema, and returns how its records start. `references` are subjects and names
+    /// at once.
     pub fn add(&self, subject: &str, format: Format, text: &str, references: &[&str]) -> Vec<u8> {
         let mut source = SchemaSource::new(format, text);
         let reference = |name: &&str| Reference {

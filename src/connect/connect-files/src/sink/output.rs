@@ -1,8 +1,9 @@
 //! The files of one topic partition.
 //!
-//! A hidden marker names the current file and its length at the last flush. A task that takes the partition over
-//! cuts the file back to that length, since it gets the later records again, and starts a new file. So a task only
-//! appends to files that it created, and no torn line outlives a restart.
+//! A hidden marker names the current file and its length at the last flush. A task that takes the
+//! partition over cuts the file back to that length, since it gets the later records again, and
+//! starts a new file. So a task only appends to files that it created, and no torn line outlives a
+//! restart.
 
 use std::sync::Arc;
 
@@ -33,7 +34,8 @@ pub struct Output {
     /// When this task created the marker's file.
     pub created: Option<Instant>,
     written: u64,
-    /// Whether the marker was compared since the last flush, after which the partition may have moved.
+    /// Whether the marker was compared since the last flush, after which the partition may have
+    /// moved.
     is_checked: bool,
     pub columns: Columns,
     pub pending: Vec<u8>,
@@ -204,7 +206,8 @@ impl Output {
             .map_or(0, u64::from))
     }
 
-    /// Fails if the file is not as this task left it. The task then starts again from the last flush.
+    /// Fails if the file is not as this task left it. The task then starts again from the last
+    /// flush.
     async fn own_file(&self) -> Result<Arc<dyn File>> {
         let name = self
             .marker
@@ -252,7 +255,8 @@ impl Output {
     }
 }
 
-/// A transform can make any text a topic. In a file name it is neither a path nor hidden nor an option.
+/// A transform can make any text a topic. In a file name it is neither a path nor hidden nor an
+/// option.
 fn escaped(topic: &str) -> String {
     let byte = |(index, byte): (usize, u8)| match byte {
         b'.' | b'-' if index > 0 => char::from(byte).to_string(),

@@ -117,8 +117,8 @@ impl Renderer {
         Ok(cells)
     }
 
-    /// The columns of a new file, if `value` does not fit those of the current one. The current ones are kept, so
-    /// that records with changing fields do not start a file each.
+    /// The columns of a new file, if `value` does not fit those of the current one. The current
+    /// ones are kept, so that records with changing fields do not start a file each.
     pub fn wider_columns(&self, current: &Columns, value: &Rendered) -> Option<Columns> {
         let Rendered::Row(cells) = value else {
             return None;

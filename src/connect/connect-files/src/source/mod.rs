@@ -1,5 +1,5 @@
-//! The source of both connectors. In each pass it reads the files in the order of their names, each up to the
-//! length that it had when its turn came.
+//! The source of both connectors. In each pass it reads the files in the order of their names, each
+//! up to the length that it had when its turn came.
 
 mod reader;
 mod table;

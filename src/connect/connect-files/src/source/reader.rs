@@ -14,7 +14,8 @@ use super::text::{Charset, Cursor};
 use crate::keys::{COLUMNS_MAX, Format};
 use crate::{hash, task_error};
 
-/// The fingerprint covers this many bytes at the start of the file, and as many before the position.
+/// The fingerprint covers this many bytes at the start of the file, and as many before the
+/// position.
 const FINGERPRINT_BYTES: u64 = 1024;
 /// A batch ends after this many bytes, unless one line is longer.
 const BATCH_BYTES: usize = 512 << 10;
@@ -119,7 +120,8 @@ impl Reader<'_> {
         Error::Data(format!("{}, line {line}: {reason}", self.path))
     }
 
-    /// The next values; `progress` moves past them. `Error::Data` means that the file cannot be read further.
+    /// The next values; `progress` moves past them. `Error::Data` means that the file cannot be
+    /// read further.
     pub async fn read(&self, progress: &mut Progress) -> Result<Vec<Data>> {
         let head = self.bytes(0, FINGERPRINT_BYTES).await?;
         let position = progress.position;
@@ -384,7 +386,8 @@ impl Reader<'_> {
     }
 }
 
-/// `before` ends at the position, and is all of the file up to there or at least `FINGERPRINT_BYTES` long.
+/// `before` ends at the position, and is all of the file up to there or at least
+/// `FINGERPRINT_BYTES` long.
 fn fingerprint(head: &[u8], before: &[u8]) -> String {
     let before = &before[before.len().saturating_sub(FINGERPRINT_BYTES as usize)..];
     format!(

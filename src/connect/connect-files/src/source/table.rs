@@ -22,7 +22,8 @@ pub struct Options {
     pub trims: bool,
 }
 
-/// What was found. It is stored with the offset, since a file that has grown might give another answer.
+/// What was found. It is stored with the offset, since a file that has grown might give another
+/// answer.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Layout {
     pub separator: u8,
@@ -183,7 +184,8 @@ fn find_header(rows: &[Row]) -> Result<usize, (u64, String)> {
     Ok(index)
 }
 
-/// `None` if more bytes are needed. `is_all` says that none will come. An error has the number of its line.
+/// `None` if more bytes are needed. `is_all` says that none will come. An error has the number of
+/// its line.
 pub fn find_layout(
     mut cursor: Cursor,
     options: &Options,
@@ -263,7 +265,8 @@ pub struct Table {
 }
 
 impl Table {
-    /// Takes the header at `cursor`, unless the files have none. Configured names replace those of a header.
+    /// Takes the header at `cursor`, unless the files have none. Configured names replace those of
+    /// a header.
     pub fn new(cursor: &mut Cursor, layout: Layout, options: &Options) -> Result<Table, Stop> {
         let has_header = options.columns.is_empty() || options.header_line.is_some();
         let mut header = if has_header {
@@ -323,7 +326,8 @@ impl Table {
             return Ok(None);
         }
 
-        // spreadsheets leave out empty fields at the end, but a line without a separator is rather a note
+        // spreadsheets leave out empty fields at the end, but a line without a separator is rather
+        // a note
         if width > columns || (fields.len() == 1 && columns > 1) {
             return Err(format!(
                 "the row has {width} field(s), but the table has {columns} column(s); check its quotes, \

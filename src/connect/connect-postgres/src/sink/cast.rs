@@ -1,8 +1,9 @@
 //! The casts between the type of a field and that of its column. Pure.
 //!
-//! The JDBC sinks send typed parameters, which Postgres casts when it assigns them. This sink sends text, which the
-//! type of the column reads. That gives the same value for most pairs of types. The others are listed here: `integer`
-//! does not read `3.0`, and `timestamp` would drop the offset of a time instead of applying it.
+//! The JDBC sinks send typed parameters, which Postgres casts when it assigns them. This sink sends
+//! text, which the type of the column reads. That gives the same value for most pairs of types. The
+//! others are listed here: `integer` does not read `3.0`, and `timestamp` would drop the offset of
+//! a time instead of applying it.
 
 use milena_connect_api::{Schema, Type};
 
@@ -27,9 +28,11 @@ pub fn source_type(schema: &Schema) -> Option<&'static str> {
     }
 }
 
-/// The parameter `number` in a statement, for a field with `schema` and a column of the type `target`.
+/// The parameter `number` in a statement, for a field with `schema` and a column of the type
+/// `target`.
 ///
-/// The cast to `target` is written out, so that a condition finds the key as it was stored, and uses its index.
+/// The cast to `target` is written out, so that a condition finds the key as it was stored, and
+/// uses its index.
 pub fn parameter(number: usize, schema: &Schema, target: &str) -> String {
     let item = target.trim_end_matches("[]");
     let brackets = &target[item.len()..];

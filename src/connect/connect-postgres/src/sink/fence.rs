@@ -1,15 +1,15 @@
 //! Keeps a former owner of a partition from writing over the rows of the present one.
 //!
-//! A task may be frozen at any point, lose its partitions, and wake with old records in hand. So each transaction
-//! first takes an advisory lock for its partition, then has the group confirm that the task owns the partition, and
-//! only then writes.
+//! A task may be frozen at any point, lose its partitions, and wake with old records in hand. So
+//! each transaction first takes an advisory lock for its partition, then has the group confirm that
+//! the task owns the partition, and only then writes.
 //!
 //! - If the task lost the partition before the confirmation, it writes nothing.
-//! - If it lost the partition after that, it holds the lock. The next owner cannot write until that transaction has
-//!   ended, and then writes the same records again, and the newer ones after them.
+//! - If it lost the partition after that, it holds the lock. The next owner cannot write until that
+//!   transaction has ended, and then writes the same records again, and the newer ones after them.
 //!
-//! Nothing outlasts a transaction. So the fence needs no table and no right, works through a pooler, and is not
-//! confused by offsets that go back.
+//! Nothing outlasts a transaction. So the fence needs no table and no right, works through a
+//! pooler, and is not confused by offsets that go back.
 
 use milena_connect_api::{Error, Ownership, Result};
 use postgres_protocol::escape::escape_literal;
@@ -23,7 +23,8 @@ const LOCK_TIMEOUT: &str = "5s";
 /// After this, Postgres itself ends the session of a task that is frozen between lock and write.
 const IDLE_TIMEOUT: &str = "60s";
 
-/// Whether the user can take advisory locks. Some servers that speak the protocol of Postgres have none.
+/// Whether the user can take advisory locks. Some servers that speak the protocol of Postgres have
+/// none.
 pub async fn has_locks(connection: &mut Connection) -> Result<bool> {
     let sql = format!("SELECT pg_advisory_xact_lock({LOCK_CLASS}, hashtext(''))");
     match connection.query(&sql).await {
@@ -34,8 +35,8 @@ pub async fn has_locks(connection: &mut Connection) -> Result<bool> {
     }
 }
 
-/// Begins a transaction in which the task may write the records of its partition. After an error, the connection
-/// must be closed.
+/// Begins a transaction in which the task may write the records of its partition. After an error,
+/// the connection must be closed.
 pub async fn begin(connection: &mut Connection, ownership: &dyn Ownership) -> Result<()> {
     let name = ownership.name();
     let key = format!("hashtext({})", escape_literal(&name));

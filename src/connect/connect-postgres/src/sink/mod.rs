@@ -165,7 +165,8 @@ impl Task {
             } else if let Some((sql, parameters)) =
                 self.database.prepare(row, &self.rows.settings).await?
             {
-                // Names last for one batch, so that a pooler may switch the server, and the types are never stale.
+                // Names last for one batch, so that a pooler may switch the server, and the types
+                // are never stale.
                 let prepared = Prepared {
                     name: format!("milena_{}", statements.len()),
                     parameters,
@@ -265,7 +266,8 @@ fn execute(prepared: &Prepared, row: &Row, messages: &mut BytesMut) -> Result<()
 }
 
 impl Database {
-    /// Makes the table fit the row. Returns the statement and its parameters, or `None` if there is nothing to do.
+    /// Makes the table fit the row. Returns the statement and its parameters, or `None` if there is
+    /// nothing to do.
     async fn prepare(
         &mut self,
         row: &Row<'_>,

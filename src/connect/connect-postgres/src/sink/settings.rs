@@ -263,7 +263,8 @@ impl Settings {
 fn login(flavor: Flavor, config: &Config) -> Result<Login, Option<Problem>> {
     let url = config.get("connection.url").ok_or(None)?;
 
-    // Confluent's sink passes other keys under `connection.` to the driver, where those in the URL win
+    // Confluent's sink passes other keys under `connection.` to the driver, where those in the URL
+    // win
     let options = ["currentSchema"]
         .into_iter()
         .chain(tls::PARAMETERS)

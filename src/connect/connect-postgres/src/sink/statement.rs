@@ -165,8 +165,8 @@ pub fn definition(
     }
 }
 
-/// Whether a new row gets the value of the cell. The placeholder shows that a value is missing, but most types
-/// refuse it, even as the parameter of a branch that does not run.
+/// Whether a new row gets the value of the cell. The placeholder shows that a value is missing, but
+/// most types refuse it, even as the parameter of a branch that does not run.
 fn is_inserted(cell: &Cell, columns: &Columns, settings: &Settings) -> bool {
     let kinds = [
         "text",

@@ -14,7 +14,8 @@ use crate::{integer, to_hex};
 const MAX_DECIMAL_BYTES: usize = 62_000;
 const MAX_SCALE: u32 = 131_072;
 const MAX_BITS: usize = 83_886_080;
-/// The most text of an array or a map. A scale or a bit length makes each item far larger than it is in a record.
+/// The most text of an array or a map. A scale or a bit length makes each item far larger than it
+/// is in a record.
 const MAX_JOINED_BYTES: usize = 64 << 20;
 
 /// The logical type of a field. Times have their units in a second.
@@ -102,8 +103,8 @@ pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
     Some(name.to_owned())
 }
 
-/// The text of a value that is not null, for a column of the type `target`. `None` if it does not fit its schema,
-/// or is too large.
+/// The text of a value that is not null, for a column of the type `target`. `None` if it does not
+/// fit its schema, or is too large.
 pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
     // a column that was created for the physical type gets the physical value
     let is_physical =

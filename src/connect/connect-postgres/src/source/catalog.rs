@@ -184,7 +184,8 @@ pub async fn definition(
     })
 }
 
-/// The catalog has the order of the key, but the table may have been changed or dropped since `relation`.
+/// The catalog has the order of the key, but the table may have been changed or dropped since
+/// `relation`.
 pub fn key_positions(relation: &Relation, names: &[String]) -> Vec<usize> {
     let position = |name: &String| {
         relation

@@ -72,8 +72,9 @@ impl Changes {
         self.tables.insert(oid, table);
     }
 
-    /// The oid, the table and the new row, if the message becomes a create that lacks large values. That is an update
-    /// of the key, or an update that brings a row into the row filter, which Postgres sends as an insert.
+    /// The oid, the table and the new row, if the message becomes a create that lacks large values.
+    /// That is an update of the key, or an update that brings a row into the row filter, which
+    /// Postgres sends as an insert.
     pub fn incomplete_create<'a>(&self, message: &Message<'a>) -> Option<(u32, &Table, Tuple<'a>)> {
         let Message::Row {
             oid,
@@ -241,7 +242,8 @@ impl Changes {
         self.output.place.lsn = lsn;
         let before = self.output.records.len();
 
-        // a delivered change is still emitted, so that the later events of its transaction get their numbers
+        // a delivered change is still emitted, so that the later events of its transaction get
+        // their numbers
         emit(self)?;
         if self.position.covers(&change) {
             self.output.records.truncate(before);

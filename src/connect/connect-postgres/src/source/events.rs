@@ -1,4 +1,5 @@
-//! Debezium's records: change events, logical messages, transaction boundaries and heartbeats. Pure.
+//! Debezium's records: change events, logical messages, transaction boundaries and heartbeats.
+//! Pure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -14,8 +14,8 @@ const ARRAY_OID: u32 = 2;
 
 /// Decodes `input` and drops the results. No input may cause a panic.
 ///
-/// The first byte selects the type of a column, and the second its modifier and the settings. The rest is read as a
-/// stream of messages, as the body of one message, and as the text of a value.
+/// The first byte selects the type of a column, and the second its modifier and the settings. The
+/// rest is read as a stream of messages, as the body of one message, and as the text of a value.
 pub fn decode_untrusted(input: &[u8]) {
     let [column_type, variant, bytes @ ..] = input else {
         return;

@@ -1,8 +1,9 @@
 //! Finds out whether the server's log is still the one from which the stored offset came.
 //!
-//! A server that is restored from a copy, or a standby that is promoted too early, writes other transactions at
-//! positions that the connector has already passed. Postgres would skip them without a word. Two checks find that:
-//! `Server::check` compares system identifiers, timelines and the end of the log, and `Replay` compares transactions.
+//! A server that is restored from a copy, or a standby that is promoted too early, writes other
+//! transactions at positions that the connector has already passed. Postgres would skip them
+//! without a word. Two checks find that: `Server::check` compares system identifiers, timelines and
+//! the end of the log, and `Replay` compares transactions.
 
 #[cfg(test)]
 mod tests;
@@ -57,7 +58,8 @@ pub struct Server {
 
 impl Server {
     pub async fn identify(replication: &mut Connection) -> Result<Server> {
-        // Asked first: a promotion between the two questions must not give a primary with the old timeline.
+        // Asked first: a promotion between the two questions must not give a primary with the old
+        // timeline.
         let [in_recovery] = replication.row("SELECT pg_is_in_recovery()").await?;
         let [system, timeline, end, _] = replication.row("IDENTIFY_SYSTEM").await?;
         let timeline: u32 = timeline.parse().map_err(|_| Failure::malformed())?;
@@ -131,12 +133,14 @@ pub fn parse_timelines(file: &str) -> Vec<(u32, Lsn)> {
 
 /// Checks the beginning of a stream against what was delivered.
 ///
-/// A copy of the disk has the same system identifier and timeline as the original, and its log can have grown past
-/// the offset by the time the task starts. But the copy also has the slot as it was then, so it can still send what
-/// it has written since. The stream therefore starts at the anchor instead of the offset. The same log sends the
-/// anchor again, with the same position and time, and no further transaction before the offset.
+/// A copy of the disk has the same system identifier and timeline as the original, and its log can
+/// have grown past the offset by the time the task starts. But the copy also has the slot as it was
+/// then, so it can still send what it has written since. The stream therefore starts at the anchor
+/// instead of the offset. The same log sends the anchor again, with the same position and time, and
+/// no further transaction before the offset.
 ///
-/// The slot must not advance until the replay is over, or the next start would have nothing to compare.
+/// The slot must not advance until the replay is over, or the next start would have nothing to
+/// compare.
 #[derive(Debug)]
 pub struct Replay {
     offset: Lsn,

@@ -85,8 +85,8 @@ fn run_id(runtime: &Runtime) -> String {
 
 enum Stage {
     Snapshot(Box<Snapshot>, Box<Events>),
-    /// The stream starts at the next poll, so that the end of the snapshot is stored even if it cannot.
-    /// It takes the replication connection if one is left.
+    /// The stream starts at the next poll, so that the end of the snapshot is stored even if it
+    /// cannot. It takes the replication connection if one is left.
     BeforeStream(Option<Box<Connection>>),
     Stream(Box<Stream>),
 }
@@ -169,7 +169,8 @@ impl Task {
                 loss = loss.or(server.check(stored)?);
             }
 
-            // Postgres lets a client confirm a position of another log. The slot then skips all changes up to there.
+            // Postgres lets a client confirm a position of another log. The slot then skips all
+            // changes up to there.
             if let Some(slot) = slot
                 .as_mut()
                 .filter(|slot| slot.confirmed > server.end && !server.is_standby)

@@ -6,9 +6,9 @@ use crate::frame::Failure;
 
 /// A regular expression for a whole name, in any case.
 ///
-/// Case and classes such as `\w` cover all of Unicode (the flag `U`), and `.` stops only at `\n` (the flag `d`).
-/// Debezium sets neither flag, but stored connectors rely on both: without them, a list could stop hiding a
-/// column or capturing a table, and nobody would be told.
+/// Case and classes such as `\w` cover all of Unicode (the flag `U`), and `.` stops only at `\n`
+/// (the flag `d`). Debezium sets neither flag, but stored connectors rely on both: without them, a
+/// list could stop hiding a column or capturing a table, and nobody would be told.
 pub fn pattern(text: &str) -> Result<Pattern, String> {
     Pattern::ignoring_case(&format!("(?Ud){}", text.trim()))
         .map_err(|error| format!("not a supported regular expression: {error}"))
@@ -38,7 +38,8 @@ pub fn patterns(list: &str) -> Result<Vec<Pattern>, String> {
         .collect()
 }
 
-/// A name that a pattern cannot decide on stops the task: either guess could lose rows or show a masked column.
+/// A name that a pattern cannot decide on stops the task: either guess could lose rows or show a
+/// masked column.
 pub fn matches_any(patterns: &[Pattern], name: &str) -> Result<bool, Failure> {
     pattern::matches_any(patterns, name)
         .map_err(|error| Failure::Unusable(format!("In the settings, {error}")))

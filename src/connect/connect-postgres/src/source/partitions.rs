@@ -1,5 +1,5 @@
-//! Finds partitioned tables that are captured under another name than the one under which Postgres sends their
-//! changes. They would get a snapshot, and then silently nothing.
+//! Finds partitioned tables that are captured under another name than the one under which Postgres
+//! sends their changes. They would get a snapshot, and then silently nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,8 +53,8 @@ pub async fn check(connection: &mut Connection, settings: &Settings) -> Result<(
     judge(settings, &lineage, &published)
 }
 
-/// Like `check`, when the server sends a table that is not captured. It may be the first partition of one that is,
-/// or the root under whose name the changes of captured partitions now come.
+/// Like `check`, when the server sends a table that is not captured. It may be the first partition
+/// of one that is, or the root under whose name the changes of captured partitions now come.
 pub async fn check_uncaptured(
     connection: &mut Connection,
     settings: &Settings,
@@ -100,7 +100,8 @@ pub fn judge(
     )?;
     let is_captured = |table: &Name| captured.contains(table);
 
-    // for each table, the names under which its changes come, and whether they are those of its partitions
+    // for each table, the names under which its changes come, and whether they are those of its
+    // partitions
     let mut senders: BTreeMap<&Name, Vec<(&Name, bool)>> = BTreeMap::new();
     for (partition, ancestor) in lineage {
         for (table, sender, is_below) in [(ancestor, partition, true), (partition, ancestor, false)]

@@ -86,7 +86,8 @@ pub enum Message<'a> {
         prefix: &'a str,
         content: &'a [u8],
     },
-    /// The server has sent all transactions that were committed before the position of this message.
+    /// The server has sent all transactions that were committed before the position of this
+    /// message.
     Keepalive {
         wants_reply: bool,
     },

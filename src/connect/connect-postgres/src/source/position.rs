@@ -9,14 +9,16 @@ use super::pgoutput::Lsn;
 pub struct Change {
     pub xid: u32,
     pub lsn: Lsn,
-    /// Its number among the changes at `lsn`, from 1, since COPY logs many rows at once. 0 for the begin.
+    /// Its number among the changes at `lsn`, from 1, since COPY logs many rows at once. 0 for the
+    /// begin.
     pub number: u64,
     /// Debezium's `messageType`.
     pub kind: &'static str,
 }
 
-/// The field that marks our offsets. We confirm only what is stored, so a slot beyond such an offset has lost changes.
-/// Some releases of Debezium advance the slot of a quiet table without storing an offset.
+/// The field that marks our offsets. We confirm only what is stored, so a slot beyond such an
+/// offset has lost changes. Some releases of Debezium advance the slot of a quiet table without
+/// storing an offset.
 const BOUNDS_SLOT: &str = "bounds_slot";
 
 /// The last transaction that the server has sent, by which `Replay` recognises the log.
@@ -24,7 +26,8 @@ const BOUNDS_SLOT: &str = "bounds_slot";
 pub struct Anchor {
     /// Where the record of its commit starts.
     pub lsn: Lsn,
-    /// The time of its commit. `None` if the server has sent no transaction since `lsn`, where the stream began.
+    /// The time of its commit. `None` if the server has sent no transaction since `lsn`, where the
+    /// stream began.
     pub micros: Option<i64>,
 }
 
@@ -49,8 +52,8 @@ impl Stored {
     pub fn from_offset(offset: &Json, publication: &str) -> Option<Stored> {
         let mut position = Position::from_offset(offset)?;
 
-        // The anchor says which transactions the server sends before the offset. That no longer holds with another
-        // publication, or after a user has moved the offset.
+        // The anchor says which transactions the server sends before the offset. That no longer
+        // holds with another publication, or after a user has moved the offset.
         if offset["anchor_for_lsn"] == position.commit
             && offset["anchor_for_publication"] == publication
         {

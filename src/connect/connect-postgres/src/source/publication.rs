@@ -1,6 +1,7 @@
 //! What the publication lets through: its tables, their column lists and their row filters.
 //!
-//! Postgres applies these only to the changes. Snapshots and other reads of a table have to apply them themselves.
+//! Postgres applies these only to the changes. Snapshots and other reads of a table have to apply
+//! them themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +34,8 @@ pub struct Publication {
 }
 
 struct Published {
-    /// The columns that are left out. Unlike the others, they stay the same when a table gains a column.
+    /// The columns that are left out. Unlike the others, they stay the same when a table gains a
+    /// column.
     hidden: Vec<String>,
     filter: Option<String>,
     /// Whether it has a column list or a row filter.
@@ -47,7 +49,8 @@ pub struct Readable<'a> {
     hidden: &'a [String],
     /// A condition in SQL.
     pub filter: Option<&'a str>,
-    /// The rows of its children and partitions are left out, since other lists and filters apply to them.
+    /// The rows of its children and partitions are left out, since other lists and filters apply to
+    /// them.
     is_only: bool,
 }
 
@@ -56,7 +59,8 @@ impl Readable<'_> {
         !self.hidden.iter().any(|column| column == name)
     }
 
-    /// What follows FROM in a query, up to and including a condition to which more can be added with AND.
+    /// What follows FROM in a query, up to and including a condition to which more can be added
+    /// with AND.
     pub fn rows_of(&self, table: &str) -> String {
         let only = if self.is_only { "ONLY " } else { "" };
         format!("{only}{table} WHERE ({})", self.filter.unwrap_or("true"))
@@ -113,7 +117,8 @@ impl Publication {
         }
     }
 
-    /// The table under whose name the changes of `oid` come: the table itself, or one of which it is a partition.
+    /// The table under whose name the changes of `oid` come: the table itself, or one of which it
+    /// is a partition.
     fn sender(&self, oid: u32) -> Option<&Published> {
         let line = std::iter::successors(Some(oid), |table| {
             self.partition_parents.get(table).copied()
@@ -122,7 +127,8 @@ impl Publication {
             .find_map(|table| self.tables.get(&table))
     }
 
-    /// Reads the publication again if it was altered. Fails if that has ended the changes of a captured table.
+    /// Reads the publication again if it was altered. Fails if that has ended the changes of a
+    /// captured table.
     pub async fn refresh(
         &mut self,
         connection: &mut Connection,
@@ -248,8 +254,9 @@ async fn published_tables(
     let mut tables = BTreeMap::new();
     for [oid, kind, unpublished, filter, has_list] in connection.rows(&sql).await? {
         let has_list = has_list == "t";
-        // Without a list, only generated columns are unpublished. From version 18 on that is the publication's
-        // choice. Before, it has none, and the snapshot keeps these columns, as Debezium's does.
+        // Without a list, only generated columns are unpublished. From version 18 on that is the
+        // publication's choice. Before, it has none, and the snapshot keeps these columns, as
+        // Debezium's does.
         let mut hidden = Vec::new();
         if has_list || connection.version >= 18 {
             hidden = serde_json::from_str(&unpublished).map_err(|_| Failure::malformed())?;

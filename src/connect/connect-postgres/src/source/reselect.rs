@@ -1,5 +1,6 @@
-//! Reads the large values of a row that an update has given a new key, or has brought into the publication's row
-//! filter. The server does not send them, but the change becomes a create, for which no consumer has them.
+//! Reads the large values of a row that an update has given a new key, or has brought into the
+//! publication's row filter. The server does not send them, but the change becomes a create, for
+//! which no consumer has them.
 
 use std::time::Duration;
 
@@ -14,12 +15,13 @@ use crate::connection::Connection;
 use crate::frame::Failure;
 use crate::qualified;
 
-/// The server can send a transaction before other sessions see it, for example while it waits for a standby.
+/// The server can send a transaction before other sessions see it, for example while it waits for a
+/// standby.
 const VISIBILITY_PAUSE: Duration = Duration::from_millis(100);
 const VISIBILITY_ATTEMPTS: u32 = 100;
 
-/// The present text of each column that `new` lacks, by position. Empty if the row has been deleted, has changed
-/// its key again or has left the row filter, which later events say.
+/// The present text of each column that `new` lacks, by position. Empty if the row has been
+/// deleted, has changed its key again or has left the row filter, which later events say.
 pub async fn missing_values(
     runtime: &Runtime,
     connection: &mut Connection,

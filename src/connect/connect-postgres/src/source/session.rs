@@ -9,8 +9,8 @@ use crate::connection::{Connection, Login};
 /// The first version with publications.
 const OLDEST_VERSION: u32 = 10;
 
-/// The connection for the catalog is idle for hours, and a snapshot is one long transaction. Older servers lack these
-/// settings.
+/// The connection for the catalog is idle for hours, and a snapshot is one long transaction. Older
+/// servers lack these settings.
 const NO_TIMEOUTS: &str = "SELECT set_config(name, '0', false) FROM pg_settings \
     WHERE name IN ('idle_session_timeout', 'transaction_timeout')";
 
@@ -35,7 +35,8 @@ pub async fn for_queries(runtime: &Runtime, settings: &Settings) -> Result<Conne
     Ok(connection)
 }
 
-/// A connection that creates and reads slots. Postgres refuses it unless the user has the right to replicate.
+/// A connection that creates and reads slots. Postgres refuses it unless the user has the right to
+/// replicate.
 pub async fn for_replication(runtime: &Runtime, settings: &Settings) -> Result<Connection> {
     let mut login = settings.login.clone();
     login

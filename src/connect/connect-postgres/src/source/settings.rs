@@ -13,7 +13,8 @@ use crate::tls::Tls;
 
 /// The most characters of a mask, and the most decimal places of money.
 const MAX_WIDTH: usize = 1000;
-/// Records are converted fastest while they are in the processor's cache. A transaction holds many batches.
+/// Records are converted fastest while they are in the processor's cache. A transaction holds many
+/// batches.
 const MAX_BATCH_RECORDS: usize = 64;
 
 /// A change to the values of a column.
@@ -221,7 +222,8 @@ impl Reader {
         }
     }
 
-    /// The key that sets this parameter of the driver. Debezium takes both kinds, and prefers `database.`.
+    /// The key that sets this parameter of the driver. Debezium takes both kinds, and prefers
+    /// `database.`.
     fn driver_key(&self, name: &str) -> String {
         let first = format!("database.{name}");
         let second = format!("driver.{name}");

@@ -92,8 +92,8 @@ pub async fn remove(connection: &mut Connection, settings: &Settings) -> Result<
     Ok(())
 }
 
-/// Creates a slot on a replication connection. Returns its position and the name of a snapshot of exactly that
-/// position, which is valid until the connection is used again.
+/// Creates a slot on a replication connection. Returns its position and the name of a snapshot of
+/// exactly that position, which is valid until the connection is used again.
 pub async fn create(replication: &mut Connection, settings: &Settings) -> Result<(Lsn, String)> {
     let options = if settings.slot.is_failover && replication.version >= 17 {
         "(SNAPSHOT 'export', FAILOVER)"
@@ -196,7 +196,8 @@ fn publication_options(settings: &Settings, version: u32) -> String {
         options.push("publish_via_partition_root");
     }
 
-    // Without it, Postgres 18 refuses to update a table whose replica identity has a generated column.
+    // Without it, Postgres 18 refuses to update a table whose replica identity has a generated
+    // column.
     if version >= 18 {
         options.push("publish_generated_columns = stored");
     }
@@ -215,7 +216,8 @@ fn table_list<'a>(tables: impl Iterator<Item = &'a String>) -> String {
         .join(", ")
 }
 
-/// Names only the tables that differ. SET TABLE would remove the column lists and row filters of the others.
+/// Names only the tables that differ. SET TABLE would remove the column lists and row filters of
+/// the others.
 fn alter_tables(
     publication: &str,
     present: &BTreeSet<String>,

@@ -196,7 +196,8 @@ impl Snapshot {
             .collect::<Vec<_>>()
             .join(", ");
         let select = format!("SELECT {list} FROM {}", readable.rows_of(&name));
-        // The empty query takes the lock. A table that was rewritten before would look empty to this transaction.
+        // The empty query takes the lock. A table that was rewritten before would look empty to
+        // this transaction.
         let sql = format!(
             "{select} LIMIT 0; SELECT relfilenode <> pg_relation_filenode(oid) FROM pg_class WHERE oid = {oid}"
         );

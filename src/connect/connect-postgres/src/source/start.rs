@@ -1,4 +1,5 @@
-//! Decides from the stored offset and the slot whether a task takes a snapshot, and where it streams from. Pure.
+//! Decides from the stored offset and the slot whether a task takes a snapshot, and where it
+//! streams from. Pure.
 
 use milena_connect_api::{Error, Result};
 
@@ -10,8 +11,9 @@ use super::slot::SlotState;
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Start {
     pub takes_snapshot: bool,
-    /// `None` if the stream starts where a new slot does. A repeated snapshot keeps the stored position:
-    /// otherwise a row that was delivered and then deleted would never get its delete event.
+    /// `None` if the stream starts where a new slot does. A repeated snapshot keeps the stored
+    /// position: otherwise a row that was delivered and then deleted would never get its delete
+    /// event.
     pub position: Option<Position>,
     /// The slot can no longer be read, so a new one replaces it.
     pub drops_slot: bool,
@@ -60,7 +62,8 @@ pub fn decide(
             slot.is_some_and(|slot| slot.restart.is_none()),
         );
     }
-    // Without checks the changes go on from the slot, since the position of another log would skip some.
+    // Without checks the changes go on from the slot, since the position of another log would skip
+    // some.
     let stored = stored.filter(|_| loss.is_none());
 
     match (stored, slot) {

@@ -82,8 +82,8 @@ impl Stream {
         let publication = Publication::read(catalog, settings).await?;
         publication.warn_of_gaps(catalog, settings).await?;
 
-        // Until the stream holds the slot, as during a long snapshot, it can be advanced, invalidated or dropped.
-        // The next start of the task decides what follows from that.
+        // Until the stream holds the slot, as during a long snapshot, it can be advanced,
+        // invalidated or dropped. The next start of the task decides what follows from that.
         let started = start_replication(&mut connection, settings, Replay::start(&position)).await;
         let name = &settings.slot.name;
         let Some(slot) = slot::find(catalog, settings)
@@ -369,8 +369,9 @@ async fn start_replication(
     Ok(())
 }
 
-/// From version 18 on, Postgres warns once and then leaves the changes out. The text depends on the server's language,
-/// and a wait for a standby has the same SQLSTATE, so the source file tells them apart.
+/// From version 18 on, Postgres warns once and then leaves the changes out. The text depends on the
+/// server's language, and a wait for a standby has the same SQLSTATE, so the source file tells them
+/// apart.
 pub fn warns_of_missing_publication(notice: &[u8]) -> bool {
     frame::response_field(notice, b'C') == "55000"
         && frame::response_field(notice, b'F').ends_with("pgoutput.c")

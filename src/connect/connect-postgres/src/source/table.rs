@@ -250,7 +250,8 @@ impl Table {
         Ok(Value::Struct(values))
     }
 
-    /// The catalog is newer or older than a change: a column may have allowed nulls, and an enum may have grown.
+    /// The catalog is newer or older than a change: a column may have allowed nulls, and an enum
+    /// may have grown.
     fn make_fit(&mut self, index: usize, cell: &mut Cell) -> Result<()> {
         let column = &mut self.definition.columns[index];
         match *cell {

@@ -1,4 +1,5 @@
-//! The source without a server: settings, where it starts, and the records and positions of a stream.
+//! The source without a server: settings, where it starts, and the records and positions of a
+//! stream.
 
 use std::sync::Arc;
 
@@ -33,7 +34,8 @@ pub fn settings(line: &str) -> Arc<Settings> {
     Arc::new(Settings::read(&config(line)).unwrap_or_else(|problems| panic!("{problems:?}")))
 }
 
-/// With the table 1, `public.t (id int PRIMARY KEY, note text NOT NULL)`, and the table 2, which is not captured.
+/// With the table 1, `public.t (id int PRIMARY KEY, note text NOT NULL)`, and the table 2, which is
+/// not captured.
 fn changes(settings: &Arc<Settings>, position: Position) -> Changes {
     let column = |name: &str, kind| Column {
         name: name.to_owned(),
@@ -167,7 +169,8 @@ fn a_null_from_before_a_not_null_constraint_stays_null() {
     );
 }
 
-/// What a server sends for transactions with these steps: a table, and whether the change shares the last position.
+/// What a server sends for transactions with these steps: a table, and whether the change shares
+/// the last position.
 fn stream(transactions: &[Vec<(u32, bool)>]) -> Vec<(Lsn, Vec<(Lsn, Message<'static>)>)> {
     let transaction = |(xid, steps): (u32, &Vec<(u32, bool)>)| {
         // all begin early, so that their changes lie before the commits of others

@@ -1,4 +1,5 @@
-//! What a request to validate tries for the source: the logins that a task would make. It creates nothing.
+//! What a request to validate tries for the source: the logins that a task would make. It creates
+//! nothing.
 
 use milena_connect_api::{BoxFuture, Config, Context, Problem, Result, Validator};
 use milena_runtime::Runtime;

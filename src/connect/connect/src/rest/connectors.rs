@@ -97,8 +97,8 @@ async fn accept(
     )))
 }
 
-/// Adds the field `warnings` to an answer about `config`. Kafka Connect has no such field, so it is left out unless a
-/// key has no effect.
+/// Adds the field `warnings` to an answer about `config`. Kafka Connect has no such field, so it is
+/// left out unless a key has no effect.
 pub(super) async fn with_warnings(worker: &Inner, config: &Config, answer: Answer) -> Answer {
     let (status, mut body) = answer?;
     let warnings = validate::warnings(worker, config).await;

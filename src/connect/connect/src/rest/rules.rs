@@ -1,12 +1,13 @@
 //! The permission that each request needs. Pure.
 //!
-//! A connector runs with the worker's login and reaches its files, so only administrators may configure one.
-//! Configurations hold passwords, and the logs of tasks can hold records.
+//! A connector runs with the worker's login and reaches its files, so only administrators may
+//! configure one. Configurations hold passwords, and the logs of tasks can hold records.
 
 use milena_access::Operation;
 use milena_http::Target;
 
-/// The operation on the cluster. `None`: every user may. A request that is not listed needs the most.
+/// The operation on the cluster. `None`: every user may. A request that is not listed needs the
+/// most.
 pub(super) fn operation(method: &str, target: &Target) -> Option<Operation> {
     match (method, &target.segments()[..]) {
         ("GET", [] | ["health"]) => None,

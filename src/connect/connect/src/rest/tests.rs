@@ -1,4 +1,5 @@
-//! The answers of a worker that has read two connectors from its topics. Requests that write need brokers.
+//! The answers of a worker that has read two connectors from its topics. Requests that write need
+//! brokers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,7 +37,8 @@ fn store<S: State>(runtime: &Runtime, topic: &StorageTopic, entries: Vec<Entry>)
     store
 }
 
-/// The source `in` has a failed task on another worker and one without an owner. The sink `out` is paused.
+/// The source `in` has a failed task on another worker and one without an owner. The sink `out` is
+/// paused.
 fn loaded_worker(runtime: &Runtime) -> Inner {
     let mut configs = configs::put("in", &config("name=in\nconnector.class=In\ntasks.max=2"));
     configs.extend(configs::put(

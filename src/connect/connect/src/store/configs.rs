@@ -1,7 +1,9 @@
-//! The records of `config.storage.topic`: connectors, their target states, requests to restart, and fencing.
+//! The records of `config.storage.topic`: connectors, their target states, requests to restart, and
+//! fencing.
 //!
-//! Every worker derives the tasks from the connector's configuration, so there are no records for them. Each change
-//! commits an empty set of tasks, which makes Kafka Connect generate new ones if it takes the topic back.
+//! Every worker derives the tasks from the connector's configuration, so there are no records for
+//! them. Each change commits an empty set of tasks, which makes Kafka Connect generate new ones if
+//! it takes the topic back.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +42,8 @@ pub(crate) struct Restart {
     pub only_failed: bool,
 }
 
-/// The number of tasks that may have producers, and the offset at which all earlier ones were fenced.
+/// The number of tasks that may have producers, and the offset at which all earlier ones were
+/// fenced.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(crate) struct Fencing {
     pub tasks: usize,

@@ -1,5 +1,5 @@
-//! The state of a cluster of workers in three compacted topics, in Kafka Connect's formats. This file reads and
-//! writes a topic; the others have the records and the state of each.
+//! The state of a cluster of workers in three compacted topics, in Kafka Connect's formats. This
+//! file reads and writes a topic; the others have the records and the state of each.
 
 pub(crate) mod configs;
 pub(crate) mod offsets;
@@ -22,7 +22,8 @@ use serde_json::Value as Json;
 use crate::failure::{Failure, unavailable};
 use crate::settings::StorageTopic;
 
-/// How long a read waits for the open transactions of other writers, which end within their timeout.
+/// How long a read waits for the open transactions of other writers, which end within their
+/// timeout.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The key of a record, and its value or a tombstone.
@@ -145,8 +146,8 @@ impl<S: State> Store<S> {
         Ok(())
     }
 
-    /// Reads all that was committed before this call, for certain: only the current leader of a partition can
-    /// commit the tombstone that this appends, and the read ends behind it.
+    /// Reads all that was committed before this call, for certain: only the current leader of a
+    /// partition can commit the tombstone that this appends, and the read ends behind it.
     pub async fn synchronize(&self) -> Result<()> {
         let barrier = |partition| self.record((S::BARRIER.into(), None)).partition(partition);
         self.write(self.partitions().into_iter().map(barrier).collect())
@@ -205,7 +206,8 @@ impl<S: State> Store<S> {
         })
     }
 
-    /// Reads once, and waits for records for at most `max_wait`. `client` has connections of its own for that.
+    /// Reads once, and waits for records for at most `max_wait`. `client` has connections of its
+    /// own for that.
     pub async fn poll(
         &self,
         client: &Client,

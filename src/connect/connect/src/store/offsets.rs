@@ -1,4 +1,5 @@
-//! The records of `offset.storage.topic`: the key is `[connector, partition]`, and the value is the offset.
+//! The records of `offset.storage.topic`: the key is `[connector, partition]`, and the value is the
+//! offset.
 
 use std::collections::BTreeMap;
 

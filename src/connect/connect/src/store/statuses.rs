@@ -1,4 +1,5 @@
-//! The records of `status.storage.topic`: the states of connectors and tasks, and the topics that they use.
+//! The records of `status.storage.topic`: the states of connectors and tasks, and the topics that
+//! they use.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -36,7 +37,8 @@ pub(crate) struct Status {
     pub state: Phase,
     pub trace: Option<String>,
     pub worker_id: String,
-    /// Kafka Connect ignores this field. Here the log moves with its task, and every worker can show it.
+    /// Kafka Connect ignores this field. Here the log moves with its task, and every worker can
+    /// show it.
     #[serde(default, skip_serializing_if = "VecDeque::is_empty")]
     pub log: VecDeque<LogLine>,
 }

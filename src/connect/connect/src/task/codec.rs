@@ -1,4 +1,5 @@
-//! The converters and transforms of a task, and what `errors.*` says about a record that they refuse.
+//! The converters and transforms of a task, and what `errors.*` says about a record that they
+//! refuse.
 
 use std::time::Duration;
 
@@ -223,8 +224,8 @@ impl<'t> Codec<'t> {
         Rejection::new("HEADER_CONVERTER", self.headers.class(), error)
     }
 
-    /// `Ok` if the task goes on without the record that `what` describes. Only unusable records are skipped,
-    /// never those that met an unavailable system.
+    /// `Ok` if the task goes on without the record that `what` describes. Only unusable records are
+    /// skipped, never those that met an unavailable system.
     pub fn tolerate(&mut self, rejection: Rejection, what: &str) -> Result<()> {
         let Rejection {
             stage,

@@ -1,5 +1,5 @@
-//! The half of a source task that writes: records and their offsets in one transaction, or else the offsets after
-//! the records.
+//! The half of a source task that writes: records and their offsets in one transaction, or else the
+//! offsets after the records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ use crate::failure::Failure;
 use crate::store::Store;
 use crate::store::offsets::{SourceOffsets, latest};
 
-/// The least time between two commits. A busy source fills larger transactions, and a quiet one does not wait.
+/// The least time between two commits. A busy source fills larger transactions, and a quiet one
+/// does not wait.
 const COMMIT_SPACING: Duration = Duration::from_millis(50);
 /// How soon new partitions of a topic are used.
 const PARTITIONS_AGE_MAX: Duration = Duration::from_secs(10);
@@ -91,7 +92,8 @@ impl Commit<'_> {
     }
 }
 
-/// Selects partitions as the producer does, so that it gets the records of each in one call, which is much cheaper.
+/// Selects partitions as the producer does, so that it gets the records of each in one call, which
+/// is much cheaper.
 struct Router<'t> {
     task: &'t Task,
     client: Client,

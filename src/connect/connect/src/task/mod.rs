@@ -55,7 +55,8 @@ impl Task {
         }
     }
 
-    /// Returns only after the request to stop, and at most `task.shutdown.graceful.timeout.ms` later.
+    /// Returns only after the request to stop, and at most `task.shutdown.graceful.timeout.ms`
+    /// later.
     pub async fn run(&self) {
         let overdue = async {
             self.stop.requested().await;
@@ -122,7 +123,8 @@ impl Task {
         }
     }
 
-    /// Doubles with each failure up to `errors.retry.delay.max.ms`, less up to a quarter, so that tasks spread.
+    /// Doubles with each failure up to `errors.retry.delay.max.ms`, less up to a quarter, so that
+    /// tasks spread.
     fn delay(&self, failures: u32) -> Duration {
         let most = self
             .connector
@@ -185,7 +187,8 @@ impl Task {
         settings.producer_client.client_id = format!("connector-producer-{}", self.id);
         settings.consumer_client.client_id = format!("connector-consumer-{}", self.id);
 
-        // a task waits for the consumer of its last owner, so both should be given up at the same time
+        // a task waits for the consumer of its last owner, so both should be given up at the same
+        // time
         settings.consumer.session_timeout = self.worker.config.session_timeout;
         settings.consumer.heartbeat_interval = self.worker.config.heartbeat_interval;
         settings.apply(&self.worker.config.values, "");

@@ -24,8 +24,9 @@ impl Ownership for OwnedPartition {
         )
     }
 
-    /// Commits the position that the group already has. The coordinator accepts that only from a present member.
-    /// A heartbeat would not do: a coordinator that was replaced can still answer it, but cannot store a commit.
+    /// Commits the position that the group already has. The coordinator accepts that only from a
+    /// present member. A heartbeat would not do: a coordinator that was replaced can still answer
+    /// it, but cannot store a commit.
     fn confirm(&self) -> BoxFuture<'_, Result<()>> {
         let offset = CommittedOffset::new(self.first_uncommitted);
         let offsets = CommittedOffsets::from([(self.partition.clone(), offset)]);

@@ -1,4 +1,5 @@
-//! A sink task: a member of the connector's consumer group that commits offsets after the sink has flushed.
+//! A sink task: a member of the connector's consumer group that commits offsets after the sink has
+//! flushed.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -223,7 +224,8 @@ impl<'t> Running<'t> {
             return Ok(());
         }
 
-        // Each call may cost a transaction, so only the parts with a refused record are passed singly.
+        // Each call may cost a transaction, so only the parts with a refused record are passed
+        // singly.
         for (part, raws) in records
             .chunks(PART_RECORDS)
             .zip(sources.chunks(PART_RECORDS))

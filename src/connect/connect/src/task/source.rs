@@ -1,7 +1,8 @@
 //! A source task. This half polls and converts while the other one, `commits`, writes.
 //!
-//! For exactly-once delivery, a task first takes its transactional id, then checks that its configuration is still
-//! the newest, and only then reads its offsets. So whichever task can commit has seen all earlier commits.
+//! For exactly-once delivery, a task first takes its transactional id, then checks that its
+//! configuration is still the newest, and only then reads its offsets. So whichever task can commit
+//! has seen all earlier commits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -29,7 +30,8 @@ use crate::store::ensure_topic;
 use crate::store::offsets::latest;
 use crate::topic_creation::TopicCreation;
 
-/// The converted batches that wait for the next transaction. One counts as at most half of the bytes.
+/// The converted batches that wait for the next transaction. One counts as at most half of the
+/// bytes.
 const QUEUED_BATCHES_MAX: usize = 128;
 const QUEUED_BYTES_MAX: usize = 4 << 20;
 const KNOWN_TOPICS_MAX: usize = 10_000;
@@ -135,8 +137,8 @@ async fn prepare<'t>(
     ))
 }
 
-/// Fences all tasks of earlier configurations, which may have shared the source's partitions in another way, and
-/// earlier owners of this task.
+/// Fences all tasks of earlier configurations, which may have shared the source's partitions in
+/// another way, and earlier owners of this task.
 async fn take_over(
     task: &Task,
     client: &Client,

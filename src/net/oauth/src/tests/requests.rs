@@ -1,4 +1,5 @@
-//! What the requests to a provider look like, and what its answers mean: redirects, statuses and encodings.
+//! What the requests to a provider look like, and what its answers mean: redirects, statuses and
+//! encodings.
 
 use std::sync::Arc;
 

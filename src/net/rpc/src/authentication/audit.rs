@@ -1,5 +1,6 @@
-//! Logs why a connection was not authenticated: failed logins in the audit log, and mistakes of configuration as
-//! warnings. Each has its own rate limit, so that a port scan does not hide a guessed password.
+//! Logs why a connection was not authenticated: failed logins in the audit log, and mistakes of
+//! configuration as warnings. Each has its own rate limit, so that a port scan does not hide a
+//! guessed password.
 
 use std::fmt::Display;
 
@@ -17,7 +18,8 @@ const TEXT_CHARS_MAX: usize = 512;
 /// Why a connection was not authenticated.
 #[derive(Debug)]
 pub(super) enum Rejection {
-    /// The connection is gone or has reached its deadline, and there is nothing to report. Health checks do this.
+    /// The connection is gone or has reached its deadline, and there is nothing to report. Health
+    /// checks do this.
     Left,
     /// The client does not follow the listener's protocol.
     Protocol(String),

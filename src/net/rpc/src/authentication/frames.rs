@@ -1,5 +1,5 @@
-//! Reads and writes single frames before authentication. Nothing is read beyond a frame, so the requests that follow
-//! the login stay in the socket.
+//! Reads and writes single frames before authentication. Nothing is read beyond a frame, so the
+//! requests that follow the login stay in the socket.
 
 use bytes::Bytes;
 use milena_runtime::io::AsyncReadExt;
@@ -12,7 +12,8 @@ use crate::outbox::Outbox;
 use crate::reply::Answer;
 use crate::{Reply, RequestMemory};
 
-/// The next frame, of at most `max` bytes. A large one waits for `memory`, and holds it until it is dropped.
+/// The next frame, of at most `max` bytes. A large one waits for `memory`, and holds it until it is
+/// dropped.
 pub(super) async fn read(
     from: &mut dyn ReadHalf,
     max: usize,

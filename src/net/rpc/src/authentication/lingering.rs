@@ -1,5 +1,6 @@
-//! Keeps a socket open after a failed TLS handshake has dropped its connection. Closing it with unread data resets
-//! it, and a client may then report the reset instead of the alert that explains the failure.
+//! Keeps a socket open after a failed TLS handshake has dropped its connection. Closing it with
+//! unread data resets it, and a client may then report the reset instead of the alert that explains
+//! the failure.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};

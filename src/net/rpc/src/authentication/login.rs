@@ -1,6 +1,7 @@
-//! One SASL login in Kafka's protocol, frame by frame and without I/O: ApiVersions, SaslHandshake, and then the
-//! mechanism's messages, in SaslAuthenticate or (after version 0 of SaslHandshake) in bare frames. The same steps
-//! authenticate a client again (KIP-368). The texts for clients are Kafka's, because applications match them.
+//! One SASL login in Kafka's protocol, frame by frame and without I/O: ApiVersions, SaslHandshake,
+//! and then the mechanism's messages, in SaslAuthenticate or (after version 0 of SaslHandshake) in
+//! bare frames. The same steps authenticate a client again (KIP-368). The texts for clients are
+//! Kafka's, because applications match them.
 
 use std::time::Duration;
 
@@ -19,9 +20,11 @@ use super::SaslListener;
 use super::audit::{Rejection, printable};
 use crate::{Reply, Response, ResponsePiece, Ticket};
 
-/// The limit for ApiVersions and SaslHandshake, and the size up to which a frame needs no claim for memory.
+/// The limit for ApiVersions and SaslHandshake, and the size up to which a frame needs no claim for
+/// memory.
 pub(super) const SMALL_FRAME_BYTES: usize = 16 * 1024;
-/// The frames of one login. Clients need up to five: two ApiVersions, the handshake and two messages.
+/// The frames of one login. Clients need up to five: two ApiVersions, the handshake and two
+/// messages.
 const FRAMES_MAX: u32 = 8;
 
 /// The result of a login.
@@ -85,8 +88,8 @@ impl Login {
         }
     }
 
-    /// What to report if no further frame can be read. OAUTHBEARER reveals a refusal before its last message, so a
-    /// client that leaves in the middle of an exchange counts as a failed login.
+    /// What to report if no further frame can be read. OAUTHBEARER reveals a refusal before its
+    /// last message, so a client that leaves in the middle of an exchange counts as a failed login.
     pub(super) fn interrupted(&self, rejection: Rejection) -> Rejection {
         match (&self.exchange, rejection) {
             (Some(exchange), Rejection::Left) => Rejection::Failed {

@@ -1,5 +1,5 @@
-//! Authenticates the clients of a listener: the TLS handshake, then SASL. Until both are done, a connection has
-//! a deadline, a few small requests, and no share of the node's memory for requests.
+//! Authenticates the clients of a listener: the TLS handshake, then SASL. Until both are done, a
+//! connection has a deadline, a few small requests, and no share of the node's memory for requests.
 
 mod audit;
 mod frames;
@@ -26,7 +26,8 @@ pub(crate) use session::{Session, Verdict};
 
 /// The memory of one listener for SASL messages above [`login::SMALL_FRAME_BYTES`].
 const LOGIN_MEMORY_BYTES: u64 = 16 * 1024 * 1024;
-/// How many handshakes of one listener compute at the same time. Half of the cores are left to other work.
+/// How many handshakes of one listener compute at the same time. Half of the cores are left to
+/// other work.
 const COMPUTING: std::ops::RangeInclusive<usize> = 1..=4;
 
 /// A connection whose client has authenticated, or need not.
@@ -41,9 +42,11 @@ pub(crate) struct Established {
 /// How a listener authenticates its clients. The default is `PLAINTEXT`.
 #[derive(Clone)]
 pub struct ListenerSecurity {
-    /// Set for `SSL` and `SASL_SSL`. It also maps the name in a client's certificate to a principal.
+    /// Set for `SSL` and `SASL_SSL`. It also maps the name in a client's certificate to a
+    /// principal.
     pub tls: Option<TlsAcceptor>,
-    /// Set for `SASL_PLAINTEXT` and `SASL_SSL`. The principal then comes from SASL, even with a client certificate.
+    /// Set for `SASL_PLAINTEXT` and `SASL_SSL`. The principal then comes from SASL, even with a
+    /// client certificate.
     pub sasl: Option<SaslListener>,
     /// The pause before a failed SASL login is answered, or a failed TLS handshake is closed:
     /// Kafka's `connection.failed.authentication.delay.ms`.
@@ -70,10 +73,11 @@ pub struct SaslListener {
     pub server: SaslServer,
     /// The current SCRAM credentials and delegation tokens. It is called outside the lanes.
     pub credentials: Arc<dyn Credentials>,
-    /// The maximum size of a request during a login in bytes: Kafka's `sasl.server.max.receive.size`.
+    /// The maximum size of a request during a login in bytes: Kafka's
+    /// `sasl.server.max.receive.size`.
     pub max_receive_bytes: usize,
-    /// The longest session by the name of the mechanism: Kafka's `connections.max.reauth.ms`. Without an entry,
-    /// a session ends only when its token expires.
+    /// The longest session by the name of the mechanism: Kafka's `connections.max.reauth.ms`.
+    /// Without an entry, a session ends only when its token expires.
     pub max_reauth: BTreeMap<String, Duration>,
 }
 
@@ -224,7 +228,8 @@ impl Authenticator {
                         .map(|()| authenticated);
                 }
                 Step::Failed(reply, rejection) => {
-                    // logged first, so that a client cannot hide the attempt by having its connection replaced
+                    // logged first, so that a client cannot hide the attempt by having its
+                    // connection replaced
                     self.audit.report(info, &rejection).await;
                     self.runtime.sleep(self.security.failure_delay).await;
                     frames::write(&mut *connection.write, reply).await?;

@@ -1,5 +1,5 @@
-//! A SASL session that expires (KIP-368). The client may authenticate again at any time, even after the end of the
-//! session. Any other request after the end closes the connection.
+//! A SASL session that expires (KIP-368). The client may authenticate again at any time, even after
+//! the end of the session. Any other request after the end closes the connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use super::login::{Authenticated, Login, Step};
 use super::{Authenticator, SaslListener};
 use crate::{Call, ConnectionInfo, Reply};
 
-/// As in Kafka, a client may start to authenticate again only once in this time. An earlier SaslHandshake goes to
-/// the service, which refuses it.
+/// As in Kafka, a client may start to authenticate again only once in this time. An earlier
+/// SaslHandshake goes to the service, which refuses it.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The session of one connection. Clones share it.

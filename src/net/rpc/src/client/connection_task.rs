@@ -1,8 +1,9 @@
-//! The task that runs a client's connection. It sends queued requests in order, batched, and delivers replies
-//! in the order of their requests. It ends when the last handle is dropped and no reply is expected any more.
+//! The task that runs a client's connection. It sends queued requests in order, batched, and
+//! delivers replies in the order of their requests. It ends when the last handle is dropped and no
+//! reply is expected any more.
 //!
-//! When a SASL session is due for renewal, the next request is held back while the task logs in again. Earlier
-//! requests stay in flight and get their replies first.
+//! When a SASL session is due for renewal, the next request is held back while the task logs in
+//! again. Earlier requests stay in flight and get their replies first.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -53,8 +54,8 @@ struct Renewing<'r> {
     failure: Option<RpcError>,
 }
 
-/// Runs `connection` until it breaks or is no longer needed. The reason is stored in `state` before the
-/// channels of waiting callers close, so that they can read it.
+/// Runs `connection` until it breaks or is no longer needed. The reason is stored in `state` before
+/// the channels of waiting callers close, so that they can read it.
 pub(super) async fn run(
     runtime: Runtime,
     connection: Connection,
@@ -66,7 +67,8 @@ pub(super) async fn run(
         read: connection.read,
         write: connection.write,
         queue: Some(queue),
-        // replies do not count against the memory budget, because their size is limited by the request
+        // replies do not count against the memory budget, because their size is limited by the
+        // request
         cutter: FrameCutter::new(config.max_frame_bytes, usize::MAX),
         outbox: Outbox::default(),
         waiting: VecDeque::new(),
@@ -233,7 +235,8 @@ impl ConnectionTask<'_> {
         Ok(true)
     }
 
-    /// A server closes the connection right after it has refused a re-authentication. The refusal is the reason.
+    /// A server closes the connection right after it has refused a re-authentication. The refusal
+    /// is the reason.
     fn refusal(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
         let failure = self
             .poll_renewal(cx)
@@ -243,7 +246,8 @@ impl ConnectionTask<'_> {
             .then_some(failure)
     }
 
-    /// A write may fail because the server has refused the client's certificate. Its alert can still be read.
+    /// A write may fail because the server has refused the client's certificate. Its alert can
+    /// still be read.
     fn alert(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
         if !self.config.security.protocol().uses_tls() {
             return None;
@@ -359,7 +363,8 @@ impl ConnectionTask<'_> {
         self.state.with_now(|state| state.is_established)
     }
 
-    /// The server has closed the connection. A listener with SASL does that at the first request without a login.
+    /// The server has closed the connection. A listener with SASL does that at the first request
+    /// without a login.
     fn closed(&self) -> RpcError {
         let is_first = !self.is_in_use && !self.waiting.is_empty() && self.is_established();
         disconnected(&if is_first && self.config.security.sasl.is_none() {
@@ -370,7 +375,8 @@ impl ConnectionTask<'_> {
     }
 
     fn broken(&self, error: &io::Error) -> RpcError {
-        // with TLS 1.3, the server refuses a client's certificate after the client's part of the handshake
+        // with TLS 1.3, the server refuses a client's certificate after the client's part of the
+        // handshake
         let is_refusal =
             error.kind() == io::ErrorKind::PermissionDenied && self.config.security.tls.is_some();
         if is_refusal && !self.is_established() {
@@ -427,8 +433,9 @@ impl ConnectionTask<'_> {
         })
     }
 
-    /// A broker starts no request of a client that it has throttled, so its silence is no failure. A new connection
-    /// would evade the quota, and a retry could write records twice. Returns whether the deadlines were moved.
+    /// A broker starts no request of a client that it has throttled, so its silence is no failure.
+    /// A new connection would evade the quota, and a retry could write records twice. Returns
+    /// whether the deadlines were moved.
     fn extend_for_throttle(&mut self) -> bool {
         let throttle = self
             .state

@@ -1,5 +1,5 @@
-//! The errors of a call. After any error except `Connect`, `Authentication`, `Encode` and `Unsupported`, the
-//! request may have taken effect.
+//! The errors of a call. After any error except `Connect`, `Authentication`, `Encode` and
+//! `Unsupported`, the request may have taken effect.
 
 use milena_runtime::io;
 use milena_types::ErrorCode;
@@ -20,8 +20,8 @@ pub enum RpcError {
         /// Whether the connection was refused, because no process listens on the port.
         refused: bool,
     },
-    /// The credentials, the mechanism, a certificate or the security protocol is wrong. Another attempt with the
-    /// same settings fails in the same way. The request was not sent.
+    /// The credentials, the mechanism, a certificate or the security protocol is wrong. Another
+    /// attempt with the same settings fails in the same way. The request was not sent.
     #[error("authentication failed: {reason}")]
     Authentication {
         /// What is wrong, without secrets.
@@ -83,8 +83,8 @@ impl RpcError {
         }
     }
 
-    /// Whether the connection was refused because no process listens on the port, so the server has probably
-    /// stopped.
+    /// Whether the connection was refused because no process listens on the port, so the server has
+    /// probably stopped.
     pub fn is_refused(&self) -> bool {
         matches!(self, RpcError::Connect { refused: true, .. })
     }

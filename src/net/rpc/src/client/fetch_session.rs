@@ -1,5 +1,5 @@
-//! The client's side of a fetch session (KIP-227). The broker remembers the requested partitions, so only
-//! changes are sent. After a request without a reply, a new session is started. Pure.
+//! The client's side of a fetch session (KIP-227). The broker remembers the requested partitions,
+//! so only changes are sent. After a request without a reply, a new session is started. Pure.
 
 use milena_types::{ErrorCode, TopicIdPartition};
 use milena_wire::messages::fetch_request::ForgottenTopic;
@@ -9,12 +9,14 @@ const INITIAL: i32 = 0;
 /// The epoch of a request without a session.
 const FINAL: i32 = -1;
 
-/// The partitions that a broker remembers. `K` identifies a partition, and `V` is the data requested for it.
+/// The partitions that a broker remembers. `K` identifies a partition, and `V` is the data
+/// requested for it.
 #[derive(Clone, Debug)]
 pub struct FetchSession<K, V> {
     /// The session id that the broker assigned last; 0 if there is none.
     id: i32,
-    /// The epoch of the next request. Until the current request is answered, it is that of a new session.
+    /// The epoch of the next request. Until the current request is answered, it is that of a new
+    /// session.
     epoch: i32,
     /// The epoch of the last request.
     asked: i32,
@@ -69,8 +71,8 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
         self.epoch != INITIAL
     }
 
-    /// The next request, after which the broker knows that `wanted` is the complete list of partitions. The
-    /// list must be sorted and without duplicates.
+    /// The next request, after which the broker knows that `wanted` is the complete list of
+    /// partitions. The list must be sorted and without duplicates.
     pub fn next_request(&mut self, wanted: Vec<(K, V)>) -> SessionRequest<K, V> {
         assert!(
             wanted.is_sorted_by(|(one, _), (next, _)| one < next),
@@ -113,8 +115,9 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
         }
     }
 
-    /// Processes the broker's answer to the last request: its `error`, and the session `id`. Returns false if
-    /// the broker no longer has the session, so that all partitions must be requested again.
+    /// Processes the broker's answer to the last request: its `error`, and the session `id`.
+    /// Returns false if the broker no longer has the session, so that all partitions must be
+    /// requested again.
     pub fn handle_response(&mut self, id: i32, error: ErrorCode) -> bool {
         match error {
             ErrorCode::None => {

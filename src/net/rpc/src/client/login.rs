@@ -1,4 +1,5 @@
-//! The client's side of authentication: the TLS handshake, and SASL in SaslHandshake and SaslAuthenticate.
+//! The client's side of authentication: the TLS handshake, and SASL in SaslHandshake and
+//! SaslAuthenticate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +16,12 @@ use super::security::ClientSecurity;
 use super::{RpcClient, RpcError, Versions};
 use crate::off_lane;
 
-/// A session is renewed after this many percent of its lifetime, as in Kafka's clients. The rest is for requests
-/// that are on their way; the range spreads the logins of connections that were opened together.
+/// A session is renewed after this many percent of its lifetime, as in Kafka's clients. The rest is
+/// for requests that are on their way; the range spreads the logins of connections that were opened
+/// together.
 const RENEW_PERCENT: std::ops::Range<u64> = 85..95;
-/// Servers accept one re-authentication in a second. The excess is for the difference between the two clocks.
+/// Servers accept one re-authentication in a second. The excess is for the difference between the
+/// two clocks.
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(1100);
 
 const NO_SASL: &str =
@@ -66,7 +69,8 @@ impl ClientSecurity {
         }
     }
 
-    /// Logs in on `client`, if these settings ask for it. Returns `None` if there is no session to renew.
+    /// Logs in on `client`, if these settings ask for it. Returns `None` if there is no session to
+    /// renew.
     pub(super) async fn log_in(
         &self,
         runtime: &Runtime,
@@ -103,7 +107,8 @@ async fn start_tls(
         })
 }
 
-/// Logs in on `client`, which must carry no other request meanwhile. Returns `None` if the session never expires.
+/// Logs in on `client`, which must carry no other request meanwhile. Returns `None` if the session
+/// never expires.
 async fn log_in(
     runtime: &Runtime,
     client: &RpcClient,

@@ -1,5 +1,6 @@
-//! The client side of a connection. Requests are pipelined, replies are matched to them in order, and API
-//! versions are negotiated once. If the connection breaks, all waiting callers get the reason.
+//! The client side of a connection. Requests are pipelined, replies are matched to them in order,
+//! and API versions are negotiated once. If the connection breaks, all waiting callers get the
+//! reason.
 
 mod connection_task;
 mod error;
@@ -51,8 +52,9 @@ pub struct RpcConfig {
     pub client_id: String,
     /// The timeout for connecting, including TLS, the negotiation of versions and SASL.
     pub connect_timeout: Duration,
-    /// The timeout for a reply, and for sending a request that gets none. After it, the connection is closed,
-    /// because replies arrive in order. It is extended after a response to Produce or Fetch with a throttle time.
+    /// The timeout for a reply, and for sending a request that gets none. After it, the connection
+    /// is closed, because replies arrive in order. It is extended after a response to Produce or
+    /// Fetch with a throttle time.
     pub request_timeout: Duration,
     /// The maximum size of a reply in bytes.
     pub max_frame_bytes: usize,
@@ -79,8 +81,8 @@ impl RpcConfig {
     }
 }
 
-/// A connection to a broker or controller. Clones share it. It is closed after the last clone is dropped and
-/// all requests are answered.
+/// A connection to a broker or controller. Clones share it. It is closed after the last clone is
+/// dropped and all requests are answered.
 #[derive(Clone)]
 pub struct RpcClient {
     queue: mpsc::Sender<Outgoing>,
@@ -201,8 +203,9 @@ impl RpcClient {
         self.start(version, request).await?.await
     }
 
-    /// Sends `request`, and returns a future for its reply. Requests are sent in the order of the calls.
-    /// Waits while too many requests are in flight; if it is dropped while waiting, nothing is sent.
+    /// Sends `request`, and returns a future for its reply. Requests are sent in the order of the
+    /// calls. Waits while too many requests are in flight; if it is dropped while waiting, nothing
+    /// is sent.
     pub async fn start<R: Request>(
         &self,
         version: i16,
@@ -219,8 +222,9 @@ impl RpcClient {
         })
     }
 
-    /// Sends a request that gets no reply (Produce with `acks=0`). Returns when the operating system has
-    /// accepted it. If the server does not read it within the request timeout, the connection is closed.
+    /// Sends a request that gets no reply (Produce with `acks=0`). Returns when the operating
+    /// system has accepted it. If the server does not read it within the request timeout, the
+    /// connection is closed.
     pub async fn send<R: Request>(&self, version: i16, request: &R) -> Result<(), RpcError> {
         let (written, waits) = oneshot::channel();
         self.enqueue(version, request, Expects::Nothing(written))
@@ -255,8 +259,8 @@ impl RpcClient {
             expects,
         });
 
-        // the connection's task may have ended after the slot was reserved; then the request is never
-        // processed, and the caller would wait forever
+        // the connection's task may have ended after the slot was reserved; then the request is
+        // never processed, and the caller would wait forever
         if self.queue.is_closed() {
             return Err(self.why_broken());
         }
@@ -268,8 +272,8 @@ impl RpcClient {
         why_broken(&self.state)
     }
 
-    /// Asks for the server's API versions with our newest version of ApiVersions. If the server does not
-    /// support it, uses the version that the server offers (KIP-511).
+    /// Asks for the server's API versions with our newest version of ApiVersions. If the server
+    /// does not support it, uses the version that the server offers (KIP-511).
     async fn negotiate(&self) -> Result<Versions, RpcError> {
         let newest = *ApiKey::ApiVersions.versions().end();
         let request = ApiVersionsRequest {
@@ -305,8 +309,8 @@ impl RpcClient {
         let mut reply = pending.raw().await?;
         frame::decode_response_header(&mut reply, ApiKey::ApiVersions, version)?;
 
-        // the error code is the first field in every version, and `UNSUPPORTED_VERSION` is always encoded as
-        // version 0
+        // the error code is the first field in every version, and `UNSUPPORTED_VERSION` is always
+        // encoded as version 0
         let error = reply
             .get(..2)
             .map_or(0, |code| i16::from_be_bytes([code[0], code[1]]));
@@ -375,7 +379,8 @@ impl<R: Request> Future for Pending<R> {
     }
 }
 
-/// The throttle time of the responses to which byte rates apply. It can be far longer than a request timeout.
+/// The throttle time of the responses to which byte rates apply. It can be far longer than a
+/// request timeout.
 fn throttle_time(response: &dyn Any) -> Option<Duration> {
     let of_produce = response
         .downcast_ref()

@@ -1,5 +1,5 @@
-//! Takes the place of `security` and `login` in a build without the feature `security`. Nothing here can be told to
-//! use TLS or SASL, so a program that asks for them does not compile.
+//! Takes the place of `security` and `login` in a build without the feature `security`. Nothing
+//! here can be told to use TLS or SASL, so a program that asks for them does not compile.
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -7,8 +7,8 @@ use milena_runtime::{Runtime, SecurityProtocol};
 use milena_security::sasl::{SaslClient, SettingsError};
 use milena_tls::{TlsConnector, TlsError};
 
-/// How a client protects its connections and logs in. The default is `PLAINTEXT`. Clones are cheap, and `Debug`
-/// shows no secret.
+/// How a client protects its connections and logs in. The default is `PLAINTEXT`. Clones are cheap,
+/// and `Debug` shows no secret.
 #[derive(Clone, Debug, Default)]
 pub struct ClientSecurity {
     pub(super) tls: Option<TlsConnector>,
@@ -35,8 +35,9 @@ impl ClientSecurity {
         ClientSecurity { tls, sasl }
     }
 
-    /// Reads `security.protocol`, `ssl.*` and `sasl.*` as Kafka's tools do, and the files that they name. Other
-    /// keys are ignored. For tokens from an OAuth endpoint, add a source with [`ClientSecurity::map_sasl`].
+    /// Reads `security.protocol`, `ssl.*` and `sasl.*` as Kafka's tools do, and the files that they
+    /// name. Other keys are ignored. For tokens from an OAuth endpoint, add a source with
+    /// [`ClientSecurity::map_sasl`].
     pub async fn from_properties(
         runtime: &Runtime,
         properties: &BTreeMap<String, String>,

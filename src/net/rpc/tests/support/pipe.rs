@@ -1,4 +1,5 @@
-//! Streams in memory with adjustable windows, read sizes and failures, and files to send through them.
+//! Streams in memory with adjustable windows, read sizes and failures, and files to send through
+//! them.
 
 use std::any::Any;
 use std::collections::VecDeque;

@@ -41,7 +41,8 @@ pub(crate) fn is_jks(bytes: &[u8]) -> bool {
     bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&JCEKS_MAGIC)
 }
 
-/// The entries in the order of the file. As in Java, the checksum is not checked without a `password`.
+/// The entries in the order of the file. As in Java, the checksum is not checked without a
+/// `password`.
 pub(crate) fn entries<'a>(
     bytes: &'a [u8],
     password: Option<&str>,
@@ -100,7 +101,8 @@ impl<'a> Reader<'a> {
                 Ok(Entry::Key { encrypted, chain })
             }
             TRUSTED_CERTIFICATE => Ok(Entry::Trusted(self.certificate(version)?)),
-            // It is a serialized Java object without a length, so the entries after it cannot be found.
+            // It is a serialized Java object without a length, so the entries after it cannot be
+            // found.
             SECRET_KEY => Err(Unsupported(
                 "has a secret key, which is not supported in JCEKS: remove it with `keytool -delete`".into(),
             )),

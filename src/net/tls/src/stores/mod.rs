@@ -1,5 +1,6 @@
-//! Opens key stores and trust stores, and knows which password opens what. The content tells the format: keytool
-//! writes PKCS12 by default, also into files that are called `.jks`, and Java reads either under both types.
+//! Opens key stores and trust stores, and knows which password opens what. The content tells the
+//! format: keytool writes PKCS12 by default, also into files that are called `.jks`, and Java reads
+//! either under both types.
 
 pub(crate) mod jks;
 pub(crate) mod pbe;
@@ -152,8 +153,8 @@ impl Store {
         Ok(())
     }
 
-    /// Takes the first `per_key` certificates of each key, and after them the trusted ones: an earlier certificate
-    /// of a key may still be among those.
+    /// Takes the first `per_key` certificates of each key, and after them the trusted ones: an
+    /// earlier certificate of a key may still be among those.
     fn read_jks(
         &mut self,
         bytes: &[u8],
@@ -193,7 +194,8 @@ impl Store {
         }
 
         for encrypted in std::mem::take(&mut self.encrypted_keys) {
-            // keytool ignores `-keypass` for PKCS12, so the password of the store may be right although both are set
+            // keytool ignores `-keypass` for PKCS12, so the password of the store may be right
+            // although both are set
             let decrypt = |password: Password<'_>| {
                 pbe::decrypt_key(&encrypted, password.text.unwrap_or_default())
             };

@@ -1,5 +1,6 @@
-//! Password-based encryption: the schemes with which Java and OpenSSL protect private keys, and the certificates in
-//! PKCS12 files. Most of them are weak by today's standards. They are only read, never written.
+//! Password-based encryption: the schemes with which Java and OpenSSL protect private keys, and the
+//! certificates in PKCS12 files. Most of them are weak by today's standards. They are only read,
+//! never written.
 
 use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit};
@@ -16,7 +17,8 @@ use crate::error::StoreError::{self, Damaged, Unsupported, WrongPassword};
 
 /// The most rounds in which a key is derived from a password, as in Java.
 const ITERATIONS_MAX: u32 = 5_000_000;
-/// The largest product of scrypt's three parameters. Each unit stands for 128 bytes, so this is 1 GiB.
+/// The largest product of scrypt's three parameters. Each unit stands for 128 bytes, so this is 1
+/// GiB.
 const SCRYPT_COST_MAX: u128 = 1 << 23;
 
 /// Decrypts with a key and an initialization vector. `None` if the padding is wrong.
@@ -30,7 +32,8 @@ pub(crate) fn decrypt_key(encrypted: &[u8], password: &str) -> Result<Vec<u8>, S
     decrypt(algorithm, data.content, password)
 }
 
-/// Decrypts `data`, which holds an ASN.1 sequence, with the scheme that the AlgorithmIdentifier `algorithm` names.
+/// Decrypts `data`, which holds an ASN.1 sequence, with the scheme that the AlgorithmIdentifier
+/// `algorithm` names.
 pub(crate) fn decrypt(
     algorithm: Value<'_>,
     data: &[u8],
@@ -67,7 +70,8 @@ pub(crate) fn utf16(password: &str) -> Vec<u8> {
     password.encode_utf16().flat_map(u16::to_be_bytes).collect()
 }
 
-/// What PKCS12 derives keys from (RFC 7292, B.1). Some programs leave out the terminator of an empty password.
+/// What PKCS12 derives keys from (RFC 7292, B.1). Some programs leave out the terminator of an
+/// empty password.
 pub(crate) fn pkcs12_passwords(password: &str) -> Vec<Vec<u8>> {
     let mut forms = vec![[utf16(password), vec![0, 0]].concat()];
     if password.is_empty() {
@@ -169,8 +173,8 @@ fn with_pkcs12(
     Ok(None)
 }
 
-/// Sun's own scheme for keys in JKS files. `data` is a salt, the key XORed with a chain of hashes that starts at
-/// the salt, and a hash of the key.
+/// Sun's own scheme for keys in JKS files. `data` is a salt, the key XORed with a chain of hashes
+/// that starts at the salt, and a hash of the key.
 fn with_jks(data: &[u8], password: &str) -> Result<Option<Vec<u8>>, StoreError> {
     const HASH_BYTES: usize = 20;
     let (salt, rest) = data.split_first_chunk::<HASH_BYTES>().ok_or(Damaged)?;
@@ -193,8 +197,8 @@ fn with_jks(data: &[u8], password: &str) -> Result<Option<Vec<u8>>, StoreError> 
     Ok((hash(&plain) == *checksum).then_some(plain))
 }
 
-/// Sun's PBEWithMD5AndTripleDES, for keys in JCEKS files. Each half of the salt gives half of the 32 bytes of key and
-/// initialization vector.
+/// Sun's PBEWithMD5AndTripleDES, for keys in JCEKS files. Each half of the salt gives half of the
+/// 32 bytes of key and initialization vector.
 fn with_jceks(
     parameters: Value<'_>,
     data: &[u8],

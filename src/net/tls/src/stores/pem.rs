@@ -1,4 +1,5 @@
-//! The sections of PEM text. As in Kafka, line breaks do not matter: a properties file removes them.
+//! The sections of PEM text. As in Kafka, line breaks do not matter: a properties file removes
+//! them.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -20,8 +21,8 @@ pub(crate) fn is_pem(bytes: &[u8]) -> bool {
         .any(|window| window == BEGIN.as_bytes())
 }
 
-/// All sections. Text between them is ignored. The error continues a sentence that names the store, and never
-/// quotes it.
+/// All sections. Text between them is ignored. The error continues a sentence that names the store,
+/// and never quotes it.
 pub(crate) fn sections(bytes: &[u8]) -> Result<Vec<Section>, &'static str> {
     const CUT_OFF: &str = "has a PEM section without its END line";
 

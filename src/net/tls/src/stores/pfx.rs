@@ -1,5 +1,5 @@
-//! Reads PKCS12 files, whose outermost structure is called PFX (RFC 7292). A PFX holds safes, which may be
-//! encrypted, and a MAC over them. A safe holds bags, each with one key or certificate.
+//! Reads PKCS12 files, whose outermost structure is called PFX (RFC 7292). A PFX holds safes, which
+//! may be encrypted, and a MAC over them. A safe holds bags, each with one key or certificate.
 
 use hmac::digest::block_api::BlockSizeUser;
 use hmac::digest::{Digest, FixedOutputReset};
@@ -42,7 +42,8 @@ pub(crate) fn is_pfx(bytes: &[u8]) -> bool {
         == Some(3)
 }
 
-/// The keys and certificates in the order of the file. As in Java, the MAC is not checked without a `password`.
+/// The keys and certificates in the order of the file. As in Java, the MAC is not checked without a
+/// `password`.
 pub(crate) fn bags(bytes: &[u8], password: Option<&str>) -> Result<Vec<Bag>, StoreError> {
     let fields = Value::first(bytes).and_then(Value::parts).ok_or(Damaged)?;
     let (kind, content) = typed(*fields.get(1).ok_or(Damaged)?)?;
@@ -70,7 +71,8 @@ pub(crate) fn bags(bytes: &[u8], password: Option<&str>) -> Result<Vec<Bag>, Sto
     Ok(bags)
 }
 
-/// The type and the content of a safe, a bag or a certificate: `SEQUENCE { OBJECT IDENTIFIER, [0] EXPLICIT content }`.
+/// The type and the content of a safe, a bag or a certificate:
+/// `SEQUENCE { OBJECT IDENTIFIER, [0] EXPLICIT content }`.
 fn typed(value: Value<'_>) -> Result<(String, Value<'_>), StoreError> {
     let [kind, wrapper] = value.fields().ok_or(Damaged)?;
     let [content] = wrapper.fields().ok_or(Damaged)?;

@@ -21,7 +21,8 @@ const CA: &str = "basicConstraints=critical,CA:TRUE";
 const MUTUAL: &str = "keystore.location=server.pem; client.auth=required";
 
 impl World {
-    /// The name under which a server that trusts `trusted` accepts `NAME.pem`. Both versions of TLS must agree.
+    /// The name under which a server that trusts `trusted` accepts `NAME.pem`. Both versions of TLS
+    /// must agree.
     pub(super) async fn client_name(&self, name: &str, trusted: &str) -> Result<String, String> {
         let acceptor = self
             .acceptor(&format!("{MUTUAL}; truststore.location={trusted}"))

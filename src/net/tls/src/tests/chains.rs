@@ -18,7 +18,8 @@ use crate::x509::trust::Trust;
 const CA: &str = "basicConstraints=critical,CA:TRUE";
 const ACCEPTED: &str = "";
 
-/// The further extensions of a CA below the root, those of a client `/O=Shop/CN=ann` below it, and why it is refused.
+/// The further extensions of a CA below the root, those of a client `/O=Shop/CN=ann` below it, and
+/// why it is refused.
 #[rustfmt::skip]
 const BELOW_ONE_CA: &[(&str, &str, &str)] = &[
     ("certificatePolicies=critical,anyPolicy", "", ACCEPTED),

@@ -1,4 +1,5 @@
-//! Java's stores and the schemes that encrypt keys. `tests/data/keytool/make` says what each store holds.
+//! Java's stores and the schemes that encrypt keys. `tests/data/keytool/make` says what each store
+//! holds.
 
 use milena_config::{Secret, TlsSettings};
 use proptest::prelude::*;

@@ -1,4 +1,5 @@
-//! Tests with real sockets and files. `openssl` makes the certificates; `tests/data/keytool` has Java's stores.
+//! Tests with real sockets and files. `openssl` makes the certificates; `tests/data/keytool` has
+//! Java's stores.
 
 #![allow(
     clippy::disallowed_methods,
@@ -179,7 +180,8 @@ impl World {
         [accepted.await.unwrap(), connected]
     }
 
-    /// The name that a client with `settings` sees in the certificate of `acceptor`, or why it fails.
+    /// The name that a client with `settings` sees in the certificate of `acceptor`, or why it
+    /// fails.
     async fn server_name(
         &self,
         acceptor: &TlsAcceptor,

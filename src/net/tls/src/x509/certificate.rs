@@ -1,4 +1,5 @@
-//! The facts in one X.509 certificate of any version, and the checks that need no other certificate.
+//! The facts in one X.509 certificate of any version, and the checks that need no other
+//! certificate.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -68,7 +69,8 @@ impl<'a> Certificate<'a> {
         self.canonical_issuer == other.canonical_subject
     }
 
-    /// Whether subject and issuer are the same: in a root, or in a CA that certifies its own new key.
+    /// Whether subject and issuer are the same: in a root, or in a CA that certifies its own new
+    /// key.
     pub(crate) fn is_self_issued(&self) -> bool {
         self.names_issuer(self)
     }
@@ -96,8 +98,8 @@ impl<'a> Certificate<'a> {
         }
     }
 
-    /// Checks that this certificate of a trust store may sign others. If all might, a client whose own certificate is
-    /// trusted could give itself any name.
+    /// Checks that this certificate of a trust store may sign others. If all might, a client whose
+    /// own certificate is trusted could give itself any name.
     pub(crate) fn check_anchor(&self) -> Result<(), TlsError> {
         // a root of version 1 cannot say that it is a CA
         if self.x509.version() == X509Version::V1 && self.is_self_issued() {
@@ -134,7 +136,8 @@ impl<'a> Certificate<'a> {
         Ok(())
     }
 
-    /// Checks that [`crate::x509::chain`] understands every extension that the issuer does not allow to be ignored.
+    /// Checks that [`crate::x509::chain`] understands every extension that the issuer does not
+    /// allow to be ignored.
     pub(crate) fn check_extensions(&self) -> Result<(), TlsError> {
         let mut seen = BTreeSet::new();
         for extension in self.x509.extensions() {

@@ -1,7 +1,9 @@
-//! Finds a chain from a leaf to a trusted CA, and checks it as Java's PKIX validator does (RFC 5280, section 6).
+//! Finds a chain from a leaf to a trusted CA, and checks it as Java's PKIX validator does (RFC
+//! 5280, section 6).
 //!
-//! webpki, which comes with rustls, is made for the public web. It refuses much that the CAs of companies issue:
-//! critical policy extensions, extended key usages of CAs, leaves of version 1, names that differ only in encoding.
+//! webpki, which comes with rustls, is made for the public web. It refuses much that the CAs of
+//! companies issue: critical policy extensions, extended key usages of CAs, leaves of version 1,
+//! names that differ only in encoding.
 
 use rustls::pki_types::UnixTime;
 
@@ -11,8 +13,8 @@ use crate::x509::name_constraints::{self, NameConstraints};
 use crate::x509::signature::{self, SignatureError};
 use crate::x509::{names, policies};
 
-/// The most signatures that one search checks. The other side chooses the certificates, and could make them sign
-/// each other in millions of orders.
+/// The most signatures that one search checks. The other side chooses the certificates, and could
+/// make them sign each other in millions of orders.
 const SIGNATURES_MAX: usize = 100;
 /// The most comparisons of a name with a constraint in one search.
 const COMPARISONS_MAX: usize = 250_000;
@@ -26,7 +28,8 @@ pub(crate) enum Source {
     System,
 }
 
-/// A depth-first search. A certificate may have several issuers: a CA that was renewed, or signed by two roots.
+/// A depth-first search. A certificate may have several issuers: a CA that was renewed, or signed
+/// by two roots.
 pub(crate) struct Search<'a> {
     /// The certificates of the trust store that may be issuers.
     trusted: &'a [Certificate<'a>],
@@ -69,7 +72,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// A valid chain that starts with `leaf` and ends with a trusted CA. The error is about the certificate at fault.
+    /// A valid chain that starts with `leaf` and ends with a trusted CA. The error is about the
+    /// certificate at fault.
     pub(crate) fn run(
         mut self,
         leaf: &'a Certificate<'a>,
@@ -147,8 +151,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Checks all but the signatures. As in Java, the dates, policies and path length of `anchor` do not count:
-    /// the trust store vouches for it.
+    /// Checks all but the signatures. As in Java, the dates, policies and path length of `anchor`
+    /// do not count: the trust store vouches for it.
     fn validate(
         &mut self,
         chain: &[&Certificate<'_>],
@@ -171,14 +175,16 @@ impl<'a> Search<'a> {
             }
         }
 
-        // Java ignores the constraints of a trusted CA. They are kept here, but only for the names that the RFC lists,
-        // so that a client `CN=ann` still passes a root that is restricted to the hosts of a company.
+        // Java ignores the constraints of a trusted CA. They are kept here, but only for the names
+        // that the RFC lists, so that a client `CN=ann` still passes a root that is restricted to
+        // the hosts of a company.
         self.check_names(anchor, chain, false)?;
         policies::check(chain)
     }
 
-    /// The further rules below the system's CAs. These certify the CAs of strangers, for example for email, and then
-    /// only the extended key usage keeps such a CA from issuing certificates for any host.
+    /// The further rules below the system's CAs. These certify the CAs of strangers, for example
+    /// for email, and then only the extended key usage keeps such a CA from issuing certificates
+    /// for any host.
     fn check_public(&self, certificate: &Certificate<'_>) -> Result<(), TlsError> {
         if signature::is_signed_with_sha1(certificate) {
             return Err(certificate

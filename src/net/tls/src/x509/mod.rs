@@ -1,4 +1,5 @@
-//! Certificates: what they say, and whether a chain of them is trusted. The rules are those of Java.
+//! Certificates: what they say, and whether a chain of them is trusted. The rules are those of
+//! Java.
 
 pub(crate) mod algorithms;
 pub(crate) mod certificate;

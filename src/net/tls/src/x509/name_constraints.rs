@@ -1,5 +1,6 @@
-//! Name constraints: the names for which a CA may issue certificates (RFC 5280, 4.2.1.10). A name must lie in no
-//! excluded subtree and, if there are permitted subtrees for its kind of name, in one of them.
+//! Name constraints: the names for which a CA may issue certificates (RFC 5280, 4.2.1.10). A name
+//! must lie in no excluded subtree and, if there are permitted subtrees for its kind of name, in
+//! one of them.
 
 use std::mem::discriminant;
 use std::net::IpAddr;
@@ -52,7 +53,8 @@ impl NameConstraints {
         }
     }
 
-    /// x509-parser takes a list of subtrees that it cannot read for a missing one, which would permit everything.
+    /// x509-parser takes a list of subtrees that it cannot read for a missing one, which would
+    /// permit everything.
     fn parse(der: &[u8]) -> Option<NameConstraints> {
         let mut constraints = NameConstraints::default();
         for list in Value::first(der)?.parts()? {
@@ -117,7 +119,8 @@ pub(crate) fn names_of(certificate: &Certificate<'_>) -> Option<Vec<Name>> {
     Some(all)
 }
 
-/// The common name of `certificate`, if it looks like a host and no alternative name of that kind replaces it.
+/// The common name of `certificate`, if it looks like a host and no alternative name of that kind
+/// replaces it.
 pub(crate) fn host_in_common_name(certificate: &Certificate<'_>) -> Option<Name> {
     let text = certificate.common_name()?;
     let alternatives = certificate.alternative_names();
@@ -182,7 +185,8 @@ impl Name {
         }
     }
 
-    /// Whether everything that this name stands for lies in `subtree`. An empty subtree has all names of its kind.
+    /// Whether everything that this name stands for lies in `subtree`. An empty subtree has all
+    /// names of its kind.
     fn is_in(&self, subtree: &Name) -> bool {
         match (self, subtree) {
             (Name::Directory(name), Name::Directory(base)) => name.starts_with(base),

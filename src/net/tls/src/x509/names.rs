@@ -1,5 +1,6 @@
-//! Names in certificates, by Java's rules: ACLs and mapping rules contain distinguished names as `X500Principal`
-//! writes them, and certificates that were made for Java often have their host name only in the common name.
+//! Names in certificates, by Java's rules: ACLs and mapping rules contain distinguished names as
+//! `X500Principal` writes them, and certificates that were made for Java often have their host name
+//! only in the common name.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};
@@ -99,14 +100,16 @@ fn escaped(text: &str) -> String {
     escaped
 }
 
-/// A distinguished name in the form in which Java compares it: the type of a string, its case and repeated blanks do
-/// not matter. CAs do not always copy their own name byte for byte into what they issue.
+/// A distinguished name in the form in which Java compares it: the type of a string, its case and
+/// repeated blanks do not matter. CAs do not always copy their own name byte for byte into what
+/// they issue.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct CanonicalName(Vec<BTreeSet<CanonicalAttribute>>);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct CanonicalAttribute {
-    /// As [`rfc2253`] reads it. With the bytes, a padded identifier would escape an excluded subtree.
+    /// As [`rfc2253`] reads it. With the bytes, a padded identifier would escape an excluded
+    /// subtree.
     id: String,
     is_text: bool,
     value: Vec<u8>,
@@ -168,7 +171,8 @@ impl fmt::Display for HostName {
 }
 
 impl HostName {
-    /// Whether this name of a certificate stands for `host`. A star stands for a part of the first label.
+    /// Whether this name of a certificate stands for `host`. A star stands for a part of the first
+    /// label.
     pub(crate) fn covers(&self, host: &HostName) -> bool {
         let (HostName::Dns(pattern), HostName::Dns(host)) = (self, host) else {
             return self == host;

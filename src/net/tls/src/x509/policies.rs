@@ -1,8 +1,9 @@
-//! Certificate policies (RFC 5280, 6.1). Like Java by default, Milena asks for no particular policy. So policies
-//! matter only if a CA demands that some policy holds for the whole chain, with `requireExplicitPolicy`.
+//! Certificate policies (RFC 5280, 6.1). Like Java by default, Milena asks for no particular
+//! policy. So policies matter only if a CA demands that some policy holds for the whole chain, with
+//! `requireExplicitPolicy`.
 //!
-//! The RFC grows a tree of policies with one level for each certificate. The verdict depends only on whether the
-//! last level is empty, so only that level is kept.
+//! The RFC grows a tree of policies with one level for each certificate. The verdict depends only
+//! on whether the last level is empty, so only that level is kept.
 
 use std::collections::BTreeSet;
 
@@ -113,7 +114,8 @@ fn mapped<'a>(
 #[derive(Default)]
 struct Extensions<'a> {
     policies: &'a [PolicyInformation<'a>],
-    /// A qualifier is a notice for people. If it is critical, a program that cannot show it must refuse.
+    /// A qualifier is a notice for people. If it is critical, a program that cannot show it must
+    /// refuse.
     has_critical_qualifiers: bool,
     mappings: &'a [PolicyMapping<'a>],
     require_after: Option<u32>,

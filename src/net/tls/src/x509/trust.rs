@@ -1,5 +1,5 @@
-//! Decides whether the certificate of the other side is trusted, as Java decides it. Revocation is not checked,
-//! which is Java's default too.
+//! Decides whether the certificate of the other side is trusted, as Java decides it. Revocation is
+//! not checked, which is Java's default too.
 
 use std::sync::Arc;
 
@@ -19,7 +19,8 @@ const INTERMEDIATES_MAX: usize = 10;
 /// The certificates of a trust store.
 #[derive(Debug)]
 pub(crate) struct Trust {
-    /// Each of these is trusted itself. Their subjects are kept so that a handshake parses only those it needs.
+    /// Each of these is trusted itself. Their subjects are kept so that a handshake parses only
+    /// those it needs.
     certificates: Vec<(CanonicalName, CertificateDer<'static>)>,
     /// Whether the CAs among them vouch for others.
     vouches: bool,

@@ -1,5 +1,5 @@
-//! The values in effect, with their sources and what would be in effect without them, as DescribeConfigs
-//! returns them. Passwords are never returned.
+//! The values in effect, with their sources and what would be in effect without them, as
+//! DescribeConfigs returns them. Passwords are never returned.
 
 pub(crate) mod printed;
 pub(crate) mod target;
@@ -49,12 +49,13 @@ pub struct Described {
     pub name: Cow<'static, str>,
     /// The key of this name. `None` if this version has no such key; then the value is not used.
     pub key: Option<&'static Key>,
-    /// The value in its normal form, or as stored if it is invalid. `None` for a password, for an unknown
-    /// key, and if there is no value.
+    /// The value in its normal form, or as stored if it is invalid. `None` for a password, for an
+    /// unknown key, and if there is no value.
     pub value: Option<String>,
     /// Where the value comes from.
     pub source: ConfigSource,
-    /// All values that are set, and the default, in order of precedence. The first one is in effect.
+    /// All values that are set, and the default, in order of precedence. The first one is in
+    /// effect.
     pub synonyms: Vec<Synonym>,
 }
 
@@ -124,8 +125,8 @@ fn printed(key: &'static Key, text: &str) -> Option<String> {
     Value::parse(key, text).map_or_else(|_| Some(text.to_owned()), |value| value.to_text())
 }
 
-/// All public topic keys, in order of names, for a topic with the configuration `own`, on a node with
-/// `settings` and `dynamic`. Keys in `own` that this version does not know are included.
+/// All public topic keys, in order of names, for a topic with the configuration `own`, on a node
+/// with `settings` and `dynamic`. Keys in `own` that this version does not know are included.
 pub fn describe_topic(
     settings: &Settings,
     own: &BTreeMap<String, String>,
@@ -265,8 +266,8 @@ fn scaled(text: String, factor: i64) -> String {
     }
 }
 
-/// All public broker keys and Milena's own, in order of names, on a node with `settings` and `dynamic`. Keys
-/// that can only be set dynamically and unknown keys are included if they are set.
+/// All public broker keys and Milena's own, in order of names, on a node with `settings` and
+/// `dynamic`. Keys that can only be set dynamically and unknown keys are included if they are set.
 pub fn describe_broker(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Described> {
     let mut all: Vec<Described> = broker_keys()
         .chain(own_keys())
@@ -319,8 +320,8 @@ fn of_listeners(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Described> {
     names.into_iter().filter_map(describe).collect()
 }
 
-/// The dynamic defaults of all brokers, in order of names. The values are as they were set, since each broker
-/// parses them itself.
+/// The dynamic defaults of all brokers, in order of names. The values are as they were set, since
+/// each broker parses them itself.
 pub fn describe_cluster(cluster: &BTreeMap<String, String>) -> Vec<Described> {
     let dynamic = Dynamic {
         own: &BTreeMap::new(),
@@ -401,8 +402,8 @@ fn same_in_other_units(key: &'static Key) -> Vec<&'static str> {
     )
 }
 
-/// The default of a topic, group or dynamic broker key whose value is a list, separated by commas. `None` for
-/// other keys.
+/// The default of a topic, group or dynamic broker key whose value is a list, separated by commas.
+/// `None` for other keys.
 pub fn list_default(name: &str) -> Option<&'static str> {
     let key = topic_key(name)
         .or_else(|| group_key(name))

@@ -26,8 +26,8 @@ pub enum DescribeTarget<'a> {
 }
 
 impl<'a> DescribeTarget<'a> {
-    /// The resource of type `kind` and name `name`, on the node `node`, which knows no other broker's
-    /// properties file. The error is Kafka's message for `INVALID_REQUEST`.
+    /// The resource of type `kind` and name `name`, on the node `node`, which knows no other
+    /// broker's properties file. The error is Kafka's message for `INVALID_REQUEST`.
     pub fn of(kind: i8, name: &'a str, node: NodeId) -> Result<DescribeTarget<'a>, String> {
         match kind {
             TOPIC => Ok(DescribeTarget::Topic(name)),
@@ -52,7 +52,8 @@ impl<'a> DescribeTarget<'a> {
     }
 }
 
-/// The entries of `all` whose names are in `keys`, in the order of `all`; all of them if `keys` is empty.
+/// The entries of `all` whose names are in `keys`, in the order of `all`; all of them if `keys` is
+/// empty.
 pub fn only_named(all: Vec<Described>, keys: &[&str]) -> Vec<Described> {
     let is_named =
         |described: &Described| keys.is_empty() || keys.contains(&described.name.as_ref());

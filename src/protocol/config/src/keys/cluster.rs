@@ -1,5 +1,5 @@
-//! The table of Kafka 4.4.0's broker keys for the node, the quorum, replication, metrics, and everything that
-//! has no table of its own.
+//! The table of Kafka 4.4.0's broker keys for the node, the quorum, replication, metrics, and
+//! everything that has no table of its own.
 
 use crate::key::Check::{Any, AtLeast, Items, OneOf, SomeItems, SomeOf};
 use crate::key::Default::{Null, Required, Text};

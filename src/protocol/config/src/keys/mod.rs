@@ -1,4 +1,5 @@
-//! The tables of keys, and look-up by name. The tables were taken from the definitions in Kafka 4.4.0.
+//! The tables of keys, and look-up by name. The tables were taken from the definitions in Kafka
+//! 4.4.0.
 
 use crate::key::{Key, Kind};
 
@@ -27,8 +28,8 @@ const BROKER: [&[Key]; 7] = [
     transactions::KEYS,
 ];
 
-/// Prefixes of keys that Kafka passes on to a listener, a plug-in or a configuration provider, whatever
-/// follows.
+/// Prefixes of keys that Kafka passes on to a listener, a plug-in or a configuration provider,
+/// whatever follows.
 const OPEN_PREFIXES: [&str; 4] = [
     "listener.name.",
     "config.providers.",
@@ -61,8 +62,8 @@ pub fn own_keys() -> impl Iterator<Item = &'static Key> {
     own::KEYS.iter()
 }
 
-/// The broker keys that protect a node: those of TLS, SASL, tokens, the authorizer and HTTP. A new key of
-/// Milena's own is one of them unless it is excepted here.
+/// The broker keys that protect a node: those of TLS, SASL, tokens, the authorizer and HTTP. A new
+/// key of Milena's own is one of them unless it is excepted here.
 pub fn security_keys() -> impl Iterator<Item = &'static Key> {
     const OTHERS: [&str; 3] = ["http.listeners", "milena.log.", "milena.registry."];
 
@@ -109,8 +110,8 @@ pub(crate) fn split_listener_key(name: &str) -> Option<(&str, &'static Key)> {
         .find_map(|(scope, key)| Some((scope, broker_key(key)?)))
 }
 
-/// The key `name`, if it can be changed while a broker runs (KIP-226): a default of topics, a replication
-/// quota, `cordoned.log.dirs`, or a key or trust store with the prefix of a listener.
+/// The key `name`, if it can be changed while a broker runs (KIP-226): a default of topics, a
+/// replication quota, `cordoned.log.dirs`, or a key or trust store with the prefix of a listener.
 pub fn dynamic_key(name: &str) -> Option<&'static Key> {
     let is_inherited = || {
         topic_keys().any(|key| {
@@ -184,7 +185,8 @@ impl Key {
     }
 }
 
-/// The documentation of the topic key whose default the broker key `name` sets, if it has an effect.
+/// The documentation of the topic key whose default the broker key `name` sets, if it has an
+/// effect.
 fn effect_on_topics(name: &str) -> Option<&'static str> {
     let inherits = |key: &&Key| {
         key.broker_synonyms()
@@ -288,7 +290,8 @@ mod tests {
                     "{name}"
                 );
 
-                // if the broker key allows more values, the topic value must be checked when it is used
+                // if the broker key allows more values, the topic value must be checked when it is
+                // used
                 let same = broker.check() == key.check() || broker.check() == crate::Check::Any;
                 assert!(same || *factor > 1, "{name} and {}", key.name());
             }

@@ -1,5 +1,5 @@
-//! The table of keys that only Milena has. The internal ones are those that Kafka's authorizer and its JVM read
-//! without declaring them.
+//! The table of keys that only Milena has. The internal ones are those that Kafka's authorizer and
+//! its JVM read without declaring them.
 
 use crate::key::Check::{Any, AtLeast, Between, Items, NonEmpty, OneOf, OneOfAnyCase};
 use crate::key::Default::{Null, Text};

@@ -14,7 +14,8 @@ pub(super) static KEYS: &[Key] = &[
     key("compression.lz4.level", Kind::Int, Text("9"), Between(1, 17)).supported("The compression level if `compression.type` is lz4. 9 selects the fast compressor, as in Kafka. Every other level selects the high-compression one.").broker(&[("compression.lz4.level", 1)]),
     key("compression.type", Kind::Text, Text("producer"), OneOf(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"])).supported("The codec in which record batches are stored. `producer` stores them as the producer sent them.").broker(&[("compression.type", 1)]),
     key("compression.zstd.level", Kind::Int, Text("3"), Between(-131_072, 22)).supported("The compression level if `compression.type` is zstd.").broker(&[("compression.zstd.level", 1)]),
-    // Confluent's keys. They count as internal, so that a topic without them is described as in Kafka.
+    // Confluent's keys. They count as internal, so that a topic without them is described as in
+    // Kafka.
     key("confluent.key.schema.validation", Kind::Boolean, Text("false"), Any).internal().supported("Whether the broker refuses records whose key has no schema id that is registered for its subject."),
     key("confluent.key.subject.name.strategy", Kind::Text, Text(STRATEGIES[0]), OneOf(&STRATEGIES)).internal().supported("The subjects against which the schema ids of keys are validated."),
     key("confluent.value.schema.validation", Kind::Boolean, Text("false"), Any).internal().supported("Whether the broker refuses records whose value has no schema id that is registered for its subject."),

@@ -1,5 +1,5 @@
-//! Limits on the connections of a node: on all listeners for clients and brokers, on one listener, and from
-//! one address. Host names are not resolved here.
+//! Limits on the connections of a node: on all listeners for clients and brokers, on one listener,
+//! and from one address. Host names are not resolved here.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,8 @@ pub struct ConnectionsConfig {
 }
 
 impl ConnectionsConfig {
-    /// `settings` must be checked. Adds a warning for each key of a listener that this node does not have.
+    /// `settings` must be checked. Adds a warning for each key of a listener that this node does
+    /// not have.
     pub(crate) fn new(
         settings: &Settings,
         network: &Network,

@@ -26,9 +26,11 @@ pub struct GroupsConfig {
     pub offsets_retention: Duration,
     /// `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval: Duration,
-    /// `offsets.commit.timeout.ms`: how long a reply waits until the records that it depends on are committed.
+    /// `offsets.commit.timeout.ms`: how long a reply waits until the records that it depends on are
+    /// committed.
     pub commit_timeout: Duration,
-    /// `offsets.load.buffer.size`: how many bytes are read at once when a coordinator loads its state.
+    /// `offsets.load.buffer.size`: how many bytes are read at once when a coordinator loads its
+    /// state.
     pub load_buffer_bytes: usize,
     /// `offsets.topic.compression.codec`.
     pub compression: Compression,
@@ -67,8 +69,8 @@ impl GroupsConfig {
     }
 }
 
-/// Changes the defaults for a node that no other node can join. Kafka's default of three replicas would need three
-/// brokers.
+/// Changes the defaults for a node that no other node can join. Kafka's default of three replicas
+/// would need three brokers.
 pub(crate) fn adapt_to_single_node(settings: &mut Settings) {
     settings.set_default(REPLICATION_FACTOR, "1");
 }

@@ -71,7 +71,8 @@ impl fmt::Debug for HttpUser {
 }
 
 impl HttpConfig {
-    /// Reads the settings. Fails for an unknown service, an invalid address, or a user without a password.
+    /// Reads the settings. Fails for an unknown service, an invalid address, or a user without a
+    /// password.
     pub fn new(settings: &Settings) -> Result<HttpConfig, ConfigError> {
         let listeners = settings.value("http.listeners");
         let listeners: Result<Vec<_>, _> =

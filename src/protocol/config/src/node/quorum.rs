@@ -1,5 +1,5 @@
-//! `controller.quorum.*`: the voters, the addresses of the quorum, and its timeouts. The settings are checked
-//! against the node's roles; no connection is made here.
+//! `controller.quorum.*`: the voters, the addresses of the quorum, and its timeouts. The settings
+//! are checked against the node's roles; no connection is made here.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -123,7 +123,8 @@ impl QuorumConfig {
         Ok(config)
     }
 
-    /// Checks that a node which is not alone can reach the quorum, and that a controller can be reached.
+    /// Checks that a node which is not alone can reach the quorum, and that a controller can be
+    /// reached.
     fn check_cluster(
         &self,
         settings: &Settings,

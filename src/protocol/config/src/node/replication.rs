@@ -7,10 +7,11 @@ use crate::{ConfigError, Settings};
 /// The `replica.*` keys, and `num.replica.fetchers`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReplicationConfig {
-    /// `replica.lag.time.max.ms`: a follower that has not been caught up for this long is removed from the
-    /// ISR.
+    /// `replica.lag.time.max.ms`: a follower that has not been caught up for this long is removed
+    /// from the ISR.
     pub lag_time_max: Duration,
-    /// `replica.fetch.wait.max.ms`: the longest time that a leader holds a fetch without new records.
+    /// `replica.fetch.wait.max.ms`: the longest time that a leader holds a fetch without new
+    /// records.
     pub fetch_wait_max: Duration,
     /// `replica.fetch.min.bytes`: the number of bytes that a leader waits for.
     pub fetch_min_bytes: i32,

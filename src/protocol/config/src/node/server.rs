@@ -1,5 +1,5 @@
-//! The typed configuration of a node, checked as a whole. Whether it works on this machine is not checked: no
-//! host name is resolved, and no directory is read.
+//! The typed configuration of a node, checked as a whole. Whether it works on this machine is not
+//! checked: no host name is resolved, and no directory is read.
 
 use std::time::Duration;
 
@@ -25,18 +25,19 @@ pub struct ServerConfig {
     pub node_id: NodeId,
     /// `process.roles`.
     pub roles: Roles,
-    /// `listeners`, for clients, brokers and controllers. An empty host means all interfaces, port 0 a free
-    /// port.
+    /// `listeners`, for clients, brokers and controllers. An empty host means all interfaces, port
+    /// 0 a free port.
     pub listeners: Vec<Listener>,
-    /// `advertised.listeners`: the advertised addresses of the broker listeners. An empty host means this
-    /// machine's name.
+    /// `advertised.listeners`: the advertised addresses of the broker listeners. An empty host
+    /// means this machine's name.
     pub advertised_listeners: Vec<Listener>,
-    /// The advertised addresses of the controller listeners, in the order of `controller.listener.names`. An
-    /// empty host means this machine's name.
+    /// The advertised addresses of the controller listeners, in the order of
+    /// `controller.listener.names`. An empty host means this machine's name.
     pub advertised_controllers: Vec<Listener>,
     /// `controller.listener.names`, in upper case.
     pub controller_listener_names: Vec<String>,
-    /// `inter.broker.listener.name`, in upper case, or its default. Empty if the node is not a broker.
+    /// `inter.broker.listener.name`, in upper case, or its default. Empty if the node is not a
+    /// broker.
     pub inter_broker_listener_name: String,
     /// `controller.quorum.*`.
     pub quorum: QuorumConfig,
@@ -48,7 +49,8 @@ pub struct ServerConfig {
     pub rack: Option<String>,
     /// `replica.selector.class`: whether consumers read from followers in their rack (KIP-392).
     pub rack_aware_reads: bool,
-    /// `max.request.partition.size.limit`: the most partitions in one response to DescribeTopicPartitions.
+    /// `max.request.partition.size.limit`: the most partitions in one response to
+    /// DescribeTopicPartitions.
     pub max_partitions_described: usize,
     /// `num.partitions`.
     pub num_partitions: i32,
@@ -88,7 +90,8 @@ pub struct ServerConfig {
     pub broker_session_timeout: Duration,
     /// `unclean.leader.election.interval.ms`.
     pub unclean_election_interval: Duration,
-    /// `leader.imbalance.check.interval.seconds`. `None` if `auto.leader.rebalance.enable` is false.
+    /// `leader.imbalance.check.interval.seconds`. `None` if `auto.leader.rebalance.enable` is
+    /// false.
     pub leader_balance_interval: Option<Duration>,
     /// `initial.broker.registration.timeout.ms`.
     pub broker_registration_timeout: Duration,
@@ -161,8 +164,8 @@ impl CleanerConfig {
 /// The settings of log scrubbing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ScrubberConfig {
-    /// `milena.log.scrub.interval.ms`: the time between the starts of two scrubs. `None` if negative: no
-    /// scrubs.
+    /// `milena.log.scrub.interval.ms`: the time between the starts of two scrubs. `None` if
+    /// negative: no scrubs.
     pub interval: Option<Duration>,
     /// `milena.log.scrub.io.max.bytes.per.second`.
     pub bytes_per_second: u64,
@@ -189,8 +192,8 @@ impl Default for ServerConfig {
 }
 
 impl ServerConfig {
-    /// Builds the configuration from `settings`; later ones override earlier ones. Also returns warnings, one
-    /// sentence each, about settings that are accepted but have no effect.
+    /// Builds the configuration from `settings`; later ones override earlier ones. Also returns
+    /// warnings, one sentence each, about settings that are accepted but have no effect.
     pub fn new(
         settings: impl IntoIterator<Item = Setting>,
     ) -> Result<(ServerConfig, Vec<String>), ConfigError> {

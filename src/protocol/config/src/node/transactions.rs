@@ -17,8 +17,8 @@ pub struct TransactionsConfig {
     pub id_expiration: Duration,
     /// `transaction.two.phase.commit.enable`.
     pub allows_two_phase_commit: bool,
-    /// `transaction.state.log.load.buffer.size`: how many bytes are read at once when a coordinator loads its
-    /// state.
+    /// `transaction.state.log.load.buffer.size`: how many bytes are read at once when a coordinator
+    /// loads its state.
     pub load_buffer_bytes: usize,
     /// `transaction.state.log.num.partitions`.
     pub topic_partitions: i32,
@@ -51,7 +51,8 @@ impl TransactionsConfig {
     }
 }
 
-/// Changes the defaults for a node that no other node can join. Kafka's defaults would need three brokers.
+/// Changes the defaults for a node that no other node can join. Kafka's defaults would need three
+/// brokers.
 pub(crate) fn adapt_to_single_node(settings: &mut Settings) {
     settings.set_default(REPLICATION_FACTOR, "1");
     settings.set_default(MIN_ISR, "1");

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::{SaslSettings, TlsSettings, sasl};
 use crate::{InvalidConfig, SecurityProtocol};
 
-/// How a client, or a node that connects to another, secures its connections. The default is plaintext.
+/// How a client, or a node that connects to another, secures its connections. The default is
+/// plaintext.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct ClientSecuritySettings {
     /// Set for SSL and SASL_SSL.
@@ -15,7 +16,8 @@ pub struct ClientSecuritySettings {
 }
 
 impl ClientSecuritySettings {
-    /// Reads `security.protocol`, `ssl.*` and `sasl.*` as Kafka's Java clients do. Other keys are ignored.
+    /// Reads `security.protocol`, `ssl.*` and `sasl.*` as Kafka's Java clients do. Other keys are
+    /// ignored.
     pub fn from_properties(
         properties: &BTreeMap<String, String>,
     ) -> Result<ClientSecuritySettings, InvalidConfig> {

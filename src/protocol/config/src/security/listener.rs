@@ -1,4 +1,5 @@
-//! The security settings of one listener: its own keys, `listener.name.NAME.KEY`, override those of the node.
+//! The security settings of one listener: its own keys, `listener.name.NAME.KEY`, override those of
+//! the node.
 
 use super::source::{Refusal, Source};
 use super::{ClientAuth, ClientSecuritySettings, SaslSettings, TlsSettings, sasl};
@@ -11,7 +12,8 @@ const MECHANISMS: &str = "sasl.enabled.mechanisms";
 pub struct ListenerSecuritySettings {
     /// Set for SSL and SASL_SSL.
     pub tls: Option<TlsSettings>,
-    /// One entry for each of `sasl.enabled.mechanisms`. Empty unless the protocol is SASL_PLAINTEXT or SASL_SSL.
+    /// One entry for each of `sasl.enabled.mechanisms`. Empty unless the protocol is SASL_PLAINTEXT
+    /// or SASL_SSL.
     pub sasl: Vec<SaslSettings>,
 }
 
@@ -74,8 +76,9 @@ impl OfListener<'_> {
         Ok(ListenerSecuritySettings { tls, sasl })
     }
 
-    /// The settings for connecting to this listener on other nodes, with the mechanism that `mechanism_key` names.
-    /// Without one it is the first that is enabled, since Kafka's default is GSSAPI.
+    /// The settings for connecting to this listener on other nodes, with the mechanism that
+    /// `mechanism_key` names. Without one it is the first that is enabled, since Kafka's default is
+    /// GSSAPI.
     pub(super) fn client(self, mechanism_key: &str) -> Result<ClientSecuritySettings, ConfigError> {
         let tls = self.tls()?;
         if !self.protocol.uses_sasl() {
@@ -155,8 +158,8 @@ impl OfListener<'_> {
 }
 
 impl Settings {
-    /// The TLS settings of the listener `name`, or `None` if `protocol` has no TLS. With [`Settings::under`] it
-    /// gives the settings after a dynamic change.
+    /// The TLS settings of the listener `name`, or `None` if `protocol` has no TLS. With
+    /// [`Settings::under`] it gives the settings after a dynamic change.
     pub fn tls_of(
         &self,
         name: &str,

@@ -1,5 +1,5 @@
-//! The security settings of a node: TLS and SASL for each listener and for its own connections, the authorizer,
-//! delegation tokens, and the windows of quotas.
+//! The security settings of a node: TLS and SASL for each listener and for its own connections, the
+//! authorizer, delegation tokens, and the windows of quotas.
 
 mod client;
 mod listener;

@@ -1,4 +1,5 @@
-//! The `sasl.*` keys of one mechanism, on a listener or in a client. `milena-security` parses the values.
+//! The `sasl.*` keys of one mechanism, on a listener or in a client. `milena-security` parses the
+//! values.
 
 use std::collections::BTreeMap;
 use std::fmt;

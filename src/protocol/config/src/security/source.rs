@@ -1,5 +1,5 @@
-//! Typed access to security keys. A client has them in a map. A node has them under the prefix of a listener and
-//! of a mechanism, or without a prefix.
+//! Typed access to security keys. A client has them in a map. A node has them under the prefix of a
+//! listener and of a mechanism, or without a prefix.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -17,10 +17,12 @@ pub enum ClientAuth {
     Required,
 }
 
-/// The TLS settings of one listener or client. The types of the stores are not kept: the content decides.
+/// The TLS settings of one listener or client. The types of the stores are not kept: the content
+/// decides.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TlsSettings {
-    /// `ssl.keystore.location`: a PEM, PKCS12 or JKS file with the private key and its certificates.
+    /// `ssl.keystore.location`: a PEM, PKCS12 or JKS file with the private key and its
+    /// certificates.
     pub keystore_location: Option<String>,
     /// `ssl.keystore.password`.
     pub keystore_password: Option<Secret>,
@@ -42,7 +44,8 @@ pub struct TlsSettings {
     pub enabled_protocols: Vec<String>,
     /// `ssl.cipher.suites`. Empty: all that are supported.
     pub cipher_suites: Vec<String>,
-    /// Whether `ssl.endpoint.identification.algorithm` asks to compare a server's certificate with its host name.
+    /// Whether `ssl.endpoint.identification.algorithm` asks to compare a server's certificate with
+    /// its host name.
     pub checks_host_name: bool,
     /// `ssl.principal.mapping.rules`.
     pub principal_mapping_rules: String,

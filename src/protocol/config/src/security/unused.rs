@@ -1,5 +1,5 @@
-//! Security keys that no listener reads. Kafka ignores them all. Here the start fails if a listener is less
-//! protected because of it, and a key that is only left over gets a warning.
+//! Security keys that no listener reads. Kafka ignores them all. Here the start fails if a listener
+//! is less protected because of it, and a key that is only left over gets a warning.
 
 use super::sasl::MECHANISMS;
 use super::source::Source;
@@ -12,7 +12,8 @@ const JAAS: &str = "sasl.jaas.config";
 const NEEDS_PREFIX: &str =
     "a node reads it only as listener.name.LISTENER.MECHANISM.sasl.jaas.config";
 
-/// Fails for a key whose protection is missing, and adds a warning for each other key without effect.
+/// Fails for a key whose protection is missing, and adds a warning for each other key without
+/// effect.
 pub(super) fn check(
     config: &SecurityConfig,
     settings: &Settings,
@@ -169,7 +170,8 @@ impl Node<'_> {
         })
     }
 
-    /// Whether the listener `name` would use `key=value`, and has neither this value nor one of its own.
+    /// Whether the listener `name` would use `key=value`, and has neither this value nor one of its
+    /// own.
     fn lacks(&self, name: &str, mechanism: Option<&str>, key: &str, value: &str) -> bool {
         let Some(listener) = self.config.listeners.get(name) else {
             return false;
@@ -203,8 +205,9 @@ impl Node<'_> {
         })
     }
 
-    /// Nodes that share a file have the listeners of all in the map. Names such as `SSL` are in most maps, and a
-    /// broker's key with such a prefix may have the protocol in place of the listener.
+    /// Nodes that share a file have the listeners of all in the map. Names such as `SSL` are in
+    /// most maps, and a broker's key with such a prefix may have the protocol in place of the
+    /// listener.
     fn is_of_other_nodes(&self, listener: &str) -> bool {
         let is_protocol = SecurityProtocol::from_name(listener).is_some();
         self.network

@@ -1,4 +1,5 @@
-//! Where the settings of a node come from: its file, its environment, its flags and configuration providers.
+//! Where the settings of a node come from: its file, its environment, its flags and configuration
+//! providers.
 
 pub(crate) mod environment;
 pub(crate) mod node_settings;

@@ -1,7 +1,8 @@
 //! Puts the settings of a node together from its file, its environment and its flags.
 //!
-//! What a variable means can depend on the listeners: `KAFKA_TLS_CLIENT_AUTH` is an unused default on a node
-//! without TLS, and `…_SASL_SSL_…` may name the listener `SASL_SSL`. So the listeners are read first.
+//! What a variable means can depend on the listeners: `KAFKA_TLS_CLIENT_AUTH` is an unused default
+//! on a node without TLS, and `…_SASL_SSL_…` may name the listener `SASL_SSL`. So the listeners are
+//! read first.
 
 use crate::network::Network;
 use crate::roles::roles;
@@ -22,8 +23,8 @@ pub struct NodeSettings {
 }
 
 impl NodeSettings {
-    /// Variables override the file, and flags override both. Fails if a variable asks for protection that
-    /// would not apply.
+    /// Variables override the file, and flags override both. Fails if a variable asks for
+    /// protection that would not apply.
     pub fn new(
         file: Vec<Setting>,
         variables: impl IntoIterator<Item = (String, String)>,
@@ -71,7 +72,8 @@ impl NodeSettings {
     }
 }
 
-/// The listeners that `settings` describe. The keys of TLS and SASL are not complete yet, and are not checked.
+/// The listeners that `settings` describe. The keys of TLS and SASL are not complete yet, and are
+/// not checked.
 fn network_of(
     mut settings: Vec<Setting>,
     sources: &dyn ConfigSources,

@@ -1,14 +1,14 @@
-//! Parser of Java's properties format: comments, continued lines, three separators, escapes. The meaning of
-//! keys is not checked here.
+//! Parser of Java's properties format: comments, continued lines, three separators, escapes. The
+//! meaning of keys is not checked here.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::{ConfigError, Origin, Setting};
 
-/// Parses the file `name` with the content `bytes`; the settings are in file order. A byte order mark selects
-/// UTF-8 or UTF-16. Without one, each line is UTF-8 if it is valid UTF-8, else Latin-1. Java reads all of
-/// them as Latin-1, which breaks non-ASCII values in UTF-8 files.
+/// Parses the file `name` with the content `bytes`; the settings are in file order. A byte order
+/// mark selects UTF-8 or UTF-16. Without one, each line is UTF-8 if it is valid UTF-8, else
+/// Latin-1. Java reads all of them as Latin-1, which breaks non-ASCII values in UTF-8 files.
 pub fn read_properties(bytes: &[u8], name: &str) -> Result<Vec<Setting>, ConfigError> {
     let text = decode(bytes);
     if let Some(zero) = text.find('\0') {
@@ -86,7 +86,8 @@ pub fn parse_properties(text: &str, name: &str) -> Result<Vec<Setting>, ConfigEr
     Ok(settings)
 }
 
-/// Parses a `key=value` argument of the command line. There are no escapes, since the shell has its own.
+/// Parses a `key=value` argument of the command line. There are no escapes, since the shell has its
+/// own.
 pub fn parse_set(text: &str) -> Result<Setting, ConfigError> {
     match text.split_once('=') {
         Some((key, value)) if !key.trim().is_empty() => Ok(Setting {
@@ -101,8 +102,8 @@ pub fn parse_set(text: &str) -> Result<Setting, ConfigError> {
     }
 }
 
-/// The lines that are neither empty nor comments, each with its line number. A line that ends in a backslash
-/// is joined to the next one.
+/// The lines that are neither empty nor comments, each with its line number. A line that ends in a
+/// backslash is joined to the next one.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
     let mut lines = Vec::new();
     let mut open: Option<(usize, String)> = None;
@@ -139,8 +140,8 @@ fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\x0c')
 }
 
-/// Key and value, still escaped. The key ends at the first `=`, `:` or blank that is not escaped. One `=` or
-/// `:` after blanks belongs to the separator.
+/// Key and value, still escaped. The key ends at the first `=`, `:` or blank that is not escaped.
+/// One `=` or `:` after blanks belongs to the separator.
 fn split(line: &str) -> (&str, &str) {
     let mut escaped = false;
     let end = line

@@ -1,6 +1,6 @@
-//! Configuration providers: replaces `${provider:[path:]key}` in values, with the three providers that Kafka
-//! ships (KIP-297, KIP-421). Without `config.providers`, such text is left unchanged. The caller reads the
-//! files and environment variables.
+//! Configuration providers: replaces `${provider:[path:]key}` in values, with the three providers
+//! that Kafka ships (KIP-297, KIP-421). Without `config.providers`, such text is left unchanged.
+//! The caller reads the files and environment variables.
 
 use milena_text::pattern::Pattern;
 
@@ -18,19 +18,19 @@ pub(crate) const STORES: [&str; 2] = ["ssl.keystore", "ssl.truststore"];
 pub trait ConfigSources {
     /// The environment variable `name`.
     fn variable(&self, name: &str) -> Option<String>;
-    /// The content of the file at `path`. `None` if there is no regular file. The error is the system's
-    /// message.
+    /// The content of the file at `path`. `None` if there is no regular file. The error is the
+    /// system's message.
     fn file(&self, path: &str) -> Result<Option<Vec<u8>>, String>;
-    /// Like `file`, for a path from a request, which must obey `rules`. The default ignores them: it is for
-    /// sources that hold only what every connector may read.
+    /// Like `file`, for a path from a request, which must obey `rules`. The default ignores them:
+    /// it is for sources that hold only what every connector may read.
     fn file_within(&self, path: &str, rules: &crate::PathRules) -> Result<Option<Vec<u8>>, String> {
         let _ = rules;
         self.file(path)
     }
 }
 
-/// Replaces the variables in the values of `settings`, and reads the passwords whose files the variables
-/// `KAFKA_SSL_…_CREDENTIALS` of Kafka's images name.
+/// Replaces the variables in the values of `settings`, and reads the passwords whose files the
+/// variables `KAFKA_SSL_…_CREDENTIALS` of Kafka's images name.
 pub fn resolve_providers(
     mut settings: Vec<Setting>,
     sources: &dyn ConfigSources,
@@ -201,8 +201,8 @@ impl AllowedPaths {
             .map(AllowedPaths)
     }
 
-    /// The path to open for `path`, if it is allowed. As in Kafka, that is the one that was checked: after a
-    /// link to a directory, the system would take `..` to another place.
+    /// The path to open for `path`, if it is allowed. As in Kafka, that is the one that was
+    /// checked: after a link to a directory, the system would take `..` to another place.
     fn admit(&self, path: &str) -> Option<String> {
         if self.0.is_empty() {
             return Some(path.to_owned());
@@ -393,7 +393,8 @@ impl Kind {
     }
 }
 
-/// The password key for a key such as `ssl.key.credentials`, whose value names a file in [`SECRETS`].
+/// The password key for a key such as `ssl.key.credentials`, whose value names a file in
+/// [`SECRETS`].
 pub(crate) fn password_in_file(key: &str) -> Option<String> {
     let subject = key.strip_suffix(".credentials")?;
     (subject == "ssl.key" || STORES.contains(&subject)).then(|| format!("{subject}.password"))

@@ -1,5 +1,5 @@
-//! Configuration that is changed while brokers run (KIP-226). It overrides the properties files. Only keys
-//! that a running broker can apply are accepted.
+//! Configuration that is changed while brokers run (KIP-226). It overrides the properties files.
+//! Only keys that a running broker can apply are accepted.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,8 @@ impl Dynamic<'_> {
             .map(String::as_str)
     }
 
-    /// Whether the value that topics inherit for their key `topic` was set dynamically and is invalid.
+    /// Whether the value that topics inherit for their key `topic` was set dynamically and is
+    /// invalid.
     pub(crate) fn is_unreadable(&self, topic: &Key) -> bool {
         let inherited = topic.broker_synonyms().first();
         inherited.is_some_and(|(name, _)| {
@@ -43,8 +44,8 @@ impl Dynamic<'_> {
             .collect()
     }
 
-    /// The keys that this version cannot apply dynamically. Another version or another implementation stored
-    /// them.
+    /// The keys that this version cannot apply dynamically. Another version or another
+    /// implementation stored them.
     pub fn ignored(&self) -> Vec<&str> {
         self.iter()
             .map(|(name, _)| name)
@@ -89,8 +90,8 @@ impl Settings {
         }
     }
 
-    /// Checks the changed values of an AlterConfigs request for a broker or for all brokers. Errors are
-    /// Kafka's messages.
+    /// Checks the changed values of an AlterConfigs request for a broker or for all brokers. Errors
+    /// are Kafka's messages.
     pub fn check_dynamic<'a>(
         &self,
         changed: impl IntoIterator<Item = (&'a str, &'a str)>,

@@ -1,4 +1,5 @@
-//! Configuration that the cluster stores, for brokers and for topics. It may be invalid, and cannot be refused.
+//! Configuration that the cluster stores, for brokers and for topics. It may be invalid, and cannot
+//! be refused.
 
 pub(crate) mod dynamic;
 pub(crate) mod readable;

@@ -15,8 +15,8 @@ pub(super) const DELETING: [&str; 5] = [
     "retention.ms",
 ];
 
-/// Returns `text` if it is valid for `key`. A number outside the limits, which another version may not have
-/// had, is replaced by the limit.
+/// Returns `text` if it is valid for `key`. A number outside the limits, which another version may
+/// not have had, is replaced by the limit.
 pub(super) fn readable<'a>(
     key: &'static Key,
     text: &'a str,

@@ -1,6 +1,7 @@
-//! Stored configurations. The version that stored a setting may have had other keys and limits, since a
-//! cluster keeps what earlier releases of Kafka wrote. A stored setting cannot be refused, so each one is
-//! applied, replaced by a safe value, or ignored. An invalid value must never cause the deletion of records.
+//! Stored configurations. The version that stored a setting may have had other keys and limits,
+//! since a cluster keeps what earlier releases of Kafka wrote. A stored setting cannot be refused,
+//! so each one is applied, replaced by a safe value, or ignored. An invalid value must never cause
+//! the deletion of records.
 
 use std::collections::BTreeMap;
 
@@ -21,8 +22,8 @@ pub struct StoredConfig {
 }
 
 impl TopicConfig {
-    /// The configuration of a topic with the stored settings `own`, on a node with `settings`, which already
-    /// contain the valid part of `dynamic`.
+    /// The configuration of a topic with the stored settings `own`, on a node with `settings`,
+    /// which already contain the valid part of `dynamic`.
     pub fn stored(
         settings: &Settings,
         dynamic: Dynamic<'_>,
@@ -37,8 +38,8 @@ impl TopicConfig {
         StoredConfig { config, problems }
     }
 
-    /// Checks a change of a topic's settings from `before` to `after`. Invalid settings that were stored
-    /// before and are not changed are no reason to refuse the change.
+    /// Checks a change of a topic's settings from `before` to `after`. Invalid settings that were
+    /// stored before and are not changed are no reason to refuse the change.
     pub fn check_change(
         settings: &Settings,
         before: &BTreeMap<String, String>,
@@ -147,7 +148,8 @@ mod tests {
             .collect()
     }
 
-    /// The configuration of a topic with the settings `own` in a cluster with the dynamic defaults `cluster`.
+    /// The configuration of a topic with the settings `own` in a cluster with the dynamic defaults
+    /// `cluster`.
     fn stored(cluster: &[(&str, &str)], own: &[(&str, &str)]) -> StoredConfig {
         let none = map(&[]);
         let cluster = map(cluster);

@@ -17,8 +17,9 @@ use crate::error::{Error, refuse};
 
 /// Encodes and decodes serde values with one Avro schema.
 ///
-/// Types map as in the crate `apache-avro`: a struct that is read has the name of its record, `int` is `i32`, `long`
-/// is `i64`, and a union with `null` is an `Option`. Values are read to a depth of 32 levels.
+/// Types map as in the crate `apache-avro`: a struct that is read has the name of its record, `int`
+/// is `i32`, `long` is `i64`, and a union with `null` is an `Option`. Values are read to a depth of
+/// 32 levels.
 #[derive(Clone)]
 pub struct AvroCodec {
     model: Arc<Avro>,
@@ -61,7 +62,8 @@ impl AvroCodec {
         })
     }
 
-    /// Reads what was written with this schema. With a `reader`, its defaults, aliases and promotions apply.
+    /// Reads what was written with this schema. With a `reader`, its defaults, aliases and
+    /// promotions apply.
     pub fn decode<T: DeserializeOwned>(
         &self,
         payload: &[u8],

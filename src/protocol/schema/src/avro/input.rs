@@ -47,7 +47,8 @@ impl<'a> Input<'a> {
         self.0.split_off(..count).ok_or(Malformed::Truncated)
     }
 
-    /// The next `N` bytes: those of a `boolean`, or of a `float` or `double` in little-endian order.
+    /// The next `N` bytes: those of a `boolean`, or of a `float` or `double` in little-endian
+    /// order.
     #[inline]
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
         let (bytes, rest) = self.0.split_first_chunk().ok_or(Malformed::Truncated)?;
@@ -103,7 +104,8 @@ impl<'a> Input<'a> {
 
     /// The number of items in the next block of an array or a map; 0 at its end.
     ///
-    /// Items such as `null` take no bytes, so the input does not limit this number. The caller must limit its work.
+    /// Items such as `null` take no bytes, so the input does not limit this number. The caller must
+    /// limit its work.
     #[inline]
     pub fn block(&mut self) -> Result<u64, Malformed> {
         let count = self.long()?;
@@ -114,7 +116,8 @@ impl<'a> Input<'a> {
         Ok(count.unsigned_abs())
     }
 
-    /// Like [`Input::block`], but refuses at once a block whose items cannot fit into a decoded record.
+    /// Like [`Input::block`], but refuses at once a block whose items cannot fit into a decoded
+    /// record.
     pub(super) fn limited_block(&mut self) -> Result<u64, Error> {
         let count = self.block()?;
         if count > MAX_DECODED_BYTES as u64 {

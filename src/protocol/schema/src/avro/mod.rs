@@ -1,15 +1,18 @@
 //! Avro: schemas as Apache Avro for Java reads, prints and compares them, and the binary encoding.
 //!
-//! [`Schema::avro`](crate::Schema::avro) gives the types of a schema. Connect and SQL have value types of their own:
-//! they walk those types, read with [`Input`], and write with [`put_long`], [`put_bytes`] and [`put_block`].
+//! [`Schema::avro`](crate::Schema::avro) gives the types of a schema. Connect and SQL have value
+//! types of their own: they walk those types, read with [`Input`], and write with [`put_long`],
+//! [`put_bytes`] and [`put_block`].
 //!
-//! The crate `apache-avro` serves only for serde types, behind the feature `avro-serde`. It cannot do the rest:
+//! The crate `apache-avro` serves only for serde types, behind the feature `avro-serde`. It cannot
+//! do the rest:
 //!
-//! - Its parser refuses defaults that existing registries hold, and forgets the order of attributes, which is part of
-//!   the stored text.
-//! - It ignores aliases when it converts a record to a reader's schema, and so fails on versions that the registry
-//!   accepts.
-//! - Without a serde type, it decodes each record into a tree of its own, with a copy of every field's name.
+//! - Its parser refuses defaults that existing registries hold, and forgets the order of
+//!   attributes, which is part of the stored text.
+//! - It ignores aliases when it converts a record to a reader's schema, and so fails on versions
+//!   that the registry accepts.
+//! - Without a serde type, it decodes each record into a tree of its own, with a copy of every
+//!   field's name.
 
 #[cfg(feature = "avro-serde")]
 mod codec;

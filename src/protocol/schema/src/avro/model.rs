@@ -171,7 +171,8 @@ impl Type {
         }
     }
 
-    /// An object of the attributes that the specification does not reserve, in the order of the schema.
+    /// An object of the attributes that the specification does not reserve, in the order of the
+    /// schema.
     pub fn properties(&self) -> json::Json<'_> {
         self.properties.to_tree()
     }
@@ -254,7 +255,8 @@ impl Kind {
 }
 
 impl Field {
-    /// Its default. In a schema that [`Schema::validate`](crate::Schema::validate) refuses, it may not fit the type.
+    /// Its default. In a schema that [`Schema::validate`](crate::Schema::validate) refuses, it may
+    /// not fit the type.
     pub fn default_value(&self) -> Option<json::Json<'_>> {
         self.default.as_ref().map(Json::to_tree)
     }

@@ -36,7 +36,8 @@ impl Avro {
         .any(self.root, "", 0)?
         .to_string();
 
-        // A definition moves to the first use of its name, which can be deeper than a stored schema may be.
+        // A definition moves to the first use of its name, which can be deeper than a stored schema
+        // may be.
         Json::parse(&text).map(|_| text)
     }
 

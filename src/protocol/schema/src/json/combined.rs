@@ -59,7 +59,8 @@ impl Judge<'_> {
         }
     }
 
-    /// Adds the reasons of the first pair of like shapes, which is probably the one that was edited.
+    /// Adds the reasons of the first pair of like shapes, which is probably the one that was
+    /// edited.
     fn explain(&mut self, mut pairs: impl Iterator<Item = (NodeId, NodeId)>) {
         let alike = |(reader, writer): &(NodeId, NodeId)| {
             discriminant(&self.reader.node(*reader).shape)
@@ -167,11 +168,13 @@ struct Matching {
 }
 
 impl Matching {
-    /// Adds a branch of the writer, and moves others aside if needed. Returns whether it found a partner.
+    /// Adds a branch of the writer, and moves others aside if needed. Returns whether it found a
+    /// partner.
     fn add(&mut self, edges: Vec<usize>, steps: &mut usize) -> bool {
         self.edges.push(edges);
 
-        // For each reader's branch that the search reached: the branch that wants it, and the one that this gives up.
+        // For each reader's branch that the search reached: the branch that wants it, and the one
+        // that this gives up.
         let mut reached: Vec<Option<(usize, Option<usize>)>> = vec![None; self.partners.len()];
         let mut open = VecDeque::from([(self.edges.len() - 1, None)]);
         while let Some((writer, given_up)) = open.pop_front() {

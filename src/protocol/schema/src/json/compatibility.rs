@@ -1,4 +1,5 @@
-//! Whether a reader's JSON Schema accepts what a writer's allows: the dispatch, and the rules for single values.
+//! Whether a reader's JSON Schema accepts what a writer's allows: the dispatch, and the rules for
+//! single values.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

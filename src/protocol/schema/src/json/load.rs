@@ -27,7 +27,8 @@ const KEYWORDS: [(&str, &str); 4] = [
     ("string", "pattern format"),
 ];
 
-/// Deeper schemas are read later too, because a level takes more than 10 KiB of stack without optimisation.
+/// Deeper schemas are read later too, because a level takes more than 10 KiB of stack without
+/// optimisation.
 const MAX_RECURSION: usize = 24;
 
 #[derive(Default)]

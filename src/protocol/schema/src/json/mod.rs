@@ -1,7 +1,7 @@
 //! JSON Schema, as a graph in which each node has one kind of constraint.
 //!
-//! A schema with several kinds, such as `type` and `enum`, is an `allOf` of them, and a list of types is an `anyOf`.
-//! Confluent's compatibility rules are defined on this form.
+//! A schema with several kinds, such as `type` and `enum`, is an `allOf` of them, and a list of
+//! types is an `anyOf`. Confluent's compatibility rules are defined on this form.
 
 mod address;
 mod combined;

@@ -13,7 +13,8 @@ use crate::error::{Error, Result, excerpt, refuse};
 struct Validator<'a> {
     schema: &'a JsonSchema,
     depth: usize,
-    /// Nested alternatives multiply the work. At 0, the check has failed whatever `not` makes of it.
+    /// Nested alternatives multiply the work. At 0, the check has failed whatever `not` makes of
+    /// it.
     steps_left: usize,
     /// Why a pattern could not be applied. Then the check has failed too.
     undecided: Option<String>,
@@ -127,7 +128,8 @@ impl Validator<'_> {
         }
     }
 
-    /// Whether `pattern` matches a part of `text`. As in Confluent's validator, it has Java's meaning.
+    /// Whether `pattern` matches a part of `text`. As in Confluent's validator, it has Java's
+    /// meaning.
     fn finds(&mut self, pattern: &Pattern, text: &str) -> Result<bool> {
         let outcome = match pattern.compiled.get_or_init(|| Regex::new(&pattern.source)) {
             Ok(regex) => {

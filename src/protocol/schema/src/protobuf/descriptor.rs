@@ -62,8 +62,8 @@ pub(super) fn printable(
     file.transcode_to().map_err(Error::new)
 }
 
-/// Removes the options that are not plain fields of the `descriptor.proto` that is built in, except the extensions
-/// whose name `is_kept` accepts.
+/// Removes the options that are not plain fields of the `descriptor.proto` that is built in, except
+/// the extensions whose name `is_kept` accepts.
 pub(super) fn without_custom_options(
     file: &FileDescriptorProto,
     is_kept: fn(&str) -> bool,

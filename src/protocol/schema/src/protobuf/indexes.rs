@@ -1,4 +1,5 @@
-//! Message indexes: they follow the schema id of a record, and say which message of the schema it is.
+//! Message indexes: they follow the schema id of a record, and say which message of the schema it
+//! is.
 
 use prost_reflect::MessageDescriptor;
 use prost_reflect::prost::encoding::decode_varint;
@@ -8,7 +9,8 @@ use crate::error::{Error, Result, refuse};
 use crate::varint::put_signed;
 
 impl Protobuf {
-    /// The top-level message with the full name `name`, or the first one, and the indexes that select it.
+    /// The top-level message with the full name `name`, or the first one, and the indexes that
+    /// select it.
     pub fn find_message(&self, name: Option<&str>) -> Option<(MessageDescriptor, Vec<u8>)> {
         let mut messages = self.file.messages().enumerate();
         let (index, message) =
@@ -25,7 +27,8 @@ impl Protobuf {
         Some((message, indexes))
     }
 
-    /// Reads the indexes that lead to the record's message. An empty list stands for the first message.
+    /// Reads the indexes that lead to the record's message. An empty list stands for the first
+    /// message.
     pub fn message(&self, payload: &mut &[u8]) -> Result<MessageDescriptor> {
         let mut number = || match decode_varint(payload) {
             Ok(zigzag) if zigzag % 2 == 0 => usize::try_from(zigzag / 2).map_err(Error::new),

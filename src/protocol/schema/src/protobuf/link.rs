@@ -1,7 +1,7 @@
 //! Parses a Protobuf file and resolves it against its imports.
 //!
-//! A client's descriptor is printed and parsed again. So it gets the same checks as source text, and what is stored
-//! can be read back.
+//! A client's descriptor is printed and parsed again. So it gets the same checks as source text,
+//! and what is stored can be read back.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -81,8 +81,8 @@ impl Linker<'_> {
             .map(|text| text.to_string())
             .or_else(|| builtin::source(name))
         else {
-            // As in Confluent's registry, this is an error only if a type of that file is needed. Many imports
-            // serve only options, such as rules for validation.
+            // As in Confluent's registry, this is an error only if a type of that file is needed.
+            // Many imports serve only options, such as rules for validation.
             self.missing.get_or_insert_with(|| name.to_owned());
             return Ok(());
         };
@@ -176,8 +176,8 @@ impl Linker<'_> {
         ))
     }
 
-    /// Resolves a file whose imports are in the pool. Returns whether options had to be left out: Confluent keeps
-    /// those that it cannot resolve, and existing registries hold such schemas.
+    /// Resolves a file whose imports are in the pool. Returns whether options had to be left out:
+    /// Confluent keeps those that it cannot resolve, and existing registries hold such schemas.
     fn add(&mut self, name: &str, file: &FileDescriptorProto) -> Result<bool> {
         if self.pool.add_file_descriptor_proto(file.clone()).is_ok() {
             return Ok(false);

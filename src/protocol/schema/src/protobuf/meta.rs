@@ -10,7 +10,8 @@ pub fn field_parameter(field: &FieldDescriptor, key: &str) -> Option<String> {
         .find(|(extension, _)| extension.full_name() == "confluent.field_meta")?;
     let parameters = meta.as_message()?.get_field_by_name("params")?;
 
-    // A map, or the list of its entries: that depends on how `confluent/meta.proto` declares the field.
+    // A map, or the list of its entries: that depends on how `confluent/meta.proto` declares the
+    // field.
     if let Value::Map(entries) = &*parameters {
         let value = entries.get(&MapKey::String(key.into()))?;
         return value.as_str().map(String::from);

@@ -49,7 +49,8 @@ struct Printer<'a> {
     starts: BTreeMap<&'a [i32], Vec<&'a [i32]>>,
 }
 
-/// The messages of a file or a message that are not printed yet, with their paths. Maps and groups take theirs out.
+/// The messages of a file or a message that are not printed yet, with their paths. Maps and groups
+/// take theirs out.
 type Messages<'a> = BTreeMap<&'a str, (Vec<i32>, &'a DescriptorProto)>;
 
 pub(super) fn file(file: &FileDescriptorProto, style: Style) -> Result<String> {
@@ -209,7 +210,8 @@ impl Printer<'_> {
                 .map(String::from)
         };
 
-        // `default` and `json_name` stay last, where parsing and printing the text again would put them.
+        // `default` and `json_name` stay last, where parsing and printing the text again would put
+        // them.
         Ok([self.ordered(all, name), more].concat())
     }
 

@@ -4,7 +4,8 @@ use super::*;
 use crate::Format::Avro;
 use crate::avro::{Input, Malformed, put_long};
 
-/// The generated schemas that only Java refuses. Each refers to a type whose definition is not complete yet.
+/// The generated schemas that only Java refuses. Each refers to a type whose definition is not
+/// complete yet.
 const ACCEPTED: &str = include_str!("../../../../../tests/avro/accepted.txt");
 
 fn record(name: &str, fields: &str) -> String {
@@ -41,7 +42,8 @@ fn generated_pairs_get_the_verdicts_and_the_text_of_java() {
             // Milena also says why a union's branch does not fit, so it may give more reasons.
             let ours = verdict(&old, &new, level, Policy::Strict);
 
-            // Java calls a missing field without a default a mismatch if its type is an enum with a default.
+            // Java calls a missing field without a default a mismatch if its type is an enum with a
+            // default.
             let is_enum_field = |kind: &str| {
                 kind == "TYPE_MISMATCH"
                     && ours.contains("MISSING_DEFAULT")

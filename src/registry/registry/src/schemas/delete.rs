@@ -1,4 +1,5 @@
-//! Soft deletion hides a version and keeps its id readable. Permanent deletion follows it and removes both.
+//! Soft deletion hides a version and keeps its id readable. Permanent deletion follows it and
+//! removes both.
 
 use std::collections::BTreeSet;
 
@@ -65,7 +66,8 @@ impl Schemas {
         self.check_unreferenced(&versions, permanent)?;
 
         let records = if !permanent {
-            // it covers deleted versions too, since compaction drops the earlier record with this key
+            // it covers deleted versions too, since compaction drops the earlier record with this
+            // key
             let value = json!({ "subject": subject, "version": last.version });
             vec![Entry::put(
                 &Key::of_scope(KeyType::DeleteSubject, subject),
@@ -142,7 +144,8 @@ impl Schemas {
         records
     }
 
-    /// Tombstones, and a note of the highest id: after compaction, nothing else says that it was used.
+    /// Tombstones, and a note of the highest id: after compaction, nothing else says that it was
+    /// used.
     pub(super) fn erase(&self, versions: &[&Stored]) -> Vec<Entry> {
         let contexts: BTreeSet<&str> = versions.iter().map(|stored| stored.context()).collect();
         let note = |context| {

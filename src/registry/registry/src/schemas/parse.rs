@@ -50,7 +50,8 @@ impl Schemas {
         Ok(parsed)
     }
 
-    /// The checks that only new schemas must pass: valid defaults, and no references to deleted versions.
+    /// The checks that only new schemas must pass: valid defaults, and no references to deleted
+    /// versions.
     pub(super) fn validate(&self, config: &Config, draft: &Version, parsed: &Schema) -> Result<()> {
         if config.validate_new_schemas == Some(false) {
             return Ok(());
@@ -78,7 +79,8 @@ impl Schemas {
         })
     }
 
-    /// All that `root` refers to, each after its own dependencies. Chains can be long, so there is no recursion.
+    /// All that `root` refers to, each after its own dependencies. Chains can be long, so there is
+    /// no recursion.
     fn dependencies(&self, root: &Version) -> Result<Vec<Dependency>> {
         let mut found = Vec::new();
         let mut seen = BTreeSet::new();
@@ -124,8 +126,9 @@ impl Schemas {
         Ok(found)
     }
 
-    /// Whether `stored` is the schema whose [`resolved`] text is `text`, with the hash `hash`. Another
-    /// registry may have stored it with another layout, so it is parsed, but only once unless it matches.
+    /// Whether `stored` is the schema whose [`resolved`] text is `text`, with the hash `hash`.
+    /// Another registry may have stored it with another layout, so it is parsed, but only once
+    /// unless it matches.
     pub(super) fn resolves_to(&self, stored: &Stored, text: &str, hash: [u8; 16]) -> bool {
         let own = || {
             self.parse(stored)

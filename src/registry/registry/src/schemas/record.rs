@@ -1,5 +1,5 @@
-//! The records of `_schemas` in Confluent's format. Compaction compares the bytes of keys, so the order of
-//! their fields matters.
+//! The records of `_schemas` in Confluent's format. Compaction compares the bytes of keys, so the
+//! order of their fields matters.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use milena_schema::Level;
@@ -17,7 +17,8 @@ pub(super) enum KeyType {
     Context,
     DeleteSubject,
     ClearSubject,
-    /// Confluent skips these. With a context, the value is the highest id that the context has used.
+    /// Confluent skips these. With a context, the value is the highest id that the context has
+    /// used.
     #[default]
     Noop,
 }
@@ -114,8 +115,8 @@ impl Version {
             .map(String::as_str)
     }
 
-    /// Whether both may have the same id. Equal GUIDs do not prove that: the hash leaves out the type and the
-    /// boundaries between texts.
+    /// Whether both may have the same id. Equal GUIDs do not prove that: the hash leaves out the
+    /// type and the boundaries between texts.
     pub fn has_content_of(&self, other: &Version) -> bool {
         (&self.schema_type, &self.schema, &self.references)
             == (&other.schema_type, &other.schema, &other.references)

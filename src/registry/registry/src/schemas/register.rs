@@ -373,7 +373,8 @@ impl Schemas {
     }
 }
 
-/// Fills in metadata and rules from the latest version, between the defaults and the overrides of the config.
+/// Fills in metadata and rules from the latest version, between the defaults and the overrides of
+/// the config.
 fn inherit(draft: &mut Version, latest: Option<&Stored>, config: &Config) {
     let own = draft.metadata.take().or_else(|| latest?.metadata.clone());
     let layers = [

@@ -1,4 +1,5 @@
-//! The permissions that each request about schemas needs. Subjects follow their topic; see [`Need::subject`].
+//! The permissions that each request about schemas needs. Subjects follow their topic; see
+//! [`Need::subject`].
 
 use std::collections::BTreeSet;
 
@@ -71,7 +72,8 @@ impl Schemas {
         }
     }
 
-    /// A version is part of every schema that refers to it, so the readers of those may read it too.
+    /// A version is part of every schema that refers to it, so the readers of those may read it
+    /// too.
     fn of_version(&self, call: &Call, subject: &str, version: &str) -> Rule {
         let own = Need::subject(Read, subject);
         let find = |number| {

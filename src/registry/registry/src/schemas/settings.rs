@@ -100,7 +100,8 @@ impl Schemas {
         }
     }
 
-    /// The level is `compatibility` in this request and its response, and `compatibilityLevel` elsewhere.
+    /// The level is `compatibility` in this request and its response, and `compatibilityLevel`
+    /// elsewhere.
     pub(super) fn put_config(&self, call: &Call, scope: &str) -> Result<Decision> {
         subject::check_scope(scope)?;
         let mut changes: Map<String, Value> = call.body()?;

@@ -1,4 +1,5 @@
-//! The content of `_schemas` with its indexes. Replay parses no schemas, which keeps the start short.
+//! The content of `_schemas` with its indexes. Replay parses no schemas, which keeps the start
+//! short.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -215,7 +216,8 @@ impl Schemas {
             .chain(self.contexts.iter().map(String::as_str))
     }
 
-    /// The full names under which a read looks for `subject`: a name without a context may be in any.
+    /// The full names under which a read looks for `subject`: a name without a context may be in
+    /// any.
     pub(super) fn candidates(&self, subject: &str) -> impl Iterator<Item = String> {
         let count = if subject::context(subject) == DEFAULT_CONTEXT {
             usize::MAX

@@ -1,4 +1,5 @@
-//! ConsumerGroupHeartbeat and ConsumerGroupDescribe: finds or creates the group, and words the errors.
+//! ConsumerGroupHeartbeat and ConsumerGroupDescribe: finds or creates the group, and words the
+//! errors.
 
 use milena_machine::Now;
 use milena_types::{ErrorCode, Uuid};

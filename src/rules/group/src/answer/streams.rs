@@ -1,4 +1,5 @@
-//! StreamsGroupHeartbeat and StreamsGroupDescribe: finds or creates the group, and words the errors.
+//! StreamsGroupHeartbeat and StreamsGroupDescribe: finds or creates the group, and words the
+//! errors.
 
 use milena_machine::Now;
 use milena_types::ErrorCode;
@@ -83,7 +84,8 @@ impl Groups {
     }
 }
 
-/// The error for a group that does not exist, or has another type. Kafka's tools print these sentences.
+/// The error for a group that does not exist, or has another type. Kafka's tools print these
+/// sentences.
 fn not_found(group_id: &str, exists: bool) -> Refusal {
     let problem = if exists {
         "is not a streams group"

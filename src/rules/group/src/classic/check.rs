@@ -8,7 +8,8 @@ use super::expire::CHECK_INTERVAL_MIN;
 use super::{Classic, Phase};
 
 impl Classic {
-    /// Checks the sums, the indexes and the phase against the members. Returns the first contradiction.
+    /// Checks the sums, the indexes and the phase against the members. Returns the first
+    /// contradiction.
     pub(crate) fn check(&self) -> Result<(), String> {
         let members = &self.members;
         let mut supporters: BTreeMap<&Str, usize> = BTreeMap::new();

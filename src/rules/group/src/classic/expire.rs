@@ -9,8 +9,8 @@ use milena_wire::Str;
 use super::{Classic, NEVER, Phase};
 use crate::decision::Decision;
 
-/// The shortest time between two checks of a group, so that no choice of timeouts by clients keeps the
-/// coordinator busy.
+/// The shortest time between two checks of a group, so that no choice of timeouts by clients keeps
+/// the coordinator busy.
 pub(super) const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(1);
 
 impl Classic {
@@ -114,8 +114,8 @@ impl Classic {
         }
     }
 
-    /// Removes members that did not ask for their assignment in time. If the leader is one of them, no member
-    /// else has got an assignment.
+    /// Removes members that did not ask for their assignment in time. If the leader is one of them,
+    /// no member else has got an assignment.
     fn expire_syncs(&mut self, decision: &mut Decision<'_>) {
         if let Phase::Stable { sync_until } = &mut self.phase {
             *sync_until = NEVER;

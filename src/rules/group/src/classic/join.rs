@@ -15,16 +15,16 @@ use crate::{Caller, Reply};
 /// The first version in which a new member must join again with the id that it is given (KIP-394).
 pub(crate) const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
 
-/// A new member does not send heartbeats, since it does not know its id. It is removed if the rebalance takes
-/// longer.
+/// A new member does not send heartbeats, since it does not know its id. It is removed if the
+/// rebalance takes longer.
 const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The most ids of one group that were given to clients and not used yet. Clients use them at once, so the
-/// oldest ones belong to clients that have gone.
+/// The most ids of one group that were given to clients and not used yet. Clients use them at once,
+/// so the oldest ones belong to clients that have gone.
 const PENDING_MEMBERS_MAX: usize = 10_000;
 
-/// The most bytes of ids and metadata of all members of a group. They are written in one record with the
-/// assignments.
+/// The most bytes of ids and metadata of all members of a group. They are written in one record
+/// with the assignments.
 const MEMBERS_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The most characters of a client's name in the ids of its members. Only people read it there.
@@ -79,8 +79,8 @@ impl Classic {
         }
     }
 
-    /// Whether a member may join. While the group rebalances, those count that have joined already, so that
-    /// the last ones are refused after the limit was lowered.
+    /// Whether a member may join. While the group rebalances, those count that have joined already,
+    /// so that the last ones are refused after the limit was lowered.
     fn has_room_for(&self, request: &JoinGroupRequest, max_size: usize) -> bool {
         let predecessor = || self.static_members.get(request.group_instance_id.as_ref()?);
         let known = self
@@ -258,7 +258,8 @@ impl Classic {
         self.check_at(until);
     }
 
-    /// An id that no other member has: the name of the client or of its instance, and a random UUID.
+    /// An id that no other member has: the name of the client or of its instance, and a random
+    /// UUID.
     pub(crate) fn new_member_id(&self, join: &Join) -> Str {
         let name = join
             .request

@@ -34,15 +34,16 @@ pub(crate) struct Member {
     pub rebalance_timeout: i32,
     /// In milliseconds, from the client.
     pub session_timeout: i32,
-    /// In the member's order of preference, without duplicates. The log contains only the selected one.
+    /// In the member's order of preference, without duplicates. The log contains only the selected
+    /// one.
     pub protocols: Vec<Protocol>,
     pub assignment: Bytes,
     /// The request that waits for the other members to join.
     pub join: Option<Token>,
     /// The request that waits for the leader's assignment.
     pub sync: Option<Token>,
-    /// Whether this is the member's first rebalance: it cannot send heartbeats, because it does not know its
-    /// id yet.
+    /// Whether this is the member's first rebalance: it cannot send heartbeats, because it does not
+    /// know its id yet.
     pub is_new: bool,
     /// Whether the member has asked for its assignment in this generation.
     pub has_synced: bool,
@@ -160,7 +161,8 @@ impl Member {
         millis(self.session_timeout)
     }
 
-    /// Whether the member is alive without heartbeats, because one of its requests waits for an answer.
+    /// Whether the member is alive without heartbeats, because one of its requests waits for an
+    /// answer.
     pub(crate) fn is_waiting(&self) -> bool {
         !self.is_new && (self.join.is_some() || self.sync.is_some())
     }

@@ -14,8 +14,8 @@ impl Classic {
         }
     }
 
-    /// The group that follows a consumer group. It rebalances, since its leader must know that it leads and watch the
-    /// topics from now on.
+    /// The group that follows a consumer group. It rebalances, since its leader must know that it
+    /// leads and watch the topics from now on.
     pub(crate) fn take_over(decision: &mut Decision<'_>, value: &GroupMetadataValue) -> Classic {
         let mut group = Classic::default();
         group.apply(value);

@@ -1,8 +1,9 @@
-//! A group of the classic protocol: the clients join, one of them assigns the partitions, and the others
-//! receive their parts through the coordinator.
+//! A group of the classic protocol: the clients join, one of them assigns the partitions, and the
+//! others receive their parts through the coordinator.
 //!
-//! The log contains the members of the last generation with an assignment. While the group rebalances, its
-//! members in memory are soft state: after a failover, the group is in that last generation again.
+//! The log contains the members of the last generation with an assignment. While the group
+//! rebalances, its members in memory are soft state: after a failover, the group is in that last
+//! generation again.
 
 mod check;
 mod expire;
@@ -87,8 +88,8 @@ pub(crate) struct Classic {
     bytes: usize,
     /// Whether the log contains a record of the group.
     pub is_recorded: bool,
-    /// No deadline of the group is earlier. It may be later, so that heartbeats need not change the index of
-    /// deadlines.
+    /// No deadline of the group is earlier. It may be later, so that heartbeats need not change the
+    /// index of deadlines.
     pub next_check: Instant,
 }
 
@@ -169,8 +170,8 @@ impl Classic {
         Subscriptions::Known(topics)
     }
 
-    /// Checks that a request comes from a member, and from the current one of several with the same instance
-    /// id.
+    /// Checks that a request comes from a member, and from the current one of several with the same
+    /// instance id.
     pub(crate) fn check_member(
         &self,
         member_id: &Str,
@@ -270,8 +271,8 @@ impl Classic {
         }
     }
 
-    /// Removes a member that has left or failed, and refuses its requests. Another one becomes the leader if
-    /// necessary. Returns whether it was a member.
+    /// Removes a member that has left or failed, and refuses its requests. Another one becomes the
+    /// leader if necessary. Returns whether it was a member.
     fn remove_member(
         &mut self,
         decision: &mut Decision<'_>,

@@ -1,5 +1,5 @@
-//! The rebalance: all members join, the coordinator selects a protocol and a leader, and a new generation
-//! begins.
+//! The rebalance: all members join, the coordinator selects a protocol and a leader, and a new
+//! generation begins.
 
 use std::collections::BTreeMap;
 use std::fmt::Arguments;
@@ -14,8 +14,8 @@ use super::{Classic, Initial, Phase, sync_error};
 use crate::Reply;
 use crate::decision::Decision;
 
-/// If none of the remaining members joins in time, the group waits again, for at least this long. Clients
-/// choose the rebalance timeout, and may choose zero.
+/// If none of the remaining members joins in time, the group waits again, for at least this long.
+/// Clients choose the rebalance timeout, and may choose zero.
 const WAIT_AGAIN_MIN: Duration = Duration::from_secs(1);
 
 impl Classic {
@@ -88,7 +88,8 @@ impl Classic {
         }
     }
 
-    /// Completes the join phase when no member is missing. Groups that were empty wait for their delay.
+    /// Completes the join phase when no member is missing. Groups that were empty wait for their
+    /// delay.
     pub(super) fn complete_join_if_ready(&mut self, decision: &mut Decision<'_>) {
         if matches!(self.phase, Phase::Preparing { initial: None, .. }) && self.has_all_joined() {
             self.complete_join(decision);

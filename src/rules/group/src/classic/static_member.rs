@@ -1,5 +1,5 @@
-//! Static members (KIP-345): a client that restarts with its `group.instance.id` takes the place of its
-//! predecessor, if possible without a rebalance.
+//! Static members (KIP-345): a client that restarts with its `group.instance.id` takes the place of
+//! its predecessor, if possible without a rebalance.
 
 use milena_probe::sometimes;
 use milena_types::ErrorCode;

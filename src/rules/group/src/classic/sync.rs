@@ -12,7 +12,8 @@ use super::{Classic, Phase, sync_error};
 use crate::Reply;
 use crate::decision::{Decision, Token};
 
-/// The most bytes of the assignments of a generation, which are written in one record with the members.
+/// The most bytes of the assignments of a generation, which are written in one record with the
+/// members.
 const ASSIGNMENTS_BYTES_MAX: usize = 7 * 1024 * 1024;
 
 impl Classic {
@@ -69,7 +70,8 @@ impl Classic {
         }
     }
 
-    /// Records the assignment of the leader, which makes the group stable, and sends the members their parts.
+    /// Records the assignment of the leader, which makes the group stable, and sends the members
+    /// their parts.
     fn assign(
         &mut self,
         decision: &mut Decision<'_>,

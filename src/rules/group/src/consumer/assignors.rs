@@ -1,4 +1,5 @@
-//! The assignors `uniform` and `range`. Members are numbers: their places in the list of subscribers.
+//! The assignors `uniform` and `range`. Members are numbers: their places in the list of
+//! subscribers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,8 @@ use milena_types::TopicId;
 use super::Partition;
 use crate::Cluster;
 
-/// The most passes that even out members with different subscriptions. Equal subscriptions need one.
+/// The most passes that even out members with different subscriptions. Equal subscriptions need
+/// one.
 const BALANCING_PASSES_MAX: usize = 32;
 
 /// A topic that exists and has subscribers.
@@ -105,7 +107,8 @@ struct Pool {
     quotas: BTreeMap<usize, usize>,
 }
 
-/// The pools with the quotas of the last assignment. Those with the least choice of members come first.
+/// The pools with the quotas of the last assignment. Those with the least choice of members come
+/// first.
 fn pools(topics: &[Topic], members: &[Subscriber<'_>]) -> Vec<Pool> {
     let owners = members
         .iter()
@@ -191,7 +194,8 @@ impl Pool {
         moved
     }
 
-    /// Fills the quotas. A member in the rack of a replica comes first (KIP-881), then the last owner.
+    /// Fills the quotas. A member in the rack of a replica comes first (KIP-881), then the last
+    /// owner.
     fn place(self, cluster: &dyn Cluster, members: &[Subscriber<'_>], targets: &mut Targets) {
         let Pool {
             partitions: mut rest,

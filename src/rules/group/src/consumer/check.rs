@@ -1,4 +1,5 @@
-//! The invariants of a consumer group, for tests and the simulator. G1 to G4 are in docs/guarantees.md.
+//! The invariants of a consumer group, for tests and the simulator. G1 to G4 are in
+//! docs/guarantees.md.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,6 @@
-//! Members of a consumer group that speak the classic protocol. None of them is the leader, and the generation of each
-//! is its member epoch. A member takes a step towards its target when it joins again, which heartbeats ask it to do.
+//! Members of a consumer group that speak the classic protocol. None of them is the leader, and the
+//! generation of each is its member epoch. A member takes a step towards its target when it joins
+//! again, which heartbeats ask it to do.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -173,7 +174,8 @@ impl Consumer {
         let can_step = match current.state {
             State::Stable => false,
             State::Unrevoked => true,
-            // an eager consumer stops all its partitions for each join, so it waits until all new ones are free
+            // an eager consumer stops all its partitions for each join, so it waits until all new
+            // ones are free
             State::Unreleased => target.iter().all(|one| {
                 current.assigned.contains_key(one) || !self.index.owned.contains_key(one)
             }),

@@ -1,4 +1,5 @@
-//! The subscriptions and assignments that classic consumers embed in their requests. They name topics, not their ids.
+//! The subscriptions and assignments that classic consumers embed in their requests. They name
+//! topics, not their ids.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +37,8 @@ fn with_ids<'a>(
         .collect()
 }
 
-/// The metadata of a classic member, and the partitions that it owned when it joined. `None` if it is no consumer.
+/// The metadata of a classic member, and the partitions that it owned when it joined. `None` if it
+/// is no consumer.
 pub(super) fn subscription(
     cluster: &dyn Cluster,
     member: &classic::Member,
@@ -75,7 +77,8 @@ pub(super) fn subscription(
     Some((metadata, owned))
 }
 
-/// The partitions that the leader of a classic group has assigned, and whether it has added data of its own.
+/// The partitions that the leader of a classic group has assigned, and whether it has added data of
+/// its own.
 pub(super) fn read_assignment(
     cluster: &dyn Cluster,
     bytes: &Bytes,

@@ -1,4 +1,5 @@
-//! ConsumerGroupHeartbeat: a member joins, reports, receives partitions or leaves. Fields that it omits stay as they are.
+//! ConsumerGroupHeartbeat: a member joins, reports, receives partitions or leaves. Fields that it
+//! omits stay as they are.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,8 +19,8 @@ use super::{Consumer, Refusal};
 use crate::Caller;
 use crate::decision::Decision;
 
-/// The heartbeat interval of a member that waits for partitions. A partition is not read from its revocation until the
-/// next heartbeat of its new owner.
+/// The heartbeat interval of a member that waits for partitions. A partition is not read from its
+/// revocation until the next heartbeat of its new owner.
 const WAITING_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Consumer {
@@ -167,7 +168,8 @@ impl Consumer {
     }
 }
 
-/// The metadata of a member after `request`. `None` if the request says nothing about them, as most do.
+/// The metadata of a member after `request`. `None` if the request says nothing about them, as most
+/// do.
 fn new_metadata(
     known: Option<&Member>,
     caller: &Caller,

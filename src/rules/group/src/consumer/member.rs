@@ -72,7 +72,8 @@ pub(super) struct Member {
     pub target: BTreeSet<Partition>,
     pub current: Current,
     pub session_until: Instant,
-    /// When it must have revoked its partitions; for a classic member, when it must have joined or synced.
+    /// When it must have revoked its partitions; for a classic member, when it must have joined or
+    /// synced.
     pub action_until: Instant,
 }
 
@@ -159,7 +160,8 @@ fn bytes(member_id: &Str, metadata: &Metadata) -> usize {
     RECORDS_PER_MEMBER * (RECORD_BYTES + member_id.len()) + protocols + texts
 }
 
-/// The metadata of a member that has said nothing. The record's own defaults are empty values, not absent ones.
+/// The metadata of a member that has said nothing. The record's own defaults are empty values, not
+/// absent ones.
 pub(super) fn blank() -> Metadata {
     Metadata {
         instance_id: None,
@@ -212,7 +214,8 @@ impl Consumer {
             .map(|member| &**member)
     }
 
-    /// The member that sent a request. Of several with the same instance id, only the current one counts.
+    /// The member that sent a request. Of several with the same instance id, only the current one
+    /// counts.
     pub(super) fn member(
         &self,
         group_id: &Str,
@@ -247,8 +250,9 @@ impl Consumer {
             <= MEMBERS_BYTES_MAX
     }
 
-    /// Adds a member or changes its metadata. A static member takes over the partitions of its predecessor. Returns
-    /// whether the group needs a new target assignment. An error changes nothing.
+    /// Adds a member or changes its metadata. A static member takes over the partitions of its
+    /// predecessor. Returns whether the group needs a new target assignment. An error changes
+    /// nothing.
     pub(super) fn put_member(
         &mut self,
         decision: &mut Decision<'_>,

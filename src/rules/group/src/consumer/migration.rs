@@ -1,4 +1,5 @@
-//! Converts a classic group with members into a consumer group, and back. Members keep their partitions.
+//! Converts a classic group with members into a consumer group, and back. Members keep their
+//! partitions.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,9 @@
-//! A consumer group (KIP-848): the coordinator assigns the partitions, and each member moves to its part on its own.
+//! A consumer group (KIP-848): the coordinator assigns the partitions, and each member moves to its
+//! part on its own.
 //!
-//! The *group epoch* rises when members, subscriptions or topics change. The *target assignment* is then computed
-//! again, and gets that epoch. A member reaches the epoch when it has revoked what it must give up, and receives each
-//! new partition when its last owner has revoked it.
+//! The *group epoch* rises when members, subscriptions or topics change. The *target assignment* is
+//! then computed again, and gets that epoch. A member reaches the epoch when it has revoked what it
+//! must give up, and receives each new partition when its last owner has revoked it.
 
 mod assignors;
 mod check;
@@ -70,7 +71,8 @@ pub(crate) struct Consumer {
 /// What follows from the members, so that a heartbeat need not visit them all.
 #[derive(Clone, PartialEq, Default, Debug)]
 struct Index {
-    /// The member id of each static member, by instance id. Only a damaged log gives one instance several.
+    /// The member id of each static member, by instance id. Only a damaged log gives one instance
+    /// several.
     instances: BTreeMap<Str, Counts<Str>>,
     /// The partitions that are assigned or being revoked.
     owned: Counts<Partition>,

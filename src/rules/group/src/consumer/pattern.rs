@@ -1,5 +1,5 @@
-//! Subscriptions by regular expressions in RE2's syntax. Topics are matched in slices of limited work, so that no
-//! pattern and no number of topics holds up the other groups of the coordinator.
+//! Subscriptions by regular expressions in RE2's syntax. Topics are matched in slices of limited
+//! work, so that no pattern and no number of topics holds up the other groups of the coordinator.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -17,10 +17,12 @@ use crate::{Client, Cluster};
 /// The longest pattern.
 const PATTERN_BYTES_MAX: usize = 16 * 1024;
 
-/// The sizes of automata, in bytes. A pattern is charged for the first that it fits into, and refused if none.
+/// The sizes of automata, in bytes. A pattern is charged for the first that it fits into, and
+/// refused if none.
 const SIZES: [usize; 4] = [2 << 10, 8 << 10, 64 << 10, 512 << 10];
 
-/// The work of one slice. Matching costs at most the size of the automaton times the length of the name.
+/// The work of one slice. Matching costs at most the size of the automaton times the length of the
+/// name.
 const SLICE_WORK_MAX: usize = 1 << 27;
 
 /// Compiling is charged like matching a name of this length.
@@ -61,8 +63,9 @@ pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
 pub(super) struct Patterns {
     /// The topics that each pattern matches, sorted. They are in the log.
     pub resolved: BTreeMap<Str, Vec<Str>>,
-    /// With an authorizer, the subscriber of each pattern that was heard last. A pattern matches only topics that it may
-    /// describe. They are not in the log: after a failover, a pattern finds no new topics until a heartbeat.
+    /// With an authorizer, the subscriber of each pattern that was heard last. A pattern matches
+    /// only topics that it may describe. They are not in the log: after a failover, a pattern finds
+    /// no new topics until a heartbeat.
     subscribers: BTreeMap<Str, Client>,
     /// The [`fingerprint`] when all patterns were last queued.
     queued_for: Option<u128>,
@@ -97,7 +100,8 @@ impl Patterns {
         self.paused_until.unwrap_or(NEVER)
     }
 
-    /// Notes a heartbeat of a subscriber of `pattern`. Returns whether it is the first, so that matching must be repeated.
+    /// Notes a heartbeat of a subscriber of `pattern`. Returns whether it is the first, so that
+    /// matching must be repeated.
     pub(super) fn heard(&mut self, pattern: &Str, client: &Client) -> bool {
         let is_first = self
             .subscribers

@@ -1,4 +1,5 @@
-//! Moves one member towards its target. It must never give a member a partition that another one may still read.
+//! Moves one member towards its target. It must never give a member a partition that another one
+//! may still read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +63,8 @@ impl Consumer {
         is_changed
     }
 
-    /// The target of a member, without the topics from which it has unsubscribed since the target was computed.
+    /// The target of a member, without the topics from which it has unsubscribed since the target
+    /// was computed.
     fn wanted(&self, decision: &Decision<'_>, member: &Member) -> BTreeSet<Partition> {
         if self.assignment_epoch == self.epoch {
             return member.target.clone();
@@ -93,7 +95,8 @@ impl Consumer {
             .partition(|(partition, _)| wanted.contains(partition));
 
         if report.may_own_any(&revoking) {
-            // the epoch rises with each release, so that late commits for the released partitions are refused
+            // the epoch rises with each release, so that late commits for the released partitions
+            // are refused
             let raised = current
                 .epoch
                 .saturating_add(i32::from(!current.revoking.is_empty()));

@@ -16,8 +16,8 @@ use crate::decision::Decision;
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 
 impl Consumer {
-    /// Begins a new group epoch if a member `is_changed` or the topics are, and computes the target assignment if it is
-    /// due.
+    /// Begins a new group epoch if a member `is_changed` or the topics are, and computes the target
+    /// assignment if it is due.
     pub(super) fn update_target(
         &mut self,
         decision: &mut Decision<'_>,

@@ -53,7 +53,8 @@ impl Group {
         let is_classic = self.typed.is_none();
         match self.consumer() {
             Some(group) => group.heartbeat(decision, config, caller, request),
-            // the removal of this member may have caused a downgrade, and the other error would stop it for good
+            // the removal of this member may have caused a downgrade, and the other error would
+            // stop it for good
             None if is_classic && request.member_epoch > 0 => Err((
                 ErrorCode::UnknownMemberId,
                 format!("Group {id} is a classic group now. The member must join again."),
@@ -65,8 +66,9 @@ impl Group {
         }
     }
 
-    /// Answers Heartbeat. A consumer group of classic members becomes a classic group when it is stable. All members
-    /// are then in one generation and all partitions have owners, so the one record of a classic group loses nothing.
+    /// Answers Heartbeat. A consumer group of classic members becomes a classic group when it is
+    /// stable. All members are then in one generation and all partitions have owners, so the one
+    /// record of a classic group loses nothing.
     pub(crate) fn heartbeat(
         &mut self,
         decision: &mut Decision<'_>,

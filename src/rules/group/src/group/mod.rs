@@ -22,7 +22,8 @@ pub(crate) struct Group {
     pub classic: Classic,
     /// The group, if it is of another type than the classic one.
     pub typed: Option<Box<Typed>>,
-    /// Whether `classic` is ahead of the record that makes the group a classic one, which is about to be applied.
+    /// Whether `classic` is ahead of the record that makes the group a classic one, which is about
+    /// to be applied.
     pub is_downgrading: bool,
     pub offsets: Offsets,
     /// When the index of deadlines lists the group.
@@ -85,8 +86,8 @@ impl Group {
         self.typed.as_ref().map_or(Ok(()), |typed| typed.check())
     }
 
-    /// Makes an empty classic group one of `group_type`, with the same offsets. Returns whether the group has that type
-    /// afterwards.
+    /// Makes an empty classic group one of `group_type`, with the same offsets. Returns whether the
+    /// group has that type afterwards.
     pub(crate) fn convert_empty(
         &mut self,
         decision: &mut Decision<'_>,

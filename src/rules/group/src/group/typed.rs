@@ -27,7 +27,8 @@ impl Typed {
         }
     }
 
-    /// Whether a group of another type can take over the id. The state of share groups is also in another topic.
+    /// Whether a group of another type can take over the id. The state of share groups is also in
+    /// another topic.
     pub(crate) fn is_replaceable(&self) -> bool {
         self.group_type() != GroupType::Share && !self.has_members()
     }

@@ -1,6 +1,6 @@
-//! The sticky assignor. Members get equally many active tasks, give or take one. Within that, a task stays where
-//! it is, or goes to a process that has its state. No process gets a task twice, because its threads share one
-//! state directory.
+//! The sticky assignor. Members get equally many active tasks, give or take one. Within that, a
+//! task stays where it is, or goes to a process that has its state. No process gets a task twice,
+//! because its threads share one state directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,12 +30,13 @@ struct Seats {
     /// The members of each process.
     threads: Vec<Vec<usize>>,
     targets: Vec<Tasks>,
-    /// Load, number in the process, member. Of equally loaded members, each process offers one in turn.
+    /// Load, number in the process, member. Of equally loaded members, each process offers one in
+    /// turn.
     by_load: BTreeSet<(usize, usize, usize)>,
 }
 
-/// The next target of each of `members`, with `standbys` copies of each stateful task if there are enough
-/// processes.
+/// The next target of each of `members`, with `standbys` copies of each stateful task if there are
+/// enough processes.
 pub(super) fn assign(
     members: &[&Member],
     sets: &BTreeMap<Str, TaskSet>,
@@ -161,7 +162,8 @@ impl Seats {
             .find(|member| self.can_take(*member, placement))
     }
 
-    /// A member with fewer than `limit` tasks that has the state of the task, or whose process has it.
+    /// A member with fewer than `limit` tasks that has the state of the task, or whose process has
+    /// it.
     fn warm(&self, placement: &Placement, limit: usize) -> Option<usize> {
         let own = || {
             placement

@@ -1,4 +1,5 @@
-//! Views of a whole streams group: for administrators, and for members that route interactive queries.
+//! Views of a whole streams group: for administrators, and for members that route interactive
+//! queries.
 
 use std::collections::BTreeMap;
 
@@ -39,8 +40,8 @@ impl Streams {
         }
     }
 
-    /// The partitions whose state each endpoint has. The threads of a process share one entry, because clients
-    /// up to Kafka 4.3 keep only the last entry of an endpoint.
+    /// The partitions whose state each endpoint has. The threads of a process share one entry,
+    /// because clients up to Kafka 4.3 keep only the last entry of an endpoint.
     pub(super) fn endpoints(&self, cluster: &dyn Cluster) -> Vec<EndpointToPartitions> {
         let mut endpoints: BTreeMap<(&Str, u16), Tasks> = BTreeMap::new();
         for member in self.members.values() {

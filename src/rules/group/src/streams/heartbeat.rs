@@ -1,4 +1,5 @@
-//! StreamsGroupHeartbeat: a member joins, stays or leaves, and takes its next step towards its target.
+//! StreamsGroupHeartbeat: a member joins, stays or leaves, and takes its next step towards its
+//! target.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -64,7 +65,8 @@ impl Streams {
         self.next_check = self.next_check.min(self.members[member_id].deadline());
         self.take_shutdown(decision, request);
 
-        // members report their tasks after every error, which may be a lost reply with an assignment
+        // members report their tasks after every error, which may be a lost reply with an
+        // assignment
         let response = self.response(decision, request, has_moved || owned.is_some());
         let missing_topics = self
             .layout

@@ -170,8 +170,8 @@ impl Sizes<'_> {
         }
     }
 
-    /// Topics that are joined need the same number of partitions. Repartition topics adapt unless the
-    /// application has set their number.
+    /// Topics that are joined need the same number of partitions. Repartition topics adapt unless
+    /// the application has set their number.
     fn align(&mut self, part: &Subtopology, group: &CopartitionGroup) -> Result<(), String> {
         let repartitions = || {
             picked(

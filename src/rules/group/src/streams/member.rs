@@ -72,8 +72,8 @@ impl Current {
             .collect()
     }
 
-    /// The next step towards `target`. `owned` is what the member reports to have, if it reports that.
-    /// `is_free` tells whether the other members have released a task for a role.
+    /// The next step towards `target`. `owned` is what the member reports to have, if it reports
+    /// that. `is_free` tells whether the other members have released a task for a role.
     pub(super) fn step(
         &self,
         (target_epoch, target): (i32, &Tasks),
@@ -99,7 +99,8 @@ impl Current {
         };
 
         if may_own(&next.revoking) {
-            // the epoch rises with each release, so that late commits for the released tasks are refused
+            // the epoch rises with each release, so that late commits for the released tasks are
+            // refused
             next.epoch = target_epoch.min(
                 self.epoch
                     .saturating_add((!self.revoking.is_empty()).into()),
@@ -177,8 +178,8 @@ impl Member {
     }
 }
 
-/// The active, standby and warm-up tasks as Kafka's messages list them. `entry` makes the entry of a
-/// subtopology with its partitions.
+/// The active, standby and warm-up tasks as Kafka's messages list them. `entry` makes the entry of
+/// a subtopology with its partitions.
 pub(super) fn to_lists<T>(tasks: &Tasks, entry: impl Fn(Str, Vec<i32>) -> T) -> [Vec<T>; 3] {
     [Role::Active, Role::Standby, Role::Warmup].map(|role| {
         let tasks: Vec<&Task> = tasks

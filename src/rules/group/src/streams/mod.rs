@@ -1,8 +1,8 @@
-//! Streams groups (KIP-1071). Members send the topology of their application, and the coordinator assigns its
-//! *tasks*: one for each subtopology and partition.
+//! Streams groups (KIP-1071). Members send the topology of their application, and the coordinator
+//! assigns its *tasks*: one for each subtopology and partition.
 //!
-//! Each change of members, topics or settings raises the group epoch. The assignor then computes a *target* for
-//! that epoch, and each member moves towards its target with its own heartbeats.
+//! Each change of members, topics or settings raises the group epoch. The assignor then computes a
+//! *target* for that epoch, and each member moves towards its target with its own heartbeats.
 
 mod assignor;
 mod describe;
@@ -35,7 +35,8 @@ pub(crate) use validate::validate;
 pub(crate) const JOIN: i32 = 0;
 /// The member epoch of a static member that has left and may come back.
 const AWAY: i32 = -2;
-/// The epoch of a new group and of its empty target. Members get it while the first assignment is delayed.
+/// The epoch of a new group and of its empty target. Members get it while the first assignment is
+/// delayed.
 const FIRST_EPOCH: i32 = 1;
 /// The first version of OffsetCommit with member epochs.
 const MEMBER_EPOCHS_SINCE: i16 = 9;
@@ -56,8 +57,8 @@ pub(crate) struct Streams {
     holders: BTreeMap<Task, BTreeSet<Str>>,
     /// The member id of each static member.
     instances: BTreeMap<Str, Str>,
-    /// The topology on the topics of the cluster. It is never computed while the log is loaded, so that it
-    /// does not depend on which of the two a broker has read first.
+    /// The topology on the topics of the cluster. It is never computed while the log is loaded, so
+    /// that it does not depend on which of the two a broker has read first.
     layout: Option<Layout>,
     /// No target is computed earlier.
     assign_at: Instant,
@@ -209,8 +210,8 @@ impl Membership for Streams {
             return Err(ErrorCode::UnsupportedVersion);
         }
 
-        // A commit may cross a heartbeat that raises the epoch. It is good for tasks that the member has had
-        // ever since (KIP-1251).
+        // A commit may cross a heartbeat that raises the epoch. It is good for tasks that the
+        // member has had ever since (KIP-1251).
         let epoch = request.generation_id_or_member_epoch;
         let has_kept = |topic: &Str, partition: i32| {
             let reader = self

@@ -1,4 +1,5 @@
-//! Kafka's records of a streams group. The hard state changes only by applying them, also in a decision.
+//! Kafka's records of a streams group. The hard state changes only by applying them, also in a
+//! decision.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The topology of an application: its subtopologies and the topics between them. The checks here do not depend
-//! on the cluster.
+//! The topology of an application: its subtopologies and the topics between them. The checks here
+//! do not depend on the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,8 @@ use crate::text::Quoted;
 
 /// The largest record of a topology. It must fit into a batch.
 const TOPOLOGY_BYTES_MAX: usize = 512 * 1024;
-/// The longest id of a subtopology, which the records of every member repeat. Kafka Streams uses numbers.
+/// The longest id of a subtopology, which the records of every member repeat. Kafka Streams uses
+/// numbers.
 pub(super) const SUBTOPOLOGY_ID_MAX: usize = 100;
 
 /// The number of partitions of some topics.
@@ -92,11 +93,12 @@ impl Topology {
         })
     }
 
-    /// The partitions of each repartition topic before joins are considered: the number that the application has
-    /// set, or else that of the largest input of the subtopology that writes to it.
+    /// The partitions of each repartition topic before joins are considered: the number that the
+    /// application has set, or else that of the largest input of the subtopology that writes to it.
     ///
-    /// Kafka goes through the subtopologies in rounds, and counts the inputs that are known by then. This keeps
-    /// that order, so that topics from Kafka fit, but visits only subtopologies with a known input.
+    /// Kafka goes through the subtopologies in rounds, and counts the inputs that are known by
+    /// then. This keeps that order, so that topics from Kafka fit, but visits only subtopologies
+    /// with a known input.
     pub(super) fn repartition_counts(
         &self,
         of_source: impl Fn(&Str) -> i32,

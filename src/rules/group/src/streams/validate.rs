@@ -10,7 +10,8 @@ use super::{AWAY, JOIN, Refusal};
 
 /// The longest member id. An assignment repeats the ids of all members; clients use UUIDs.
 const MEMBER_ID_MAX: usize = 255;
-/// The most client tags of a member, and the most bytes of each. Kafka Streams allows 5 tags of 50 characters.
+/// The most client tags of a member, and the most bytes of each. Kafka Streams allows 5 tags of 50
+/// characters.
 const TAGS_MAX: usize = 100;
 const TAG_BYTES_MAX: usize = 1024;
 

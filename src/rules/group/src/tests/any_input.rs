@@ -1,4 +1,5 @@
-//! Any records and any requests: nothing panics, the invariants hold, and no request is answered twice.
+//! Any records and any requests: nothing panics, the invariants hold, and no request is answered
+//! twice.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Consumer groups (KIP-848): reconciliation, fencing, static members, patterns and invalid requests.
+//! Consumer groups (KIP-848): reconciliation, fencing, static members, patterns and invalid
+//! requests.
 
 use std::time::Duration;
 

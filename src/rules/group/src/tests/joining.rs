@@ -85,7 +85,8 @@ fn old_clients_join_without_an_id() {
     );
 }
 
-/// KIP-134: a group waits for more members, and longer if some come, but not longer than the rebalance timeout.
+/// KIP-134: a group waits for more members, and longer if some come, but not longer than the
+/// rebalance timeout.
 #[test]
 fn an_empty_group_waits_for_more_members() {
     story(

@@ -1,4 +1,5 @@
-//! Groups with members of the classic and the consumer protocol, and the change of a group between them.
+//! Groups with members of the classic and the consumer protocol, and the change of a group between
+//! them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

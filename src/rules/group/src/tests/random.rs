@@ -1,6 +1,6 @@
-//! Random histories: clients in any order, of any behaviour, with failovers. Whatever happens, replaying the log gives
-//! the same state, a generation has one assignment, outdated commits change nothing, and a group becomes stable once
-//! its members behave.
+//! Random histories: clients in any order, of any behaviour, with failovers. Whatever happens,
+//! replaying the log gives the same state, a generation has one assignment, outdated commits change
+//! nothing, and a group becomes stable once its members behave.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -399,7 +399,8 @@ impl History {
                 }
 
                 match (known.generation, known.needs_sync) {
-                    // after a failover, the group knows only the selected protocol, so the clients support both
+                    // after a failover, the group knows only the selected protocol, so the clients
+                    // support both
                     (..1, _) => self.join(client, 9, 1, 10, 20),
                     (_, true) => self.sync(client, 0),
                     (_, false) => self.beat(client, 0),

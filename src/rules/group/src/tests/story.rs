@@ -1,6 +1,7 @@
 //! Tests as text: each line with `>` is a step, and the lines after it say what happened.
 //!
-//! Clients have names, which are also their client ids. They remember their member id and generation as real ones do.
+//! Clients have names, which are also their client ids. They remember their member id and
+//! generation as real ones do.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -62,7 +63,8 @@ struct Teller {
     clients: BTreeMap<String, Client>,
     /// The senders of the requests that are not answered.
     waiting: BTreeMap<Token, String>,
-    /// What members are called in the text: the first with a client id like the client, the others with a number.
+    /// What members are called in the text: the first with a client id like the client, the others
+    /// with a number.
     names: BTreeMap<Str, String>,
     told_records: usize,
     text: String,

@@ -1,5 +1,5 @@
-//! Streams groups: stories of a few members. The application counts by a new key, so it has a stateless
-//! subtopology `0`, a repartition topic, and a stateful subtopology `1`.
+//! Streams groups: stories of a few members. The application counts by a new key, so it has a
+//! stateless subtopology `0`, a repartition topic, and a stateful subtopology `1`.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,8 @@ const REBALANCE: Duration = Duration::from_secs(20);
 
 type Tasks = BTreeSet<(Str, i32)>;
 
-/// A subtopology with its source, repartition source, sink and changelog topics, each separated by spaces.
+/// A subtopology with its source, repartition source, sink and changelog topics, each separated by
+/// spaces.
 fn part(id: &str, [sources, repartitions, sinks, changelogs]: [&str; 4]) -> Subtopology {
     let names = |list: &str| {
         list.split_whitespace()
@@ -134,8 +135,8 @@ impl Thread {
         }
     }
 
-    /// Sends a heartbeat and does what it is told. Returns its active tasks, the standbys in brackets, and
-    /// the status codes.
+    /// Sends a heartbeat and does what it is told. Returns its active tasks, the standbys in
+    /// brackets, and the status codes.
     fn beat(&mut self, world: &mut World) -> String {
         let response = send(world, self.request()).response;
         self.take(&response);

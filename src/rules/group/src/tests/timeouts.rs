@@ -56,7 +56,8 @@ fn members_that_do_not_join_a_rebalance_in_time_are_removed() {
     );
 }
 
-/// KAFKA-12890: the group must not wait for ever for a leader that fails between join and sync but sends heartbeats.
+/// KAFKA-12890: the group must not wait for ever for a leader that fails between join and sync but
+/// sends heartbeats.
 #[test]
 fn members_that_do_not_sync_in_time_are_removed() {
     story(

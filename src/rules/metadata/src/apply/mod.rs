@@ -1,6 +1,6 @@
-//! Applies metadata records to the image. This code makes no decisions and never fails: the controller
-//! validated each record before it wrote it. If the log contradicts itself, the process ends, because it
-//! would otherwise serve wrong metadata.
+//! Applies metadata records to the image. This code makes no decisions and never fails: the
+//! controller validated each record before it wrote it. If the log contradicts itself, the process
+//! ends, because it would otherwise serve wrong metadata.
 
 mod broker;
 mod partition;
@@ -18,8 +18,8 @@ use milena_wire::metadata_record::MetadataRecord;
 use crate::image::{ConfigResource, Image};
 
 impl Image {
-    /// Applies `record`, which is at `offset` in the metadata log. Offsets must rise. Control batches leave
-    /// gaps.
+    /// Applies `record`, which is at `offset` in the metadata log. Offsets must rise. Control
+    /// batches leave gaps.
     pub fn apply(&mut self, record: &MetadataRecord, offset: Offset) {
         always!(
             offset >= self.next_offset,

@@ -1,5 +1,5 @@
-//! Applies partition records. Each change raises the partition epoch by one (C10). Each leader record raises
-//! the leader epoch, even if the leader stays the same.
+//! Applies partition records. Each change raises the partition epoch by one (C10). Each leader
+//! record raises the leader epoch, even if the leader stays the same.
 
 use std::sync::Arc;
 

@@ -71,8 +71,8 @@ impl Image {
             .remove(&ConfigResource::topic(topic.name.as_str()));
     }
 
-    /// Clears the eligible leader replicas of one topic, or of all if the name is empty, because its
-    /// `min.insync.replicas` changed (KIP-966).
+    /// Clears the eligible leader replicas of one topic, or of all if the name is empty, because
+    /// its `min.insync.replicas` changed (KIP-966).
     pub(super) fn apply_clear_elr(&mut self, record: &ClearElrRecord) {
         let only = (!record.topic_name.is_empty()).then_some(record.topic_name.as_str());
         let nothing = PartitionChangeRecord {

@@ -1,5 +1,5 @@
-//! The controller's decisions, one per file. Each gets the image and a request, and returns records and a
-//! response. It changes only soft state; the image changes when the records are applied.
+//! The controller's decisions, one per file. Each gets the image and a request, and returns records
+//! and a response. It changes only soft state; the image changes when the records are applied.
 
 mod brokers;
 mod cluster;
@@ -100,7 +100,8 @@ impl Decision {
     }
 }
 
-/// The broker that sent a request. `STALE_BROKER_EPOCH` unless `epoch` is that of its current registration.
+/// The broker that sent a request. `STALE_BROKER_EPOCH` unless `epoch` is that of its current
+/// registration.
 pub(crate) fn check_broker_epoch(
     image: &Image,
     id: NodeId,

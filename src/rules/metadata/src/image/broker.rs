@@ -1,5 +1,5 @@
-//! The registrations of brokers and controllers. The controller decides whether a broker is fenced, not the
-//! broker.
+//! The registrations of brokers and controllers. The controller decides whether a broker is fenced,
+//! not the broker.
 
 use std::collections::BTreeMap;
 

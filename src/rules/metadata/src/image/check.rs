@@ -1,5 +1,5 @@
-//! The invariants of an image between two batches of records. Used by `expensive!` and the simulator. The
-//! check reads the whole image, so decisions must never depend on it.
+//! The invariants of an image between two batches of records. Used by `expensive!` and the
+//! simulator. The check reads the whole image, so decisions must never depend on it.
 
 use std::collections::BTreeSet;
 
@@ -133,8 +133,8 @@ impl Image {
         Ok(())
     }
 
-    /// C9 and L12: the leader is unfenced and in the ISR, and a partition with an eligible replica has a
-    /// leader.
+    /// C9 and L12: the leader is unfenced and in the ISR, and a partition with an eligible replica
+    /// has a leader.
     fn check_leader(&self, place: &str, partition: &Partition) -> Result<(), String> {
         let acceptable =
             |replica: NodeId| self.is_active(replica) && online_directory(self, partition, replica);
@@ -161,8 +161,8 @@ impl Image {
         Ok(())
     }
 
-    /// L11: a broker that is fenced or shutting down is in no ISR (KIP-841). Without the ELR, the ISR of a
-    /// partition without a leader keeps its last members.
+    /// L11: a broker that is fenced or shutting down is in no ISR (KIP-841). Without the ELR, the
+    /// ISR of a partition without a leader keeps its last members.
     fn check_in_sync(&self, place: &str, partition: &Partition) -> Result<(), String> {
         let inactive = partition
             .isr

@@ -1,5 +1,5 @@
-//! Configurations in the metadata log, and the ones that the controller uses itself. They were validated
-//! before they were logged, so this file must never reject a value.
+//! Configurations in the metadata log, and the ones that the controller uses itself. They were
+//! validated before they were logged, so this file must never reject a value.
 
 use milena_types::NodeId;
 use milena_wire::Str;
@@ -93,8 +93,8 @@ impl Image {
             .map(String::as_str)
     }
 
-    /// `min.insync.replicas` of a topic; 1 if it is missing or invalid. A value above the number of replicas
-    /// counts as that number.
+    /// `min.insync.replicas` of a topic; 1 if it is missing or invalid. A value above the number of
+    /// replicas counts as that number.
     pub(crate) fn min_insync_replicas(&self, topic: &str) -> usize {
         let value = self
             .topic_config(topic, MIN_INSYNC_REPLICAS)

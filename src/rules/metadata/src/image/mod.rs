@@ -1,5 +1,5 @@
-//! The image of a cluster: the state that the metadata log describes. Only `apply` changes it, and it must
-//! contain nothing that a restart could not rebuild.
+//! The image of a cluster: the state that the metadata log describes. Only `apply` changes it, and
+//! it must contain nothing that a restart could not rebuild.
 
 mod broker;
 mod check;
@@ -27,7 +27,8 @@ pub(crate) use records::{ids, partition_record};
 use security::Security;
 pub use topic::Topic;
 
-/// The cluster at an offset of the metadata log. A clone copies the maps and shares the topics and ACLs.
+/// The cluster at an offset of the metadata log. A clone copies the maps and shares the topics and
+/// ACLs.
 #[derive(Clone, Default, Debug)]
 pub struct Image {
     /// The offset after the last applied record.
@@ -58,8 +59,8 @@ impl Image {
         self.next_offset
     }
 
-    /// Copies features, controllers, ACLs, credentials, quotas and offset to `target`. Does nothing during a
-    /// metadata transaction.
+    /// Copies features, controllers, ACLs, credentials, quotas and offset to `target`. Does nothing
+    /// during a metadata transaction.
     pub fn copy_summary(&self, target: &mut Image) {
         if self.in_transaction() {
             return;
@@ -169,8 +170,8 @@ impl Image {
         self.topic_by_id(topic)?.partition(partition)
     }
 
-    /// Whether the log directory of `replica` for `partition` is online, as far as the controller knows
-    /// (KIP-858).
+    /// Whether the log directory of `replica` for `partition` is online, as far as the controller
+    /// knows (KIP-858).
     pub fn has_online_directory(&self, partition: &Partition, replica: NodeId) -> bool {
         online_directory(self, partition, replica)
     }
@@ -214,8 +215,8 @@ impl Image {
     }
 }
 
-/// The name in metrics, which replaces `.` by `_`. `None` if the name has neither; Kafka does not check such
-/// names.
+/// The name in metrics, which replaces `.` by `_`. `None` if the name has neither; Kafka does not
+/// check such names.
 pub(crate) fn metric_name(name: &str) -> Option<String> {
     name.contains(['.', '_']).then(|| name.replace('.', "_"))
 }

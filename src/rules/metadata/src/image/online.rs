@@ -4,8 +4,8 @@ use milena_types::{DirectoryId, NodeId};
 
 use super::{Broker, Image, Partition, directory};
 
-/// Whether the log directory of `replica` for `partition` is online. A replica whose disk was replaced must
-/// not lead, because its log is empty (KAFKA-15495).
+/// Whether the log directory of `replica` for `partition` is online. A replica whose disk was
+/// replaced must not lead, because its log is empty (KAFKA-15495).
 pub fn online_directory(image: &Image, partition: &Partition, replica: NodeId) -> bool {
     let (Some(dir), Some(broker)) = (partition.directory_of(replica), image.broker(replica)) else {
         return false;

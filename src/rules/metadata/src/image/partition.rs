@@ -1,5 +1,5 @@
-//! The registration of a partition: its replicas, ISR and leader. Every change raises the partition epoch by
-//! one.
+//! The registration of a partition: its replicas, ISR and leader. Every change raises the partition
+//! epoch by one.
 
 use milena_types::{DirectoryId, LeaderEpoch, NodeId, PartitionEpoch};
 
@@ -13,13 +13,14 @@ pub mod directory {
     pub const UNASSIGNED: DirectoryId = reserved(1);
     /// The directory of the replica is offline.
     pub const LOST: DirectoryId = reserved(2);
-    /// The log of the replica was missing and was created again, so the replica may lack committed records.
-    /// This id is specific to Milena; Apache Kafka treats it as an offline directory.
+    /// The log of the replica was missing and was created again, so the replica may lack committed
+    /// records. This id is specific to Milena; Apache Kafka treats it as an offline directory.
     pub const EMPTIED: DirectoryId = reserved(3);
 
-    /// The id that a broker reports for a replica in the directory `id` whose log cannot be opened. No
-    /// directory has this id, so the replica cannot lead. It is unique for each directory, so the controller
-    /// recognizes the replica when its log opens again. Applied twice, the function returns `id`.
+    /// The id that a broker reports for a replica in the directory `id` whose log cannot be opened.
+    /// No directory has this id, so the replica cannot lead. It is unique for each directory, so
+    /// the controller recognizes the replica when its log opens again. Applied twice, the function
+    /// returns `id`.
     pub fn withheld(id: DirectoryId) -> DirectoryId {
         let mut bytes = id.0;
         bytes[0] ^= 0xff;
@@ -71,7 +72,8 @@ pub struct Partition {
     pub directories: Vec<DirectoryId>,
     /// The in-sync replicas.
     pub isr: Vec<NodeId>,
-    /// The eligible leader replicas: they left the ISR with all committed records, and may lead (KIP-966).
+    /// The eligible leader replicas: they left the ISR with all committed records, and may lead
+    /// (KIP-966).
     pub elr: Vec<NodeId>,
     /// The best candidates for an unclean election when ISR and ELR are empty.
     pub last_known_elr: Vec<NodeId>,

@@ -1,5 +1,5 @@
-//! Converts an image to records, the contents of a snapshot (C11). They must include everything that `apply`
-//! stores.
+//! Converts an image to records, the contents of a snapshot (C11). They must include everything
+//! that `apply` stores.
 
 use milena_probe::always;
 use milena_types::{NodeId, Offset};
@@ -29,8 +29,8 @@ fn text(text: &str) -> Str {
 }
 
 impl Image {
-    /// The records that create this image when they are applied to an empty one. Must not be called during a
-    /// transaction.
+    /// The records that create this image when they are applied to an empty one. Must not be called
+    /// during a transaction.
     pub fn to_records(&self) -> Vec<MetadataRecord> {
         always!(
             !self.in_transaction(),

@@ -1,6 +1,6 @@
-//! ACLs, SCRAM credentials, delegation tokens and client quotas. Their records are also kept unchanged for
-//! snapshots (C11), because Apache Kafka or another release may have written what this version does not
-//! understand. This file must never reject a record.
+//! ACLs, SCRAM credentials, delegation tokens and client quotas. Their records are also kept
+//! unchanged for snapshots (C11), because Apache Kafka or another release may have written what
+//! this version does not understand. This file must never reject a record.
 
 use std::fmt;
 

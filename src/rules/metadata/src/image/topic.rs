@@ -23,7 +23,8 @@ impl Topic {
         self.partitions.get(&index)
     }
 
-    /// The number of replicas of the first partition, which Kafka uses as the topic's replication factor.
+    /// The number of replicas of the first partition, which Kafka uses as the topic's replication
+    /// factor.
     pub fn replication_factor(&self) -> usize {
         self.partitions
             .values()

@@ -1,5 +1,5 @@
-//! Brokers start, stop, crash and restart. The expected records are those of Apache Kafka 4.3.1 in the same
-//! cases.
+//! Brokers start, stop, crash and restart. The expected records are those of Apache Kafka 4.3.1 in
+//! the same cases.
 
 use milena_types::LeaderEpoch;
 use milena_wire::messages::assign_replicas_to_dirs_request::{
@@ -243,8 +243,8 @@ fn an_orderly_restart_of_the_only_replica_is_logged_as_in_kafka() {
     assert!(world.beat(shutdown).should_shut_down);
     assert_eq!(changes(&world.take_fresh()), ["fenced 1 shutdown 0"]);
 
-    // the previous epoch proves the orderly shutdown: the replica stays eligible, and the session need not
-    // expire
+    // the previous epoch proves the orderly shutdown: the replica stays eligible, and the session
+    // need not expire
     let request = world.registration(1, epoch);
     let next = world.register(request).broker_epoch;
     assert_eq!(changes(&world.take_fresh()), [format!("register {next}")]);
@@ -414,8 +414,8 @@ fn replicas_that_leave_a_small_isr_stay_eligible_unless_they_crashed() {
     );
 }
 
-/// The ELR of a partition on brokers 1 to 3 with `min.insync.replicas` 2 after all lost power and registered
-/// again. `first` and `again` modify the registrations before and after that.
+/// The ELR of a partition on brokers 1 to 3 with `min.insync.replicas` 2 after all lost power and
+/// registered again. `first` and `again` modify the registrations before and after that.
 fn eligible_after_a_power_loss(
     first: impl Fn(BrokerRegistrationRequest) -> BrokerRegistrationRequest,
     again: impl Fn(BrokerRegistrationRequest) -> BrokerRegistrationRequest,
@@ -1010,7 +1010,8 @@ fn replicas_in_a_failed_directory_lose_their_leaderships() {
         [second_directory_of(1)]
     );
 
-    // each heartbeat repeats the failed directories, which changes nothing; unknown directories are ignored
+    // each heartbeat repeats the failed directories, which changes nothing; unknown directories are
+    // ignored
     world.beat(BrokerHeartbeatRequest {
         offline_log_dirs: vec![directory_of(1), directory_of(2)],
         ..failed

@@ -1,5 +1,5 @@
-//! Controllers register, limit the feature levels to those that they support, and can be unregistered when
-//! they no longer vote (KIP-919, KIP-1312).
+//! Controllers register, limit the feature levels to those that they support, and can be
+//! unregistered when they no longer vote (KIP-919, KIP-1312).
 
 use milena_wire::messages::controller_registration_request::{self, ControllerRegistrationRequest};
 use milena_wire::messages::unregister_controller_request::UnregisterControllerRequest;

@@ -1,5 +1,5 @@
-//! Leaders change the ISR, and operators elect leaders: the results, and Kafka's error codes for invalid
-//! requests.
+//! Leaders change the ISR, and operators elect leaders: the results, and Kafka's error codes for
+//! invalid requests.
 
 use milena_wire::messages::alter_partition_request::{
     AlterPartitionRequest, BrokerState, PartitionData, TopicData,

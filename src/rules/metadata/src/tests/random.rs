@@ -1,5 +1,5 @@
-//! Random requests in any order: after each batch the image is valid, replaying the log or the image's own
-//! records gives an equal image, and epochs never fall.
+//! Random requests in any order: after each batch the image is valid, replaying the log or the
+//! image's own records gives an equal image, and epochs never fall.
 
 use milena_security::acl::{AclBinding, CLUSTER_NAME, Operation, ResourceType};
 use proptest::prelude::*;
@@ -51,8 +51,8 @@ enum Step {
     Allocate {
         broker: i32,
     },
-    /// The leader of a topic's first partition requests an ISR, or another broker does, or with outdated
-    /// epochs.
+    /// The leader of a topic's first partition requests an ISR, or another broker does, or with
+    /// outdated epochs.
     AlterPartition {
         name: usize,
         isr: Vec<i32>,
@@ -80,7 +80,8 @@ enum Step {
         name: usize,
         brokers: Option<Vec<i32>>,
     },
-    /// A broker reports the directory of a topic's first partition: one that it has, or one that is offline.
+    /// A broker reports the directory of a topic's first partition: one that it has, or one that is
+    /// offline.
     Place {
         broker: i32,
         name: usize,

@@ -1,4 +1,5 @@
-//! Reassignments are started, completed, cancelled and listed, with Kafka's error codes for invalid requests.
+//! Reassignments are started, completed, cancelled and listed, with Kafka's error codes for invalid
+//! requests.
 
 use milena_wire::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
@@ -11,7 +12,8 @@ use milena_wire::messages::list_partition_reassignments_response::OngoingPartiti
 use super::*;
 
 impl World {
-    /// Reassigns a partition to `brokers`, or cancels its reassignment. Returns error code and message.
+    /// Reassigns a partition to `brokers`, or cancels its reassignment. Returns error code and
+    /// message.
     pub(super) fn reassign(
         &mut self,
         name: &str,
@@ -253,8 +255,8 @@ fn a_reassignment_does_not_complete_without_a_replica_that_can_lead() {
     let mut world = four();
     world.reassign("t", 0, Some(&[3]), true);
 
-    // broker 3 now has another disk: the replica can follow, but counts only after the broker reported its
-    // directory
+    // broker 3 now has another disk: the replica can follow, but counts only after the broker
+    // reported its directory
     let incarnation_id = world
         .controller
         .image()

@@ -95,8 +95,8 @@ fn brokers_whose_processes_end_together_are_fenced_together() {
     );
 }
 
-/// A partition on three brokers with `min.insync.replicas` 1, after all lost power and another controller
-/// became active.
+/// A partition on three brokers with `min.insync.replicas` 1, after all lost power and another
+/// controller became active.
 fn after_a_power_loss() -> World {
     let mut world = World::new();
     for broker in 1..=3 {

@@ -1,6 +1,6 @@
-//! BeginQuorumEpoch (KIP-595): the leader announces itself to voters that do not fetch. It repeats the
-//! request (KAFKA-17642), so that a voter that lost track of the leader does not have to wait for its
-//! election timeout.
+//! BeginQuorumEpoch (KIP-595): the leader announces itself to voters that do not fetch. It repeats
+//! the request (KAFKA-17642), so that a voter that lost track of the leader does not have to wait
+//! for its election timeout.
 
 use milena_machine::{Now, exponential_backoff};
 use milena_types::{ErrorCode, NodeId};
@@ -32,8 +32,8 @@ impl Quorum {
         self.answer(token, error, Body::BeginQuorumEpoch, actions);
     }
 
-    /// Sends BeginQuorumEpoch to the voters that have not fetched recently. The interval is short after an
-    /// election and then grows.
+    /// Sends BeginQuorumEpoch to the voters that have not fetched recently. The interval is short
+    /// after an election and then grows.
     pub(crate) fn send_begin_quorum_epochs(&mut self, now: Now, actions: &mut Vec<Action>) {
         let period = self.timeouts.begin_quorum_epoch();
         let Role::Leader(leader) = &mut self.role else {

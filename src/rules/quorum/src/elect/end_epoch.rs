@@ -1,5 +1,5 @@
-//! EndQuorumEpoch (KIP-595): a leader that resigned announces it and lists its preferred successors. Voters
-//! with a longer log come first and start their election sooner.
+//! EndQuorumEpoch (KIP-595): a leader that resigned announces it and lists its preferred
+//! successors. Voters with a longer log come first and start their election sooner.
 
 use milena_machine::Now;
 use milena_types::NodeId;

@@ -1,4 +1,5 @@
-//! Elects the leader: votes and pre-votes, the start and the end of an epoch, and the changes of role.
+//! Elects the leader: votes and pre-votes, the start and the end of an epoch, and the changes of
+//! role.
 
 mod begin_epoch;
 mod end_epoch;

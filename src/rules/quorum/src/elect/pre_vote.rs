@@ -1,13 +1,13 @@
-//! Whether a replica grants a pre-vote (KIP-996). A replica that hears from a leader does not, so a voter
-//! that is disconnected, fully or in one direction, never raises the epoch of the others. Nothing is
-//! persisted.
+//! Whether a replica grants a pre-vote (KIP-996). A replica that hears from a leader does not, so a
+//! voter that is disconnected, fully or in one direction, never raises the epoch of the others.
+//! Nothing is persisted.
 
 use milena_types::Instant;
 
 use crate::role::Role;
 
-/// Whether a replica in `role` grants a pre-vote at `now`. `is_up_to_date` says whether the candidate's log
-/// is at least as long as its own.
+/// Whether a replica in `role` grants a pre-vote at `now`. `is_up_to_date` says whether the
+/// candidate's log is at least as long as its own.
 pub(crate) fn is_given(role: &Role, is_up_to_date: bool, now: Instant) -> bool {
     match role {
         Role::Leader(_) => false,

@@ -1,5 +1,5 @@
-//! Learns epoch and leader from other replicas. Every request to a voter and every answer carries them
-//! (KIP-595).
+//! Learns epoch and leader from other replicas. Every request to a voter and every answer carries
+//! them (KIP-595).
 
 use milena_machine::Now;
 use milena_probe::reachable;
@@ -10,8 +10,8 @@ use crate::role::{Resigned, Role};
 use crate::{Action, Endpoint, Fault, Quorum};
 
 impl Quorum {
-    /// Processes the report that `leader` leads `epoch`; `None` when the sender knows no leader. Returns an
-    /// error, and changes nothing, when the report is impossible.
+    /// Processes the report that `leader` leads `epoch`; `None` when the sender knows no leader.
+    /// Returns an error, and changes nothing, when the report is impossible.
     pub(crate) fn learn_epoch(
         &mut self,
         epoch: LeaderEpoch,
@@ -36,8 +36,8 @@ impl Quorum {
         match leader {
             Some(leader) if leader == self.local.id => {
                 if epoch > self.epoch() {
-                    // This replica has led an epoch that it no longer remembers. It must not lead or vote in
-                    // that epoch again.
+                    // This replica has led an epoch that it no longer remembers. It must not lead
+                    // or vote in that epoch again.
                     reachable!(
                         "quorum: a replica was told that it led an epoch that it does not remember"
                     );
@@ -84,8 +84,8 @@ impl Quorum {
             .any(|own| (&own.host, own.port) == (&place.host, place.port))
     }
 
-    /// Processes a request in which the sender claims to lead `epoch`. Returns the error to answer when the
-    /// claim is rejected.
+    /// Processes a request in which the sender claims to lead `epoch`. Returns the error to answer
+    /// when the claim is rejected.
     pub(crate) fn learn_leader(
         &mut self,
         (epoch, leader): (LeaderEpoch, NodeId),

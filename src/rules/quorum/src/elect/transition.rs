@@ -9,9 +9,9 @@
 //!   └────────── a leader is known, from every role but leader ───────┘
 //! ```
 //!
-//! From every role a replica becomes unattached when it learns of a higher epoch. Two steps raise the epoch: a prospective
-//! replica becomes candidate, or a resigned leader learns of no successor in time. Every change of the election state is
-//! persisted before the replica acts on it.
+//! From every role a replica becomes unattached when it learns of a higher epoch. Two steps raise
+//! the epoch: a prospective replica becomes candidate, or a resigned leader learns of no successor
+//! in time. Every change of the election state is persisted before the replica acts on it.
 
 use milena_machine::Now;
 use milena_probe::{always, reachable};
@@ -21,16 +21,17 @@ use crate::role::tally::Tally;
 use crate::role::{Candidate, Follower, Leader, Prospective, Resigned, Role, Unattached};
 use crate::{Action, ElectionState, Endpoint, Quorum, ReplicaKey};
 
-/// The highest epoch that a replica enters, so that a bad epoch from a peer cannot cause an overflow.
+/// The highest epoch that a replica enters, so that a bad epoch from a peer cannot cause an
+/// overflow.
 pub const EPOCH_MAX: LeaderEpoch = LeaderEpoch(i32::MAX - 2);
 /// Elections never raise the epoch this far in practice.
 const MAX_EXPECTED_EPOCH: i32 = 1 << 30;
-/// An epoch may exceed the limit above, or this replica's own epoch, by this much. A replica that missed that
-/// many elections can still catch up.
+/// An epoch may exceed the limit above, or this replica's own epoch, by this much. A replica that
+/// missed that many elections can still catch up.
 const MAX_EPOCH_JUMP: i32 = 1 << 20;
 
-/// Whether a replica in epoch `own` accepts an epoch reported by a peer. Otherwise a single message could use
-/// up all epochs, and no leader could be elected again.
+/// Whether a replica in epoch `own` accepts an epoch reported by a peer. Otherwise a single message
+/// could use up all epochs, and no leader could be elected again.
 pub(crate) fn is_plausible(reported: LeaderEpoch, own: LeaderEpoch) -> bool {
     let highest = own
         .get()
@@ -41,8 +42,9 @@ pub(crate) fn is_plausible(reported: LeaderEpoch, own: LeaderEpoch) -> bool {
 }
 
 impl Quorum {
-    /// Enters `epoch` without a leader to follow; at most the leader's id is known. A running election
-    /// timeout is kept, so that a series of new epochs does not postpone the election forever.
+    /// Enters `epoch` without a leader to follow; at most the leader's id is known. A running
+    /// election timeout is kept, so that a series of new epochs does not postpone the election
+    /// forever.
     pub(crate) fn become_unattached(
         &mut self,
         epoch: LeaderEpoch,
@@ -74,8 +76,8 @@ impl Quorum {
         self.become_role(Role::Unattached(Unattached { election, deadline }), actions);
     }
 
-    /// Votes for `candidate` in the current epoch and restarts the election timeout, to give the candidate
-    /// time to win.
+    /// Votes for `candidate` in the current epoch and restarts the election timeout, to give the
+    /// candidate time to win.
     pub(crate) fn grant_vote(
         &mut self,
         candidate: ReplicaKey,

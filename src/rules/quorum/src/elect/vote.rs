@@ -9,9 +9,9 @@ use super::transition::is_plausible;
 use crate::role::Role;
 use crate::{Action, Body, ElectionState, Quorum, ReplicaKey, VoteRequest};
 
-/// Whether a replica with the saved state `election` votes for `candidate`. `is_up_to_date` says whether the
-/// candidate's log is at least as long as its own. The same candidate gets the same answer again, because the
-/// first answer may have been lost.
+/// Whether a replica with the saved state `election` votes for `candidate`. `is_up_to_date` says
+/// whether the candidate's log is at least as long as its own. The same candidate gets the same
+/// answer again, because the first answer may have been lost.
 pub(crate) fn is_given(
     election: &ElectionState,
     candidate: ReplicaKey,
@@ -53,8 +53,8 @@ impl Quorum {
             .voter
             .is_some_and(|voter| !voter.is_same(self.local))
         {
-            // The candidate addressed this node with another directory id, and that disk may already have
-            // voted (KIP-853).
+            // The candidate addressed this node with another directory id, and that disk may
+            // already have voted (KIP-853).
             return refused(self, ErrorCode::InvalidVoterKey, actions);
         }
 
@@ -94,8 +94,8 @@ impl Quorum {
     }
 }
 
-/// Whether a correct replica can have sent this request. Before a pre-vote, the sender is in the epoch of its
-/// log or a later one. A candidate is in an epoch that has no records yet.
+/// Whether a correct replica can have sent this request. Before a pre-vote, the sender is in the
+/// epoch of its log or a later one. A candidate is in an epoch that has no records yet.
 fn is_possible(request: &VoteRequest) -> bool {
     let epochs = if request.pre_vote {
         request.log.epoch <= request.epoch

@@ -58,7 +58,8 @@ impl Quorum {
         }
     }
 
-    /// Sends `request` to a voter, unless a request to it is in flight or it is in its retry backoff.
+    /// Sends `request` to a voter, unless a request to it is in flight or it is in its retry
+    /// backoff.
     pub(crate) fn send_to_voter(
         &mut self,
         voter: NodeId,

@@ -1,5 +1,5 @@
-//! Decides when a replica fetches, and from which peer. A fetch acknowledges everything below its offset, so
-//! it is sent only when the local log is durable up to there.
+//! Decides when a replica fetches, and from which peer. A fetch acknowledges everything below its
+//! offset, so it is sent only when the local log is durable up to there.
 
 use milena_machine::Now;
 use milena_types::HighWatermark;
@@ -8,7 +8,8 @@ use crate::role::{Partial, Role};
 use crate::{Action, Endpoint, FetchRequest, FetchSnapshotRequest, Peer, Quorum, Request};
 
 impl Quorum {
-    /// Sends `request` to `peer`, unless a request to it is in flight or it is in its retry backoff.
+    /// Sends `request` to `peer`, unless a request to it is in flight or it is in its retry
+    /// backoff.
     pub(crate) fn send(
         &mut self,
         peer: Peer,
@@ -28,8 +29,8 @@ impl Quorum {
         }
     }
 
-    /// Sends a fetch if one is due: to the leader, or to a bootstrap server when the leader is unknown or
-    /// does not answer.
+    /// Sends a fetch if one is due: to the leader, or to a bootstrap server when the leader is
+    /// unknown or does not answer.
     pub(crate) fn send_fetches(&mut self, now: Now, actions: &mut Vec<Action>) {
         if self.durable_end < self.log.end || self.pending.is_some() {
             return;
@@ -70,8 +71,8 @@ impl Quorum {
         }
     }
 
-    /// Fetches from a bootstrap server, starting at a random one. Its answer names the leader, if it knows
-    /// it.
+    /// Fetches from a bootstrap server, starting at a random one. Its answer names the leader, if
+    /// it knows it.
     fn fetch_from_anyone(&mut self, now: Now, actions: &mut Vec<Action>) {
         if self.bootstrap.is_empty() || self.connections.any_in_flight(now.monotonic) {
             return;
@@ -89,8 +90,8 @@ impl Quorum {
             .filter(|(_, endpoints)| !endpoints.iter().any(own))
             .collect();
         if servers.is_empty() {
-            // The configuration lists only this node, for example because it was the first voter and was
-            // removed later. Its log knows the other voters.
+            // The configuration lists only this node, for example because it was the first voter
+            // and was removed later. Its log knows the other voters.
             let others = self
                 .voters
                 .set
@@ -115,7 +116,8 @@ impl Quorum {
             replica: self.local,
             epoch: self.epoch(),
             log: self.log,
-            // Kafka uses -1 for "unknown", and the leader then reports its first high watermark at once
+            // Kafka uses -1 for "unknown", and the leader then reports its first high watermark at
+            // once
             high_watermark: Some(
                 self.leader_high_watermark
                     .map_or(milena_types::Offset(-1), HighWatermark::offset),

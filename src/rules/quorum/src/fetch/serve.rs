@@ -165,9 +165,9 @@ impl Quorum {
         self.advance_as_leader(actions);
     }
 
-    /// Raises the high watermark if possible. Other replicas get the value that the majority confirmed. On
-    /// this node it is exposed only up to the durable end of the local log, so that a crash cannot take back
-    /// what was exposed.
+    /// Raises the high watermark if possible. Other replicas get the value that the majority
+    /// confirmed. On this node it is exposed only up to the durable end of the local log, so that a
+    /// crash cannot take back what was exposed.
     pub(crate) fn advance_as_leader(&mut self, actions: &mut Vec<Action>) {
         let Role::Leader(leader) = &mut self.role else {
             return;

@@ -1,6 +1,6 @@
-//! FetchSnapshot (KIP-630): a replica that needs records which the leader has deleted replaces its log with a
-//! snapshot. The shells transfer the bytes. This file decides which snapshot to fetch, and when it is
-//! complete.
+//! FetchSnapshot (KIP-630): a replica that needs records which the leader has deleted replaces its
+//! log with a snapshot. The shells transfer the bytes. This file decides which snapshot to fetch,
+//! and when it is complete.
 
 use milena_machine::Now;
 use milena_probe::{always, reachable};
@@ -116,8 +116,8 @@ impl Quorum {
         self.epochs.cleared();
         self.snapshots = Some((id, id));
 
-        // The voter sets of the old log are gone with it. Voters in a snapshot are committed. If the snapshot
-        // has none, the configured or formatted set is in force.
+        // The voter sets of the old log are gone with it. Voters in a snapshot are committed. If
+        // the snapshot has none, the configured or formatted set is in force.
         let formatted = |voters: &Voters| voters.origin == VotersOrigin::Bootstrap;
         let before = self
             .earlier
@@ -131,8 +131,8 @@ impl Quorum {
         }
     }
 
-    /// The snapshot from the leader was unusable. After the retry backoff, the next fetch asks again which
-    /// one to take.
+    /// The snapshot from the leader was unusable. After the retry backoff, the next fetch asks
+    /// again which one to take.
     pub(crate) fn on_not_installed(&mut self, id: SnapshotId, now: Now) {
         always!(
             self.pending == Some(Pending::Install(id)),

@@ -1,4 +1,5 @@
-//! The follower's side of Fetch: appends records, truncates diverging ones, or starts to fetch a snapshot.
+//! The follower's side of Fetch: appends records, truncates diverging ones, or starts to fetch a
+//! snapshot.
 
 use milena_machine::Now;
 use milena_probe::{always, reachable};
@@ -84,7 +85,8 @@ impl Quorum {
         Ok(())
     }
 
-    /// The logs agree at most up to the end of the last epoch that both have, in the shorter log (KIP-595).
+    /// The logs agree at most up to the end of the last epoch that both have, in the shorter log
+    /// (KIP-595).
     fn take_divergence(&mut self, leader: LogEnd, actions: &mut Vec<Action>) -> Result<(), Fault> {
         let own = self.epochs.end_of(leader.epoch, self.log);
         let to = if own.epoch == leader.epoch {

@@ -1,6 +1,7 @@
-//! Changes to the voter set (KIP-853). Only one voter changes at a time, and only after the previous change
-//! is committed, so that every majority of the old set shares a voter with every majority of the new one. A
-//! voter set is in force while its record is in the log, committed or not.
+//! Changes to the voter set (KIP-853). Only one voter changes at a time, and only after the
+//! previous change is committed, so that every majority of the old set shares a voter with every
+//! majority of the new one. A voter set is in force while its record is in the log, committed or
+//! not.
 
 use milena_machine::Now;
 use milena_probe::{always, reachable};
@@ -89,7 +90,8 @@ impl Quorum {
         });
     }
 
-    /// A sole voter receives no fetches, so its check-quorum deadline is stale when a second voter is added.
+    /// A sole voter receives no fetches, so its check-quorum deadline is stale when a second voter
+    /// is added.
     fn restart_check_quorum(&mut self, now: Now) {
         let is_sole = self.is_sole_voter();
         let until = now.monotonic.after(self.timeouts.check_quorum());
@@ -100,8 +102,8 @@ impl Quorum {
         }
     }
 
-    /// Whether `key` could be added as a voter now, as far as this replica can tell without contacting it.
-    /// Changes nothing.
+    /// Whether `key` could be added as a voter now, as far as this replica can tell without
+    /// contacting it. Changes nothing.
     pub fn may_add(&self, key: ReplicaKey, now: Now) -> Result<(), ErrorCode> {
         self.may_change(None)
             .and_then(|()| self.check_can_join(key, now))
@@ -117,8 +119,8 @@ impl Quorum {
         }
     }
 
-    /// Whether a voters record may be appended now: this replica leads, and all earlier voters records are
-    /// committed.
+    /// Whether a voters record may be appended now: this replica leads, and all earlier voters
+    /// records are committed.
     pub(crate) fn may_write_voters(&self, epoch: Option<LeaderEpoch>) -> Result<(), ErrorCode> {
         let error = self.check_leads(epoch.unwrap_or(self.epoch()));
         if error.is_error() {
@@ -128,8 +130,8 @@ impl Quorum {
             return Err(ErrorCode::NotLeaderOrFollower);
         };
         if leader.high_watermark().is_none() {
-            // The log may hold a previous leader's uncommitted change. Only a committed record of this epoch
-            // settles it.
+            // The log may hold a previous leader's uncommitted change. Only a committed record of
+            // this epoch settles it.
             return Err(ErrorCode::RequestTimedOut);
         }
         if self.voter_change.is_some() || !self.is_voter_set_committed() {
@@ -146,7 +148,8 @@ impl Quorum {
         };
 
         match self.voters.origin {
-            // A configured voter set needs no record. Voters from a checkpoint are first copied into the log.
+            // A configured voter set needs no record. Voters from a checkpoint are first copied
+            // into the log.
             VotersOrigin::Bootstrap => self.voters.kraft_version < 1,
             VotersOrigin::Log(at) => leader
                 .high_watermark()
@@ -246,7 +249,8 @@ impl Quorum {
         }
     }
 
-    /// Puts `next` in force. The previous set is kept, because the record of `next` may be truncated.
+    /// Puts `next` in force. The previous set is kept, because the record of `next` may be
+    /// truncated.
     pub(crate) fn set_voters(&mut self, next: Voters) {
         if let (VotersOrigin::Log(before), VotersOrigin::Log(after)) =
             (self.voters.origin, next.origin)
@@ -271,7 +275,8 @@ impl Quorum {
         }
     }
 
-    /// The log was truncated to `end`: voter sets whose records were dropped are no longer in force.
+    /// The log was truncated to `end`: voter sets whose records were dropped are no longer in
+    /// force.
     pub(crate) fn drop_voters_from(&mut self, end: Offset) {
         while let VotersOrigin::Log(at) = self.voters.origin
             && at >= end

@@ -1,11 +1,12 @@
-//! A follower keeps its own entry in the voter set up to date. Every fetch timeout it checks the entry and
-//! sends a request to the leader when one is needed:
+//! A follower keeps its own entry in the voter set up to date. Every fetch timeout it checks the
+//! entry and sends a request to the leader when one is needed:
 //!
 //! - A voter whose endpoints or versions differ from its entry updates it (KIP-853).
-//! - Under `kraft.version` 0 no record holds this information, so a voter reports it to each new leader.
-//! - A controller that is not a voter joins, if `controller.quorum.auto.join.enable` is set (KIP-1186). After
-//!   a disk was replaced this takes two steps, remove and add, because the voter set holds one directory per
-//!   node.
+//! - Under `kraft.version` 0 no record holds this information, so a voter reports it to each new
+//!   leader.
+//! - A controller that is not a voter joins, if `controller.quorum.auto.join.enable` is set
+//!   (KIP-1186). After a disk was replaced this takes two steps, remove and add, because the voter
+//!   set holds one directory per node.
 
 use milena_machine::Now;
 use milena_probe::reachable;
@@ -93,7 +94,8 @@ mod tests {
     use crate::voters::tests::voter;
     use crate::{Action, ElectionState, Event, Setup, VoterSet, Voters, VotersOrigin};
 
-    /// The change that a follower of voter 1 requests after the fetch timeout. The voters are 1 to 3.
+    /// The change that a follower of voter 1 requests after the fetch timeout. The voters are 1 to
+    /// 3.
     fn asked(change: impl Fn(&mut Setup)) -> Option<Change> {
         let set = VoterSet::new((1..=3).map(voter).collect()).unwrap();
         let voters = Voters {

@@ -1,6 +1,7 @@
-//! Removing a voter waits until a majority of the remaining voters has fetched after the request. A voter
-//! that died a moment ago still looks alive, and a voter set without a live majority cannot commit anything,
-//! not even the change that would repair it. Fetches from before the request never count.
+//! Removing a voter waits until a majority of the remaining voters has fetched after the request. A
+//! voter that died a moment ago still looks alive, and a voter set without a live majority cannot
+//! commit anything, not even the change that would repair it. Fetches from before the request never
+//! count.
 
 use milena_machine::Now;
 use milena_probe::reachable;

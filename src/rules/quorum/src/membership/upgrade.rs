@@ -1,7 +1,7 @@
-//! Raises `kraft.version` from 0 to 1 (KIP-853). From then on a voter is identified by its node id and
-//! directory id, and voters may be added and removed. At level 0 no record holds the directory ids, so each
-//! voter reports its directory and its supported levels to every new leader. An upgrade never changes which
-//! nodes vote.
+//! Raises `kraft.version` from 0 to 1 (KIP-853). From then on a voter is identified by its node id
+//! and directory id, and voters may be added and removed. At level 0 no record holds the directory
+//! ids, so each voter reports its directory and its supported levels to every new leader. An
+//! upgrade never changes which nodes vote.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,8 @@ use crate::state::waiting::VoterChange;
 use crate::{Action, Body, ControlRecord, Endpoint, Quorum, Voter, VoterSet, Voters, VotersOrigin};
 
 impl Quorum {
-    /// Raises the level. A request for the current level is answered at once if that level is committed.
+    /// Raises the level. A request for the current level is answered at once if that level is
+    /// committed.
     pub(crate) fn on_upgrade(
         &mut self,
         token: u64,
@@ -64,8 +65,8 @@ impl Quorum {
             false,
         );
 
-        // A voter without the record still matches nodes by id alone, and would accept the same node with a
-        // new disk.
+        // A voter without the record still matches nodes by id alone, and would accept the same
+        // node with a new disk.
         voter_change.needs_all_voters = true;
         self.voter_change = Some(voter_change);
         self.pending = Some(Pending::Control);
@@ -106,8 +107,8 @@ impl Quorum {
         }
     }
 
-    /// Stores the endpoints, directory id and levels that a voter reported. At kraft.version 0 no record
-    /// holds them, so they last as long as this leader.
+    /// Stores the endpoints, directory id and levels that a voter reported. At kraft.version 0 no
+    /// record holds them, so they last as long as this leader.
     pub(crate) fn store_voter_info(
         &mut self,
         voter: &Voter,
@@ -141,9 +142,9 @@ impl Quorum {
         ErrorCode::None
     }
 
-    /// Whether `voter` reports a loopback address although the other voters reach it at another address now.
-    /// With that address in the voter set they would connect to their own machines, and no leader could be
-    /// elected again.
+    /// Whether `voter` reports a loopback address although the other voters reach it at another
+    /// address now. With that address in the voter set they would connect to their own machines,
+    /// and no leader could be elected again.
     pub(crate) fn has_new_loopback_address(&self, voter: &Voter) -> bool {
         let is_local = |endpoint: &Endpoint| {
             endpoint.host == "localhost"
@@ -154,8 +155,8 @@ impl Quorum {
         voter.endpoints.iter().any(is_local) && !known.is_empty() && !known.iter().any(is_local)
     }
 
-    /// The voters that block `kraft_version`: they have not reported to this leader, do not support the
-    /// level, or do not fetch with the reported directory id.
+    /// The voters that block `kraft_version`: they have not reported to this leader, do not support
+    /// the level, or do not fetch with the reported directory id.
     pub(crate) fn unready(&self, leader: &Leader, kraft_version: i16, now: Instant) -> Vec<NodeId> {
         if kraft_version <= self.voters.kraft_version {
             return Vec::new();

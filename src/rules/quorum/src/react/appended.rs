@@ -1,5 +1,5 @@
-//! Records were appended to the local log. The first batch of a new leader's epoch is the quorum's own
-//! control batch.
+//! Records were appended to the local log. The first batch of a new leader's epoch is the quorum's
+//! own control batch.
 
 use milena_probe::always;
 use milena_types::{LeaderEpoch, LogEndOffset, Offset};

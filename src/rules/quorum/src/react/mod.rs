@@ -1,4 +1,5 @@
-//! How a replica reacts to an event: the file of that event changes the state, then `poll` does what is due.
+//! How a replica reacts to an event: the file of that event changes the state, then `poll` does
+//! what is due.
 
 mod appended;
 mod persisted;

@@ -1,5 +1,6 @@
-//! Does what is due after each event: role changes because of time or answers, and the requests that a role
-//! sends. It runs after every event, so nothing is missed when a timer and a message coincide.
+//! Does what is due after each event: role changes because of time or answers, and the requests
+//! that a role sends. It runs after every event, so nothing is missed when a timer and a message
+//! coincide.
 
 use milena_machine::Now;
 use milena_probe::{always, reachable};
@@ -10,8 +11,8 @@ use crate::role::Role;
 use crate::state::Pending;
 use crate::{Action, Quorum, control};
 
-/// The maximum number of role changes after one event. The longest sequence is resigned, unattached,
-/// prospective, candidate, leader.
+/// The maximum number of role changes after one event. The longest sequence is resigned,
+/// unattached, prospective, candidate, leader.
 const STEPS_MAX: usize = 16;
 
 impl Quorum {
@@ -50,7 +51,8 @@ impl Quorum {
         self.wake_parked(now, actions);
     }
 
-    /// Changes the role if that is due and the state that it needs is durable. Returns whether it did.
+    /// Changes the role if that is due and the state that it needs is durable. Returns whether it
+    /// did.
     fn step(&mut self, now: Now, actions: &mut Vec<Action>) -> bool {
         let is_late = self
             .role

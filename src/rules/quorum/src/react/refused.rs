@@ -1,7 +1,7 @@
-//! A peer's host refused a connection. When a process ends, its host refuses every connection at once, which
-//! tells it apart from a slow or unreachable one. So a follower need not wait for
-//! `controller.quorum.fetch.timeout.ms` before it starts a pre-vote. A pre-vote (KIP-996) does not depose a
-//! leader that other voters still hear from.
+//! A peer's host refused a connection. When a process ends, its host refuses every connection at
+//! once, which tells it apart from a slow or unreachable one. So a follower need not wait for
+//! `controller.quorum.fetch.timeout.ms` before it starts a pre-vote. A pre-vote (KIP-996) does not
+//! depose a leader that other voters still hear from.
 
 use milena_machine::Now;
 use milena_probe::sometimes;

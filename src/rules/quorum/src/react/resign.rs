@@ -1,5 +1,5 @@
-//! The node is about to stop. The resignation need not be persisted, because a leader always restarts as
-//! resigned.
+//! The node is about to stop. The resignation need not be persisted, because a leader always
+//! restarts as resigned.
 
 use milena_machine::Now;
 

@@ -1,5 +1,6 @@
-//! A request was answered or failed. First the epoch and leader of the answer are processed, then its result.
-//! A useless answer triggers the retry backoff, so that two replicas do not keep each other busy.
+//! A request was answered or failed. First the epoch and leader of the answer are processed, then
+//! its result. A useless answer triggers the retry backoff, so that two replicas do not keep each
+//! other busy.
 
 use milena_machine::Now;
 use milena_types::ErrorCode;

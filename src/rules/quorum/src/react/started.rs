@@ -12,8 +12,8 @@ impl Quorum {
         self.start_timers(now);
 
         if !self.is_state_durable() && !self.is_sole_voter() {
-            // The log's epoch is above the saved one. A sole voter skips this and enters the next epoch at
-            // once.
+            // The log's epoch is above the saved one. A sole voter skips this and enters the next
+            // epoch at once.
             actions.push(Action::Persist(self.needed_state()));
         }
         self.announce(actions);

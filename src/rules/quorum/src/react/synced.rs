@@ -1,5 +1,5 @@
-//! More of the local log is durable. Only now may a leader count its own copy, or a follower fetch the next
-//! records.
+//! More of the local log is durable. Only now may a leader count its own copy, or a follower fetch
+//! the next records.
 
 use milena_probe::{always, sometimes};
 use milena_types::LogEndOffset;

@@ -1,4 +1,5 @@
-//! A follower fetches the log from its leader. A voter starts a pre-vote when its fetches fail for too long.
+//! A follower fetches the log from its leader. A voter starts a pre-vote when its fetches fail for
+//! too long.
 
 use std::time::Duration;
 
@@ -7,8 +8,8 @@ use milena_types::{Instant, NodeId};
 
 use crate::{ElectionState, Endpoint, SnapshotId};
 
-/// After this many refusals in a row the follower assumes that its leader has ended: 160 ms with Kafka's
-/// retry backoff.
+/// After this many refusals in a row the follower assumes that its leader has ended: 160 ms with
+/// Kafka's retry backoff.
 pub(crate) const MAX_REFUSALS: u32 = 8;
 
 /// A follower.
@@ -20,10 +21,10 @@ pub(crate) struct Follower {
     pub(crate) endpoints: Vec<Endpoint>,
     /// When this replica starts a pre-vote; `None` before the shell is ready.
     pub(crate) fetch_deadline: Option<Instant>,
-    /// When the leader counts as lost, so that this replica would grant a pre-vote to another voter. Its own
-    /// pre-vote starts somewhat later, at `fetch_deadline`. `None` until the first fetch from this leader:
-    /// before that, this replica cannot know whether the leader is alive, and would grant a pre-vote
-    /// (KIP-996).
+    /// When the leader counts as lost, so that this replica would grant a pre-vote to another
+    /// voter. Its own pre-vote starts somewhat later, at `fetch_deadline`. `None` until the first
+    /// fetch from this leader: before that, this replica cannot know whether the leader is alive,
+    /// and would grant a pre-vote (KIP-996).
     lost_at: Option<Instant>,
     /// How many connections in a row the leader's host has refused.
     refusals: u32,
@@ -71,15 +72,15 @@ impl Follower {
         self.election.leader.expect("a follower knows its leader")
     }
 
-    /// The leader answered. It counts as lost after `timeout`, and this replica starts a pre-vote `election_delay`
-    /// later.
+    /// The leader answered. It counts as lost after `timeout`, and this replica starts a pre-vote
+    /// `election_delay` later.
     pub(crate) fn fetched(&mut self, now: Instant, timeout: Duration, election_delay: Duration) {
         self.lost_at = Some(now.after(timeout));
         self.fetch_deadline = Some(now.after(timeout + election_delay));
     }
 
-    /// The leader's host refused a connection. Returns whether the leader now counts as lost. A leader that
-    /// never answered does not: its address may be wrong.
+    /// The leader's host refused a connection. Returns whether the leader now counts as lost. A
+    /// leader that never answered does not: its address may be wrong.
     pub(crate) fn refused(&mut self) -> bool {
         self.refusals = self.refusals.saturating_add(1);
         self.lost_at.is_some() && self.refusals == MAX_REFUSALS

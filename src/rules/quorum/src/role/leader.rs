@@ -1,5 +1,5 @@
-//! The leader of an epoch appends records and decides what is committed. It does not report itself as leader
-//! before the first batch of its epoch, a control batch, is appended.
+//! The leader of an epoch appends records and decides what is committed. It does not report itself
+//! as leader before the first batch of its epoch, a control batch, is appended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,8 +11,8 @@ use super::watermark;
 use crate::timeouts::OBSERVER_SESSION;
 use crate::{ElectionState, ReplicaKey, Timeouts, Voter, VoterSet};
 
-/// How many replicas besides the voters are tracked. Fetches of further replicas are answered but not
-/// tracked.
+/// How many replicas besides the voters are tracked. Fetches of further replicas are answered but
+/// not tracked.
 const REPLICAS_MAX: usize = 1000;
 
 /// The leader of an epoch.
@@ -28,11 +28,13 @@ pub(crate) struct Leader {
     pub(crate) asked: bool,
     /// The end of this replica's durable log.
     own_end: Offset,
-    /// The progress of each other replica in this epoch. A new leader starts without a high watermark and
-    /// computes it from these, so that it never reports a lower one than its predecessor did (KIP-595).
+    /// The progress of each other replica in this epoch. A new leader starts without a high
+    /// watermark and computes it from these, so that it never reports a lower one than its
+    /// predecessor did (KIP-595).
     progress: BTreeMap<ReplicaKey, Progress>,
     exposed: Option<HighWatermark>,
-    /// The information that voters report about themselves while no record holds it (`kraft.version` 0).
+    /// The information that voters report about themselves while no record holds it
+    /// (`kraft.version` 0).
     pub(crate) reported_voters: BTreeMap<NodeId, Voter>,
     /// The voters that have fetched since the last time a majority had.
     fetched: BTreeSet<NodeId>,
@@ -40,8 +42,8 @@ pub(crate) struct Leader {
     pub(crate) check_deadline: Instant,
     /// When to send the next BeginQuorumEpoch requests.
     pub(crate) begin_deadline: Instant,
-    /// The pause after that. It starts short, because a leader that was replaced should learn of the new one
-    /// soon.
+    /// The pause after that. It starts short, because a leader that was replaced should learn of
+    /// the new one soon.
     pub(crate) begin_pause: Duration,
 }
 
@@ -54,8 +56,8 @@ pub(crate) struct Progress {
     pub(crate) fetched_at: Instant,
     /// The leader's log end offset at that time.
     leader_end: Offset,
-    /// When it last had the leader's whole log. If it now has everything that the leader had at its previous
-    /// fetch, this is the time of that fetch.
+    /// When it last had the leader's whole log. If it now has everything that the leader had at its
+    /// previous fetch, this is the time of that fetch.
     pub(crate) caught_up_at: Option<Instant>,
 }
 
@@ -63,8 +65,8 @@ pub(crate) struct Progress {
 const CAUGHT_UP: Duration = Duration::from_secs(3600);
 
 impl Leader {
-    /// Starts leading `epoch`. `granting` are the voters that elected it, `own_end` is the end of its durable
-    /// log.
+    /// Starts leading `epoch`. `granting` are the voters that elected it, `own_end` is the end of
+    /// its durable log.
     pub(crate) fn new(
         epoch: LeaderEpoch,
         granting: BTreeSet<NodeId>,
@@ -111,8 +113,8 @@ impl Leader {
     }
 
     /// `replica` fetched from `end`, so it has everything below durably. The leader's log ends at
-    /// `leader_end`. A voter is always tracked, however many other replicas fetch, because commits depend on
-    /// it.
+    /// `leader_end`. A voter is always tracked, however many other replicas fetch, because commits
+    /// depend on it.
     pub(crate) fn record_progress(
         &mut self,
         replica: ReplicaKey,
@@ -165,8 +167,8 @@ impl Leader {
         })
     }
 
-    /// `replica` fetched records or a snapshot. Once a majority has done so, the check-quorum deadline moves
-    /// to `until` (KAFKA-15489).
+    /// `replica` fetched records or a snapshot. Once a majority has done so, the check-quorum
+    /// deadline moves to `until` (KAFKA-15489).
     pub(crate) fn record_contact(
         &mut self,
         replica: ReplicaKey,

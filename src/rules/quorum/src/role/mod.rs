@@ -1,6 +1,6 @@
-//! The roles of a replica, one type and file per role. A role knows its epoch and the election state that it
-//! needs on disk. `elect/transition.rs` defines how roles change. An observer is always unattached or a
-//! follower.
+//! The roles of a replica, one type and file per role. A role knows its epoch and the election
+//! state that it needs on disk. `elect/transition.rs` defines how roles change. An observer is
+//! always unattached or a follower.
 
 mod candidate;
 pub(crate) mod follower;

@@ -1,5 +1,5 @@
-//! A prospective candidate runs a pre-vote before it raises the epoch (KIP-996). It keeps its epoch and vote,
-//! and persists nothing.
+//! A prospective candidate runs a pre-vote before it raises the epoch (KIP-996). It keeps its epoch
+//! and vote, and persists nothing.
 
 use milena_probe::always;
 use milena_types::Instant;

@@ -1,6 +1,6 @@
-//! This replica led the epoch, in this incarnation or an earlier one, and must not lead it again. An earlier
-//! incarnation may have lost unsynced records, so the same offset and epoch could name two different records
-//! (KAFKA-18106). It notifies the voters until all have confirmed.
+//! This replica led the epoch, in this incarnation or an earlier one, and must not lead it again.
+//! An earlier incarnation may have lost unsynced records, so the same offset and epoch could name
+//! two different records (KAFKA-18106). It notifies the voters until all have confirmed.
 
 use std::collections::BTreeSet;
 

@@ -6,8 +6,8 @@ use milena_types::{HighWatermark, NodeId, Offset};
 
 use crate::VoterSet;
 
-/// The highest offset up to which a majority of `voters` has the log durably; `None` while it is unknown.
-/// `ends` holds their durable end offsets.
+/// The highest offset up to which a majority of `voters` has the log durably; `None` while it is
+/// unknown. `ends` holds their durable end offsets.
 pub(crate) fn majority_end(voters: &VoterSet, ends: &BTreeMap<NodeId, Offset>) -> Option<Offset> {
     let mut known: Vec<Option<Offset>> = voters
         .iter()
@@ -17,10 +17,11 @@ pub(crate) fn majority_end(voters: &VoterSet, ends: &BTreeMap<NodeId, Offset>) -
     known[voters.majority() - 1]
 }
 
-/// The new high watermark, given the offset that a majority has reached and the start of the leader's epoch.
-/// Records of earlier epochs are not committed merely because a majority has them: a majority must have a
-/// record of the leader's own epoch (Raft §5.4.2). So the high watermark is exposed only when the majority is
-/// *past* the first record of the epoch, not at it (KAFKA-12619). It never falls.
+/// The new high watermark, given the offset that a majority has reached and the start of the
+/// leader's epoch. Records of earlier epochs are not committed merely because a majority has them:
+/// a majority must have a record of the leader's own epoch (Raft §5.4.2). So the high watermark is
+/// exposed only when the majority is *past* the first record of the epoch, not at it (KAFKA-12619).
+/// It never falls.
 pub(crate) fn exposed(
     majority: Option<Offset>,
     epoch_start: Offset,

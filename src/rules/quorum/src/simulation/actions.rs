@@ -204,7 +204,8 @@ impl Simulation {
         );
     }
 
-    /// A sync ended: the records that existed when it began, and were not truncated since, are durable.
+    /// A sync ended: the records that existed when it began, and were not truncated since, are
+    /// durable.
     pub(super) fn synced(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         node.sync_under_way = false;

@@ -1,5 +1,5 @@
-//! Rules that a test can break on purpose. The core stays unchanged. A disk or network that lies to it has
-//! the same effect as a core without the rule. `invariants.rs` must detect each of them.
+//! Rules that a test can break on purpose. The core stays unchanged. A disk or network that lies to
+//! it has the same effect as a core without the rule. `invariants.rs` must detect each of them.
 
 use crate::{FetchRequest, LogEnd, Request, VoteRequest};
 

@@ -128,8 +128,8 @@ impl Disk {
         self.covered = self.covered.min(to);
     }
 
-    /// A power failure. Some of the election states being written get through, in order, and some of the
-    /// unsynced records. Returns the number of lost records.
+    /// A power failure. Some of the election states being written get through, in order, and some
+    /// of the unsynced records. Returns the number of lost records.
     pub(super) fn crash(&mut self, rng: &mut Jitter) -> u64 {
         let got_through = rng.below(self.persists.len() as u64 + 1) as usize;
         for state in std::mem::take(&mut self.persists)

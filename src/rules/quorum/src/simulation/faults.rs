@@ -210,8 +210,8 @@ impl Simulation {
         self.nodes.iter().filter_map(node).collect()
     }
 
-    /// Runs with faults for a while, then heals everything. After that the replicas must agree and commit new
-    /// records.
+    /// Runs with faults for a while, then heals everything. After that the replicas must agree and
+    /// commit new records.
     pub(super) fn run_with_faults(&mut self, faulty: Duration) {
         self.fault_soon();
         self.run(faulty);

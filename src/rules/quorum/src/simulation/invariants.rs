@@ -1,6 +1,6 @@
-//! The invariants of any run: C1 to C4 of `docs/guarantees.md`, and the ones that they depend on. This file
-//! does not use the core. The simulation reports to it, and its own tests do so by hand: each test breaks one
-//! invariant and expects exactly that one to fail.
+//! The invariants of any run: C1 to C4 of `docs/guarantees.md`, and the ones that they depend on.
+//! This file does not use the core. The simulation reports to it, and its own tests do so by hand:
+//! each test breaks one invariant and expects exactly that one to fail.
 
 use std::collections::BTreeMap;
 
@@ -81,8 +81,9 @@ impl Invariants {
         );
     }
 
-    /// `node` starts to lead `epoch` with `log`, which must hold everything committed in earlier epochs. It
-    /// may lack records that the leader of a later epoch has already committed (Raft §5.4.3).
+    /// `node` starts to lead `epoch` with `log`, which must hold everything committed in earlier
+    /// epochs. It may lack records that the leader of a later epoch has already committed (Raft
+    /// §5.4.3).
     pub(super) fn leads(
         &mut self,
         node: usize,
@@ -118,8 +119,8 @@ impl Invariants {
         );
     }
 
-    /// The record at `offset` of `log` was appended. Offset and epoch must identify one record and one
-    /// history (log matching, Raft §5.3, by induction; KAFKA-18106).
+    /// The record at `offset` of `log` was appended. Offset and epoch must identify one record and
+    /// one history (log matching, Raft §5.3, by induction; KAFKA-18106).
     pub(super) fn appended(&mut self, offset: usize, log: &[Entry]) {
         let entry = log[offset];
         let parent = offset.checked_sub(1).map(|before| log[before].epoch);
@@ -169,8 +170,8 @@ impl Invariants {
         self.is_held_by_majority(to, log, durable);
     }
 
-    /// Checks that a majority of the newest voter set in `log` has its records below `to` durably. Records
-    /// before the newest set may be committed by a majority of the set before it instead.
+    /// Checks that a majority of the newest voter set in `log` has its records below `to` durably.
+    /// Records before the newest set may be committed by a majority of the set before it instead.
     fn is_held_by_majority(&self, to: usize, log: &[Entry], durable: &[&[Entry]]) {
         let has = |disk: &&[Entry]| disk.len() >= to && disk[to - 1] == log[to - 1];
         let count = |voters: u8| {
@@ -200,8 +201,8 @@ impl Invariants {
             .unwrap_or(self.voters)
     }
 
-    /// A leader appended the last record of `log`. If it is a voter set, it differs from the previous one by
-    /// one voter, and the previous one is committed.
+    /// A leader appended the last record of `log`. If it is a voter set, it differs from the
+    /// previous one by one voter, and the previous one is committed.
     pub(super) fn changes_voters(&mut self, node: usize, log: &[Entry], durable: &[&[Entry]]) {
         let Some((last, before)) = log.split_last().filter(|(last, _)| last.voters != 0) else {
             return;
@@ -228,8 +229,8 @@ impl Invariants {
         }
     }
 
-    /// `node`, in `epoch`, considers everything below `to` committed. `durable` holds the durable log of each
-    /// node.
+    /// `node`, in `epoch`, considers everything below `to` committed. `durable` holds the durable
+    /// log of each node.
     pub(super) fn commits(
         &mut self,
         node: usize,

@@ -1,5 +1,5 @@
-//! C7: a leader with a majority keeps leading, whatever disconnected voters do. A leader without a majority
-//! resigns (KIP-996, KAFKA-15489).
+//! C7: a leader with a majority keeps leading, whatever disconnected voters do. A leader without a
+//! majority resigns (KIP-996, KAFKA-15489).
 
 use crate::{Change, Event, Quorum};
 

@@ -1,11 +1,12 @@
-//! A simulation of up to five replicas. Their disks lose unsynced data in a crash. Their network loses,
-//! duplicates, delays and reorders messages, and can be cut in each direction. A seed determines everything.
-//! After every event the invariants of `lib.rs` are checked (`invariants.rs`). At the end all faults are
-//! healed, and the replicas must agree and commit new records.
+//! A simulation of up to five replicas. Their disks lose unsynced data in a crash. Their network
+//! loses, duplicates, delays and reorders messages, and can be cut in each direction. A seed
+//! determines everything. After every event the invariants of `lib.rs` are checked
+//! (`invariants.rs`). At the end all faults are healed, and the replicas must agree and commit new
+//! records.
 //!
-//! `disk.rs` holds what survives a crash, `network.rs` delivers messages, `actions.rs` is a small shell,
-//! `faults.rs` draws the faults, `defect.rs` breaks rules on purpose. The tests are in `random_tests.rs`,
-//! `leader_tests.rs` and `defect_tests.rs`.
+//! `disk.rs` holds what survives a crash, `network.rs` delivers messages, `actions.rs` is a small
+//! shell, `faults.rs` draws the faults, `defect.rs` breaks rules on purpose. The tests are in
+//! `random_tests.rs`, `leader_tests.rs` and `defect_tests.rs`.
 
 mod actions;
 mod defect;

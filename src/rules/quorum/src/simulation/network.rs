@@ -1,6 +1,6 @@
-//! Delivers messages. A request may be lost, duplicated, delayed or reordered, and may come from an earlier
-//! incarnation. An answer reaches only the incarnation that sent the request, because the connection ends
-//! with it.
+//! Delivers messages. A request may be lost, duplicated, delayed or reordered, and may come from an
+//! earlier incarnation. An answer reaches only the incarnation that sent the request, because the
+//! connection ends with it.
 
 use milena_types::LeaderEpoch;
 
@@ -298,8 +298,8 @@ impl Simulation {
         );
     }
 
-    /// Fills in what the shell knows about a snapshot: whether it exists, and its bytes. Every snapshot has
-    /// three bytes here.
+    /// Fills in what the shell knows about a snapshot: whether it exists, and its bytes. Every
+    /// snapshot has three bytes here.
     fn fill_in_snapshot(&mut self, from: usize, response: &mut Response) {
         let Body::FetchSnapshot {
             id,

@@ -39,8 +39,8 @@ fn campaign(seeds: std::ops::Range<u64>, voters: usize, observers: usize) -> Sta
     campaign_with(seeds, voters, observers, |_| (false, false))
 }
 
-/// `options` returns for a seed whether voters are added and removed, and whether the run starts with an
-/// upgrade.
+/// `options` returns for a seed whether voters are added and removed, and whether the run starts
+/// with an upgrade.
 fn campaign_with(
     seeds: std::ops::Range<u64>,
     voters: usize,
@@ -87,7 +87,8 @@ fn one_voter_with_faults() {
 #[test]
 fn two_voters_with_faults() {
     let stats = campaign(1000..1500, 2, 0);
-    // with two voters a majority is both, so no leader ever lacks or exceeds the other's committed log
+    // with two voters a majority is both, so no leader ever lacks or exceeds the other's committed
+    // log
     assert!(
         stats.elections > 1000 && stats.committed > 2500,
         "{stats:?}"
@@ -158,8 +159,8 @@ fn a_sole_configured_voter_is_upgraded_and_adds_others_with_faults() {
 /// Each of these seeds once found a missing rule, or a gap in the simulation.
 #[test]
 fn seeds_that_once_failed() {
-    // a voter removed by an uncommitted set did not become a candidate; a snapshot without voters; a leader
-    // known by its id only
+    // a voter removed by an uncommitted set did not become a candidate; a snapshot without voters;
+    // a leader known by its id only
     for (seed, voters, observers) in [(7137, 3, 2), (8062, 1, 3), (309_344, 3, 2), (400_822, 1, 4)]
     {
         campaign_with(seed..seed + 1, voters, observers, |_| (true, false));

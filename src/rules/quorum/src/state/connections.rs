@@ -1,6 +1,6 @@
-//! Tracks which peers may be sent a request: at most one request in flight per peer, a retry backoff after a
-//! failure, and a request timeout. Correlation numbers are unique within an incarnation, so late and
-//! duplicated answers are recognized.
+//! Tracks which peers may be sent a request: at most one request in flight per peer, a retry
+//! backoff after a failure, and a request timeout. Correlation numbers are unique within an
+//! incarnation, so late and duplicated answers are recognized.
 
 use std::collections::BTreeMap;
 
@@ -114,7 +114,8 @@ impl Connections {
         self.busy.clear();
     }
 
-    /// Drops expired entries. Call [`Connections::has_timed_out`] before this, because it needs them.
+    /// Drops expired entries. Call [`Connections::has_timed_out`] before this, because it needs
+    /// them.
     pub(crate) fn expire(&mut self, now: Instant) {
         self.busy.retain(|_, connection| connection.until() > now);
     }

@@ -1,5 +1,5 @@
-//! The state of a replica, and the invariants that hold between events. `elect/transition.rs` defines how
-//! roles change, `react/poll.rs` when.
+//! The state of a replica, and the invariants that hold between events. `elect/transition.rs`
+//! defines how roles change, `react/poll.rs` when.
 
 mod connections;
 pub(crate) mod waiting;
@@ -78,7 +78,8 @@ pub(crate) enum Pending {
 }
 
 impl Quorum {
-    /// Creates a replica from the state on its disk. It does nothing before [`crate::Event::Started`].
+    /// Creates a replica from the state on its disk. It does nothing before
+    /// [`crate::Event::Started`].
     pub fn new(setup: Setup) -> Quorum {
         let Setup {
             local,
@@ -136,8 +137,8 @@ impl Quorum {
         self.role.epoch()
     }
 
-    /// The high watermark: everything below is committed. `None` until this incarnation knows it. Never
-    /// falls.
+    /// The high watermark: everything below is committed. `None` until this incarnation knows it.
+    /// Never falls.
     pub fn high_watermark(&self) -> Option<HighWatermark> {
         self.high_watermark
     }
@@ -178,16 +179,17 @@ impl Quorum {
         }
     }
 
-    /// While this replica leads: the leader that it followed before, and since when that one has not
-    /// answered.
+    /// While this replica leads: the leader that it followed before, and since when that one has
+    /// not answered.
     pub fn predecessor(&self) -> Option<(NodeId, Instant)> {
         self.last_leader
             .filter(|_| matches!(self.role, Role::Leader(_)))
     }
 
-    /// Records that `peer` is alive when it answered or refused a connection (`answered`), or when its
-    /// connection broke. A frozen or unreachable process breaks no connection, but the request to it fails
-    /// after `controller.quorum.request.timeout.ms`. A failure that late proves nothing.
+    /// Records that `peer` is alive when it answered or refused a connection (`answered`), or when
+    /// its connection broke. A frozen or unreachable process breaks no connection, but the request
+    /// to it fails after `controller.quorum.request.timeout.ms`. A failure that late proves
+    /// nothing.
     pub(crate) fn note_alive(&mut self, peer: Peer, answered: bool, now: Instant) {
         let given_up_after = self.timeouts.request;
         if let Some((leader, silent_since)) = &mut self.last_leader
@@ -221,11 +223,11 @@ impl Quorum {
         self.voters.set.contains(self.local)
     }
 
-    /// Whether this replica may become a candidate. Voters may. A replica that an uncommitted voter set
-    /// removed may too: it can be the only one that has the record of that set, and then only it can get the
-    /// record committed (Ongaro, §4.2.2). It needs a majority of the new set and does not count itself. Kafka
-    /// allows voters only. With two voters, the remaining one then can never be elected if the removed leader
-    /// is lost before the record is committed.
+    /// Whether this replica may become a candidate. Voters may. A replica that an uncommitted voter
+    /// set removed may too: it can be the only one that has the record of that set, and then only
+    /// it can get the record committed (Ongaro, §4.2.2). It needs a majority of the new set and
+    /// does not count itself. Kafka allows voters only. With two voters, the remaining one then can
+    /// never be elected if the removed leader is lost before the record is committed.
     pub(crate) fn may_be_candidate(&self) -> bool {
         let is_committed = match self.voters.origin {
             VotersOrigin::Bootstrap => true,
@@ -238,8 +240,8 @@ impl Quorum {
         self.is_voter() || (!is_committed && voted_before)
     }
 
-    /// Whether all voters know that this replica no longer leads, or it never led. An orderly shutdown waits
-    /// for this, up to a limit.
+    /// Whether all voters know that this replica no longer leads, or it never led. An orderly
+    /// shutdown waits for this, up to a limit.
     pub fn has_handed_over(&self) -> bool {
         match &self.role {
             Role::Leader(_) => false,
@@ -262,9 +264,9 @@ impl Quorum {
         self.voters.set.is_only(self.local)
     }
 
-    /// The extra delay before this voter starts an election. All voters notice the end of their leader at the
-    /// same moment, because the leader answers all waiting fetches together. Candidates that start together
-    /// split the votes.
+    /// The extra delay before this voter starts an election. All voters notice the end of their
+    /// leader at the same moment, because the leader answers all waiting fetches together.
+    /// Candidates that start together split the votes.
     pub(crate) fn election_delay(&self) -> Duration {
         let leader = self.needed_state().leader;
         let others = self
@@ -277,8 +279,8 @@ impl Quorum {
         self.timeouts.election_delay() * u32::try_from(place).unwrap_or(u32::MAX)
     }
 
-    /// The end of an election, or of the wait for one, that starts at `now`. `None` for observers, which take
-    /// no part, and for a sole voter, which does not wait.
+    /// The end of an election, or of the wait for one, that starts at `now`. `None` for observers,
+    /// which take no part, and for a sole voter, which does not wait.
     pub(crate) fn election_deadline(&mut self, now: Instant) -> Option<Instant> {
         let waits = self.may_be_candidate() && !self.is_sole_voter();
         waits.then(|| now.after(self.jitter.election(self.timeouts.election)))
@@ -401,7 +403,8 @@ fn first_role(
     };
 
     if saved.epoch < log_epoch {
-        // The log survived but the newer election state did not. This replica has not voted in a later epoch.
+        // The log survived but the newer election state did not. This replica has not voted in a
+        // later epoch.
         reachable!("quorum: the log was ahead of the quorum state");
         return unattached(ElectionState {
             epoch: log_epoch,
@@ -429,7 +432,8 @@ fn first_role(
             [] => unattached(saved),
             known => Role::Follower(Follower::new(saved, known.to_vec(), None)),
         },
-        // A saved vote for itself is not continued: the replica becomes a candidate in a higher epoch.
+        // A saved vote for itself is not continued: the replica becomes a candidate in a higher
+        // epoch.
         None => unattached(saved),
     }
 }

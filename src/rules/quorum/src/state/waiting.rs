@@ -34,13 +34,14 @@ pub(crate) struct VoterChange {
     /// When the request is answered with a timeout. The change may still be committed later.
     pub(crate) until: Instant,
     pub(crate) answers_at_once: bool,
-    /// Whether every voter must have the record before the request is answered, instead of a majority.
+    /// Whether every voter must have the record before the request is answered, instead of a
+    /// majority.
     pub(crate) needs_all_voters: bool,
 }
 
 impl VoterChange {
-    /// `next` takes effect when its record is appended. Request `token` is answered with a timeout at
-    /// `until`, or before the commit when `answers_at_once` is set.
+    /// `next` takes effect when its record is appended. Request `token` is answered with a timeout
+    /// at `until`, or before the commit when `answers_at_once` is set.
     pub(crate) fn new(
         token: u64,
         next: Voters,

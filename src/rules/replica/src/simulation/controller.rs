@@ -1,5 +1,6 @@
-//! A simple controller with the registrations of the brokers and the partition. It follows the rules of
-//! `metadata` (KIP-966), without unclean elections. Its log is what the replicas see, in order.
+//! A simple controller with the registrations of the brokers and the partition. It follows the
+//! rules of `metadata` (KIP-966), without unclean elections. Its log is what the replicas see, in
+//! order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -75,8 +75,8 @@ impl Disk {
         self.durable = self.durable.min(to);
     }
 
-    /// The process ends, and `kept` of the unsynced records happen to be on disk. The next process syncs the
-    /// log and finds only the epochs that have records.
+    /// The process ends, and `kept` of the unsynced records happen to be on disk. The next process
+    /// syncs the log and finds only the epochs that have records.
     pub(super) fn crash(&mut self, kept: i64) {
         self.records.truncate((self.durable + kept) as usize);
         self.durable = self.end();

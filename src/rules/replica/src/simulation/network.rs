@@ -1,4 +1,5 @@
-//! Delivers messages in any order, twice or never. Messages to a process that has ended are dropped.
+//! Delivers messages in any order, twice or never. Messages to a process that has ended are
+//! dropped.
 
 use milena_types::{
     BrokerEpoch, ErrorCode, HighWatermark, Instant, LeaderEpoch, LogEndOffset, LogStartOffset,
@@ -61,7 +62,8 @@ impl Simulation {
         let lost = self.random.chance(10);
         let again = self.random.chance(10);
 
-        // When the connection to the controller breaks, the sender notices, but the request may still arrive.
+        // When the connection to the controller breaks, the sender notices, but the request may
+        // still arrive.
         let asker = match &message {
             Message::Fetch { .. } | Message::Answer { .. } => None,
             Message::Alter {
@@ -114,8 +116,8 @@ impl Simulation {
         }
     }
 
-    /// Whether this AlterPartition request is lost just when the follower that it would add loses its disk.
-    /// This happens now and then, at most once per run.
+    /// Whether this AlterPartition request is lost just when the follower that it would add loses
+    /// its disk. This happens now and then, at most once per run.
     fn wipes_joining_follower(&mut self, message: &Message) -> bool {
         let Message::Alter { from, asked, .. } = message else {
             return false;

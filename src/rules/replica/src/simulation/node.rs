@@ -359,8 +359,8 @@ impl Simulation {
         self.invariants.unknown_wipe = Some(node.id);
     }
 
-    /// A follower loses its disk while the leader's request to add it to the ISR is lost. It registers again
-    /// and fetches, all before the leader repeats the request (KIP-903).
+    /// A follower loses its disk while the leader's request to add it to the ISR is lost. It
+    /// registers again and fetches, all before the leader repeats the request (KIP-903).
     pub(super) fn wipe_joining_follower(&mut self, at: usize, leader: usize) {
         self.invariants.wiped_while_joining += 1;
         self.replace_disk(at);

@@ -1,5 +1,5 @@
-//! Seeded runs. All faults end at the end of each run, and then all replicas must become equal and in sync
-//! again.
+//! Seeded runs. All faults end at the end of each run, and then all replicas must become equal and
+//! in sync again.
 
 use std::time::Duration;
 
@@ -75,8 +75,8 @@ fn run_one(seed: u64, durable_acks: bool, seen: &mut Seen) {
 
     let recovered = simulation.heal();
 
-    // After a lost disk, perhaps no remaining replica is known to have every record. Then the partition stays
-    // without a leader instead of losing records.
+    // After a lost disk, perhaps no remaining replica is known to have every record. Then the
+    // partition stays without a leader instead of losing records.
     assert!(
         recovered || simulation.invariants.wiped.is_some(),
         "seed {seed}: the replicas did not recover: {:?}",
@@ -115,8 +115,8 @@ fn committed_records_survive_and_replicas_recover() {
     assert!(seen.wiped_while_joining > 100, "{seen:?}");
 }
 
-/// Kafka's default acknowledgements, which do not wait for disks. They are safe as long as no machine loses
-/// power.
+/// Kafka's default acknowledgements, which do not wait for disks. They are safe as long as no
+/// machine loses power.
 #[test]
 fn without_durable_acks_process_crashes_lose_nothing() {
     let mut seen = Seen::default();

@@ -7,9 +7,11 @@ use milena_types::{ErrorCode, Instant};
 
 use super::{Acls, Authorizer, CLUSTER_NAME, Caller, Operation, Outcome, ResourceType, audit};
 
-/// The permissions of one request. Clones are cheap. Without an authorizer, each question costs one branch.
+/// The permissions of one request. Clones are cheap. Without an authorizer, each question costs one
+/// branch.
 ///
-/// Use [`Access::check`] for a resource that the request names, and [`Access::allows`] to filter a list.
+/// Use [`Access::check`] for a resource that the request names, and [`Access::allows`] to filter a
+/// list.
 #[derive(Clone, Debug)]
 pub struct Access(Option<Arc<Checked>>);
 
@@ -22,7 +24,8 @@ struct Checked {
 }
 
 impl Access {
-    /// Allows everything and logs nothing: for a node without an authorizer, and for a node's own work.
+    /// Allows everything and logs nothing: for a node without an authorizer, and for a node's own
+    /// work.
     pub const OPEN: Access = Access(None);
 
     /// The permissions of `caller` under `acls`. `now` serves only the limit on logged denials.
@@ -94,8 +97,9 @@ impl Access {
         )
     }
 
-    /// `Ok` if `operation` on the resource is allowed, otherwise the error for its type. Writes to the audit log if it
-    /// is denied, or if it is Create, Delete, Alter, AlterConfigs or CreateTokens.
+    /// `Ok` if `operation` on the resource is allowed, otherwise the error for its type. Writes to
+    /// the audit log if it is denied, or if it is Create, Delete, Alter, AlterConfigs or
+    /// CreateTokens.
     #[inline]
     pub fn check(
         &self,
@@ -114,7 +118,8 @@ impl Access {
         self.check(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
-    /// The allowed operations on a resource, each as the bit with the number of its code (KIP-430). Logs nothing.
+    /// The allowed operations on a resource, each as the bit with the number of its code (KIP-430).
+    /// Logs nothing.
     pub fn authorized_operations(&self, resource_type: ResourceType, name: &str) -> i32 {
         let allowed = resource_type
             .operations()

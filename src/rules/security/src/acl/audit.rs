@@ -1,4 +1,5 @@
-//! The audit log: one line for each denied or administrative action, under the tracing target `milena::audit`.
+//! The audit log: one line for each denied or administrative action, under the tracing target
+//! `milena::audit`.
 
 use std::fmt::{self, Write};
 use std::net::IpAddr;
@@ -41,8 +42,8 @@ pub enum Outcome<'a> {
     Changed,
 }
 
-/// Writes one line to the audit log. `action` may contain users' text, but no secret: control characters are escaped,
-/// and it is cut at 1024 characters. Quote names in it with `{:?}`.
+/// Writes one line to the audit log. `action` may contain users' text, but no secret: control
+/// characters are escaped, and it is cut at 1024 characters. Quote names in it with `{:?}`.
 pub fn audit(caller: &Caller, outcome: Outcome<'_>, action: fmt::Arguments<'_>) {
     audit_as(
         caller.api.name(),
@@ -118,17 +119,19 @@ fn printable(text: fmt::Arguments<'_>) -> String {
     limited.0
 }
 
-/// Limits the denials in the audit log to 20 per second for a principal and 320 in all. The next denial that is logged
-/// tells how many were left out.
+/// Limits the denials in the audit log to 20 per second for a principal and 320 in all. The next
+/// denial that is logged tells how many were left out.
 #[derive(Default, Debug)]
 pub struct DenialLimit {
-    /// For each bucket, the lines used up since the clock started, as if every earlier second had been full.
+    /// For each bucket, the lines used up since the clock started, as if every earlier second had
+    /// been full.
     used: [AtomicU64; BUCKETS],
     suppressed: AtomicU64,
 }
 
 impl DenialLimit {
-    /// `None` if the denial is left out; otherwise the number left out since the last one that was logged.
+    /// `None` if the denial is left out; otherwise the number left out since the last one that was
+    /// logged.
     pub(super) fn admit(&self, principal: &Principal, now: Instant) -> Option<u64> {
         let hash = principal.as_str().bytes().fold(0usize, |hash, byte| {
             hash.wrapping_mul(31) ^ usize::from(byte)

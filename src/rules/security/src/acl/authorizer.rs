@@ -13,12 +13,13 @@ use super::{
 };
 use crate::Principal;
 
-/// The type of the principals of a node's own services, such as `Service:registry`. They are super users, so no login
-/// and no certificate may produce this type.
+/// The type of the principals of a node's own services, such as `Service:registry`. They are super
+/// users, so no login and no certificate may produce this type.
 pub const SERVICE_KIND: &str = "Service";
 
-/// Kafka asks about a resource with this name before it looks for any allowed one. That covers super users and
-/// `allow.everyone.if.no.acl.found`; another name would give other answers for some prefixes.
+/// Kafka asks about a resource with this name before it looks for any allowed one. That covers
+/// super users and `allow.everyone.if.no.acl.found`; another name would give other answers for some
+/// prefixes.
 const PROBE_NAME: &str = "hardcode";
 
 /// A node's settings for authorization. Clones share them, and the limit on logged denials.
@@ -33,7 +34,8 @@ struct Settings {
 }
 
 impl Authorizer {
-    /// An authorizer with `super.users`, each written `type:name`, and `allow.everyone.if.no.acl.found`.
+    /// An authorizer with `super.users`, each written `type:name`, and
+    /// `allow.everyone.if.no.acl.found`.
     pub fn new(
         super_users: impl IntoIterator<Item = String>,
         allows_without_acls: bool,
@@ -60,7 +62,8 @@ impl Authorizer {
         principal.kind() == SERVICE_KIND || self.0.super_users.contains(principal.as_str())
     }
 
-    /// Whether `principal`, connected from `address`, may do `operation` to the resource. Logs nothing.
+    /// Whether `principal`, connected from `address`, may do `operation` to the resource. Logs
+    /// nothing.
     pub fn allows(
         &self,
         acls: &Acls,
@@ -98,8 +101,9 @@ impl Authorizer {
         !is_denied && (is_allowed || (!has_acls && self.0.allows_without_acls))
     }
 
-    /// Whether `principal` may do `operation` to at least one resource of the type, existing or not. Kafka asks this
-    /// for idempotent producers (KIP-679). Reads all ACLs of the principal for that type.
+    /// Whether `principal` may do `operation` to at least one resource of the type, existing or
+    /// not. Kafka asks this for idempotent producers (KIP-679). Reads all ACLs of the principal for
+    /// that type.
     pub fn allows_any(
         &self,
         acls: &Acls,

@@ -29,7 +29,8 @@ pub struct AclBinding {
     pub pattern_type: PatternType,
     /// `type:name`, or [`WILDCARD_PRINCIPAL`].
     pub principal: String,
-    /// An address as [`host_text`](super::host_text) writes it, a [`Cidr`](super::Cidr) range, or [`WILDCARD`].
+    /// An address as [`host_text`](super::host_text) writes it, a [`Cidr`](super::Cidr) range, or
+    /// [`WILDCARD`].
     pub host: String,
     /// The operation.
     pub operation: Operation,
@@ -109,7 +110,8 @@ impl fmt::Display for AclBinding {
     }
 }
 
-/// Selects ACLs for DescribeAcls and DeleteAcls. `None` and `Any` match everything; texts are compared exactly.
+/// Selects ACLs for DescribeAcls and DeleteAcls. `None` and `Any` match everything; texts are
+/// compared exactly.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AclFilter {
     /// The type of the resources.

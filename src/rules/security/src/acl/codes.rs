@@ -194,7 +194,8 @@ impl ResourceType {
 }
 
 impl Operation {
-    /// Whether an ACL that *allows* this operation also allows `wanted`. An ACL that denies implies nothing.
+    /// Whether an ACL that *allows* this operation also allows `wanted`. An ACL that denies implies
+    /// nothing.
     pub(super) fn implies(self, wanted: Operation) -> bool {
         use Operation::*;
         matches!(

@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use super::WILDCARD;
 
-/// An address as Java prints it, which is the only spelling that an ACL's host matches: IPv6 with all eight groups
-/// (`0:0:0:0:0:0:0:1`), and an IPv4 client of an IPv6 socket as IPv4.
+/// An address as Java prints it, which is the only spelling that an ACL's host matches: IPv6 with
+/// all eight groups (`0:0:0:0:0:0:0:1`), and an IPv4 client of an IPv6 socket as IPv4.
 pub fn host_text(address: IpAddr) -> String {
     match address.to_canonical() {
         IpAddr::V4(address) => address.to_string(),
@@ -17,7 +17,8 @@ pub fn host_text(address: IpAddr) -> String {
     }
 }
 
-/// Whether the host of an ACL includes `address`. A text that is no address or range includes nothing.
+/// Whether the host of an ACL includes `address`. A text that is no address or range includes
+/// nothing.
 pub(super) fn includes(host: &str, address: IpAddr) -> bool {
     if host == WILDCARD {
         true
@@ -30,7 +31,8 @@ pub(super) fn includes(host: &str, address: IpAddr) -> bool {
     }
 }
 
-/// A range of addresses, such as `10.0.0.0/8` or `2001:db8::/32`. Bits after the prefix are ignored.
+/// A range of addresses, such as `10.0.0.0/8` or `2001:db8::/32`. Bits after the prefix are
+/// ignored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cidr {
     network: IpAddr,

@@ -1,4 +1,5 @@
-//! All ACLs of a cluster, ordered so that a decision reads only those of its resource and principal.
+//! All ACLs of a cluster, ordered so that a decision reads only those of its resource and
+//! principal.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -10,7 +11,8 @@ use milena_types::Uuid;
 use super::{AclBinding, AclFilter, PatternType, ResourceType, WILDCARD};
 use crate::SharedMap;
 
-/// The ACLs by id. A clone takes constant time, a change logarithmic time. Entries with unknown codes are kept.
+/// The ACLs by id. A clone takes constant time, a change logarithmic time. Entries with unknown
+/// codes are kept.
 #[derive(Clone, Default)]
 pub struct Acls {
     by_id: SharedMap<Uuid, Arc<Entry>>,
@@ -90,8 +92,9 @@ impl Acls {
         self.by_id.iter().map(|(id, entry)| (*id, &entry.acl))
     }
 
-    /// The ACLs that `filter` selects; those of one pattern are adjacent. A filter with a name or a principal reads
-    /// only the ACLs with that name or principal, if it also has a resource type; any other reads all.
+    /// The ACLs that `filter` selects; those of one pattern are adjacent. A filter with a name or a
+    /// principal reads only the ACLs with that name or principal, if it also has a resource type;
+    /// any other reads all.
     pub fn matching(&self, filter: &AclFilter) -> Vec<(Uuid, &AclBinding)> {
         let mut found: Vec<&Entry> = Vec::new();
         let resource_type = filter.resource_type;
@@ -147,7 +150,8 @@ impl Acls {
                 .for_each(&mut visit);
         }
 
-        // The greatest prefix pattern up to `rest` is a prefix of the name, or tells how long the next one can be.
+        // The greatest prefix pattern up to `rest` is a prefix of the name, or tells how long the
+        // next one can be.
         let mut rest = name.as_bytes();
         while let Some(pattern) = self.last_pattern(resource_type, PatternType::Prefixed, rest) {
             let mut common = pattern

@@ -1,7 +1,7 @@
 //! Access control lists, and the decisions of Kafka's StandardAuthorizer.
 //!
-//! The metadata image holds the [`Acls`]. A node with an [`Authorizer`] makes one [`Access`] for each request and asks
-//! it about every resource that the request names.
+//! The metadata image holds the [`Acls`]. A node with an [`Authorizer`] makes one [`Access`] for
+//! each request and asks it about every resource that the request names.
 
 mod access;
 mod audit;

@@ -1,5 +1,5 @@
-//! Client quotas: the stored settings, and the usage that is measured against them (KIP-13, 124, 599 and 612).
-//! Time is passed in. Memory is bounded, however many clients appear.
+//! Client quotas: the stored settings, and the usage that is measured against them (KIP-13, 124,
+//! 599 and 612). Time is passed in. Memory is bounded, however many clients appear.
 
 mod mutations;
 mod rate;

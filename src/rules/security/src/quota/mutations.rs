@@ -31,7 +31,8 @@ struct Bucket {
 }
 
 impl MutationUsage {
-    /// Full buckets. The windows are `controller.quota.window.num` and `controller.quota.window.size.seconds`.
+    /// Full buckets. The windows are `controller.quota.window.num` and
+    /// `controller.quota.window.size.seconds`.
     pub fn new(windows: Windows) -> MutationUsage {
         MutationUsage {
             windows,
@@ -39,9 +40,9 @@ impl MutationUsage {
         }
     }
 
-    /// Counts the `partitions` of one topic. Returns the throttle time of the response: as `Ok` if the mutation
-    /// goes ahead, as `Err` if it gets THROTTLING_QUOTA_EXCEEDED and was not counted. A bucket that is not below
-    /// zero admits a mutation of any size.
+    /// Counts the `partitions` of one topic. Returns the throttle time of the response: as `Ok` if
+    /// the mutation goes ahead, as `Err` if it gets THROTTLING_QUOTA_EXCEEDED and was not counted.
+    /// A bucket that is not below zero admits a mutation of any size.
     pub fn take(
         &mut self,
         limit: &Limit,

@@ -42,8 +42,8 @@ impl Windows {
         self.size.saturating_mul(self.count)
     }
 
-    /// The shortest period over which a rate is measured. After a pause, a client may use its quota for this
-    /// period at once. With a single sample Kafka takes 1 ms, in which no fetch fits.
+    /// The shortest period over which a rate is measured. After a pause, a client may use its quota
+    /// for this period at once. With a single sample Kafka takes 1 ms, in which no fetch fits.
     pub(super) fn shortest(self) -> Duration {
         self.size
             .saturating_mul(self.count.saturating_sub(1).max(1))
@@ -54,7 +54,8 @@ impl Windows {
 pub(super) struct Rate {
     /// Oldest first.
     samples: VecDeque<Sample>,
-    /// An amount that takes longer to pay for than the samples remember it, and since when it is owed.
+    /// An amount that takes longer to pay for than the samples remember it, and since when it is
+    /// owed.
     debt: Option<(f64, Instant)>,
 }
 
@@ -94,7 +95,8 @@ impl Rate {
         throttle_time(seconds)
     }
 
-    /// How long the client must pause so that its rate, with `more` added, falls to `limit` per second.
+    /// How long the client must pause so that its rate, with `more` added, falls to `limit` per
+    /// second.
     pub(super) fn excess(
         &mut self,
         windows: Windows,

@@ -9,12 +9,14 @@ use super::Entity;
 
 /// The memory of one generation. There are two.
 pub(super) const GENERATION_BYTES: usize = 8 * 1024 * 1024;
-/// The memory of an entry without its names: the key, its node in the map, and the default number of samples.
+/// The memory of an entry without its names: the key, its node in the map, and the default number
+/// of samples.
 pub(super) const ENTRY_BYTES: usize = 512;
 /// An unused entry is kept at least this long unless memory is short, as in Kafka.
 const GENERATION_TIME: Duration = Duration::from_secs(3600);
 
-/// Entries move to the young generation when they are used. When that is full, the old one is dropped.
+/// Entries move to the young generation when they are used. When that is full, the old one is
+/// dropped.
 pub(super) struct Recent<K, V> {
     young: BTreeMap<K, V>,
     old: BTreeMap<K, V>,

@@ -72,7 +72,8 @@ impl Entity {
     /// Kafka's entity type of addresses.
     pub const IP: &'static str = "ip";
 
-    /// The entity with these types and names, in any order. `None` if Kafka has no such combination.
+    /// The entity with these types and names, in any order. `None` if Kafka has no such
+    /// combination.
     pub fn from_parts<'a>(
         parts: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
     ) -> Option<Entity> {
@@ -115,7 +116,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// `user` is the name of the principal, without its type. A request without a client id has the empty one.
+    /// `user` is the name of the principal, without its type. A request without a client id has the
+    /// empty one.
     pub fn new(user: &str, client_id: &str) -> Client {
         Client {
             user: user.into(),
@@ -145,7 +147,8 @@ impl Client {
 pub struct Limit {
     /// The limit, in the unit of its kind. It is above zero.
     pub rate: f64,
-    /// The clients that share it. The entity has no default names: a default applies to each name separately.
+    /// The clients that share it. The entity has no default names: a default applies to each name
+    /// separately.
     pub shared_by: Entity,
 }
 
@@ -242,7 +245,8 @@ impl ClientQuotas {
         })
     }
 
-    /// The new connections per second that `address` may open. Of several spellings the lowest value counts.
+    /// The new connections per second that `address` may open. Of several spellings the lowest
+    /// value counts.
     pub fn connection_rate(&self, address: IpAddr) -> Option<f64> {
         let names = self
             .addresses

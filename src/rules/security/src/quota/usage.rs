@@ -38,7 +38,8 @@ impl Usage {
         self.record(Kind::Produce, limit, bytes as f64, now)
     }
 
-    /// Counts the time spent on a request. Returns the throttle time, which is at most one sample long.
+    /// Counts the time spent on a request. Returns the throttle time, which is at most one sample
+    /// long.
     pub fn request(&mut self, limit: &Limit, spent: Duration, now: Instant) -> Duration {
         self.record(Kind::Request, limit, spent.as_secs_f64() * 100.0, now)
             .min(self.windows.size)
@@ -51,8 +52,9 @@ impl Usage {
 
     /// Decides on a fetch response of `bytes`, and counts it if it is sent.
     ///
-    /// A response above [`Usage::fetch_bytes_max`] never fits, but a single batch can be that large. Kafka
-    /// withholds it for ever. Here it is sent once the client is within its quota, and paid for afterwards.
+    /// A response above [`Usage::fetch_bytes_max`] never fits, but a single batch can be that
+    /// large. Kafka withholds it for ever. Here it is sent once the client is within its quota, and
+    /// paid for afterwards.
     pub fn fetch(&mut self, limit: &Limit, bytes: usize, now: Instant) -> FetchVerdict {
         let windows = self.windows;
         let never_fits = bytes > self.fetch_bytes_max(limit);
@@ -108,8 +110,8 @@ impl ConnectionUsage {
         }
     }
 
-    /// Counts a connection from an address that may open `limit` per second. One above the limit is not counted:
-    /// it is to be closed after the returned time, which is at most one sample long.
+    /// Counts a connection from an address that may open `limit` per second. One above the limit is
+    /// not counted: it is to be closed after the returned time, which is at most one sample long.
     pub fn connect(&mut self, address: IpAddr, limit: f64, now: Instant) -> Result<(), Duration> {
         let rate = self.rates.entry(address.to_canonical(), 0, now);
         let excess = rate.excess(self.windows, limit, 1.0, now);

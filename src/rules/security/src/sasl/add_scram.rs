@@ -1,4 +1,5 @@
-//! The argument of `kafka-storage format --add-scram`, such as `SCRAM-SHA-256=[name=ann,password=secret]`.
+//! The argument of `kafka-storage format --add-scram`, such as
+//! `SCRAM-SHA-256=[name=ann,password=secret]`.
 
 use std::collections::BTreeMap;
 use std::fmt;

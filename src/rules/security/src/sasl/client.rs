@@ -43,8 +43,8 @@ impl SaslClient {
         SaslClient::read(&Settings::new(settings, Side::Client)?)
     }
 
-    /// The client with which a node connects to the listener named `listener` of other nodes, from the
-    /// settings of its own listener of that name.
+    /// The client with which a node connects to the listener named `listener` of other nodes, from
+    /// the settings of its own listener of that name.
     pub fn of_listener(
         settings: &SaslSettings,
         listener: &str,
@@ -52,7 +52,8 @@ impl SaslClient {
         SaslClient::read(&Settings::new(settings, Side::Listener(listener))?)
     }
 
-    /// A client that logs in with a password; with OAUTHBEARER, `password` is the token and `user` is unused.
+    /// A client that logs in with a password; with OAUTHBEARER, `password` is the token and `user`
+    /// is unused.
     pub fn with_password(mechanism: Mechanism, user: &str, password: &str) -> SaslClient {
         let user = user.to_owned();
         let password = password.to_owned();
@@ -131,7 +132,8 @@ impl SaslClient {
         }
     }
 
-    /// Where its tokens come from. If this is `Some`, it needs [`with_token_source`](Self::with_token_source).
+    /// Where its tokens come from. If this is `Some`, it needs
+    /// [`with_token_source`](Self::with_token_source).
     pub fn token_settings(&self) -> Option<&TokenSettings> {
         match &*self.login {
             Login::Bearer(settings, _) => Some(settings),
@@ -139,7 +141,8 @@ impl SaslClient {
         }
     }
 
-    /// The same client with a source for the tokens that [`token_settings`](Self::token_settings) describes.
+    /// The same client with a source for the tokens that [`token_settings`](Self::token_settings)
+    /// describes.
     pub fn with_token_source(self, tokens: Arc<dyn TokenSource>) -> SaslClient {
         SaslClient {
             tokens: Some(tokens),
@@ -147,8 +150,8 @@ impl SaslClient {
         }
     }
 
-    /// Starts a login and returns its first message. It waits only for a token, and may be cancelled.
-    /// `random` must be unpredictable.
+    /// Starts a login and returns its first message. It waits only for a token, and may be
+    /// cancelled. `random` must be unpredictable.
     pub async fn start(
         &self,
         now: Timestamp,
@@ -204,7 +207,8 @@ enum State {
 }
 
 impl ClientExchange {
-    /// Takes the server's answer, also an empty one. The first answer in SCRAM takes milliseconds of CPU.
+    /// Takes the server's answer, also an empty one. The first answer in SCRAM takes milliseconds
+    /// of CPU.
     pub fn step(&mut self, answer: &[u8]) -> Result<ClientStep, ClientError> {
         match std::mem::replace(&mut self.0, State::Over) {
             State::Plain | State::Bearer if answer.is_empty() => Ok(ClientStep::Done),

@@ -110,8 +110,8 @@ pub(super) fn client_key(mechanism: ScramMechanism, salted_password: &[u8]) -> V
     mechanism.hmac(salted_password, b"Client Key")
 }
 
-/// A salt from three calls of `random`. It has the form of Kafka's salts, a number of 130 bits in base 36,
-/// so that the made-up salt of an unknown user looks like a real one.
+/// A salt from three calls of `random`. It has the form of Kafka's salts, a number of 130 bits in
+/// base 36, so that the made-up salt of an unknown user looks like a real one.
 pub fn new_salt(mut random: impl FnMut() -> u64) -> Bytes {
     base36([random() & 3, random(), random()]).into()
 }

@@ -1,7 +1,8 @@
 //! Parses JAAS text: the value of `sasl.jaas.config`, or a whole file with sections.
 //!
-//! It accepts what Java accepts, and also what text becomes on its way through shells, YAML and web pages.
-//! An error names a position and never quotes the text, because any word may be part of a password.
+//! It accepts what Java accepts, and also what text becomes on its way through shells, YAML and web
+//! pages. An error names a position and never quotes the text, because any word may be part of a
+//! password.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -107,8 +108,8 @@ impl Jaas {
         }
     }
 
-    /// Whether a value refers to a Java system property, which Java would substitute in a file. Only the section of
-    /// `listener` counts, or that of clients for `None`.
+    /// Whether a value refers to a Java system property, which Java would substitute in a file.
+    /// Only the section of `listener` counts, or that of clients for `None`.
     pub fn has_placeholder(&self, listener: Option<&str>) -> bool {
         let modules = self
             .clone()
@@ -121,7 +122,8 @@ impl Jaas {
         })
     }
 
-    /// The modules outside of sections if there are any, or else those of the first of `sections` that exists.
+    /// The modules outside of sections if there are any, or else those of the first of `sections`
+    /// that exists.
     pub(super) fn into_modules(self, sections: &[String]) -> Vec<Module> {
         let mut wanted = [None]
             .into_iter()
@@ -144,7 +146,8 @@ impl fmt::Debug for Jaas {
     }
 }
 
-/// The text without a byte order mark, and without quotes around all of it, which a properties file keeps.
+/// The text without a byte order mark, and without quotes around all of it, which a properties file
+/// keeps.
 fn unwrapped(text: &str) -> &str {
     let text = text.trim_start_matches('\u{feff}').trim();
     let inner = |quote: char| {

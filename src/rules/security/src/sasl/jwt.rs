@@ -12,7 +12,8 @@ use super::{KeySource, SettingsError};
 
 /// The longest token.
 const MAX_TOKEN_BYTES: usize = 128 << 10;
-/// The longest header, which is parsed before the signature is checked. It may hold a certificate chain.
+/// The longest header, which is parsed before the signature is checked. It may hold a certificate
+/// chain.
 const MAX_HEADER_BYTES: usize = 16 << 10;
 
 /// A token in compact form. Errors here are reasons for the log.

@@ -18,8 +18,8 @@ const MAX_TRIED_KEYS: usize = 4;
 pub trait KeySource: Send + Sync + 'static {
     /// The keys that were loaded last.
     fn keys(&self) -> Arc<KeySet>;
-    /// A token named an unknown key: loads the set again unless that happened a moment ago. Any peer can
-    /// cause this call, so it must limit its rate and its wait. It may be cancelled.
+    /// A token named an unknown key: loads the set again unless that happened a moment ago. Any
+    /// peer can cause this call, so it must limit its rate and its wait. It may be cancelled.
     fn refresh(&self) -> BoxFuture<'_, ()>;
 }
 
@@ -82,8 +82,8 @@ impl Algorithm {
 }
 
 impl KeySet {
-    /// Parses a key set. Keys of other types and for other uses are skipped, as RFC 7517 asks. The error
-    /// continues a sentence about the set.
+    /// Parses a key set. Keys of other types and for other uses are skipped, as RFC 7517 asks. The
+    /// error continues a sentence about the set.
     pub fn parse(json: &[u8]) -> Result<KeySet, String> {
         let set: Value =
             serde_json::from_slice(json).map_err(|error| format!("is not JSON: {error}"))?;

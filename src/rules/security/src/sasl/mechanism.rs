@@ -104,8 +104,8 @@ impl ScramMechanism {
             .find(|mechanism| mechanism.code() == code)
     }
 
-    /// RFC 5802's `SaltedPassword`. Like Kafka, it does not normalise the password. The time grows with
-    /// `iterations`, so check that first; less than 1 counts as 1.
+    /// RFC 5802's `SaltedPassword`. Like Kafka, it does not normalise the password. The time grows
+    /// with `iterations`, so check that first; less than 1 counts as 1.
     pub fn salted_password(self, password: &str, salt: &[u8], iterations: i32) -> Vec<u8> {
         let algorithm = match self {
             ScramMechanism::Sha256 => pbkdf2::PBKDF2_HMAC_SHA256,
@@ -159,7 +159,8 @@ impl fmt::Display for ScramMechanism {
     }
 }
 
-/// Compares in a time that does not depend on where the values differ. ring offers that only for HMACs.
+/// Compares in a time that does not depend on where the values differ. ring offers that only for
+/// HMACs.
 pub(super) fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
     let key = hmac::Key::new(hmac::HMAC_SHA256, &[]);
     hmac::verify(&key, one, hmac::sign(&key, other).as_ref()).is_ok()

@@ -1,7 +1,8 @@
 //! SASL without I/O: PLAIN, SCRAM and OAUTHBEARER for both sides, and their settings.
 //!
-//! A listener has a [`SaslServer`] and a client a [`SaslClient`]. Each starts one exchange for each login.
-//! An exchange takes the peer's message and says what to do next. Time and randomness are arguments.
+//! A listener has a [`SaslServer`] and a client a [`SaslClient`]. Each starts one exchange for each
+//! login. An exchange takes the peer's message and says what to do next. Time and randomness are
+//! arguments.
 
 mod add_scram;
 mod bearer;

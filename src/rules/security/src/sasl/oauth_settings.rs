@@ -12,7 +12,8 @@ use super::{Mechanism, SettingsError};
 
 pub(super) const KEY_SET_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
-/// The wait for a connection and for an answer if no setting gives one. Kafka waits as long for a key set.
+/// The wait for a connection and for an answer if no setting gives one. Kafka waits as long for a
+/// key set.
 const DEFAULT_TIMEOUT_MS: u64 = 20_000;
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 const MIN_REFRESH: Duration = Duration::from_secs(1);
@@ -24,7 +25,8 @@ pub struct Endpoint {
     pub key: &'static str,
     /// The URL as it was written.
     pub url: String,
-    /// The `ssl.*` options of the login module, which is where Kafka takes the trust for `https` from.
+    /// The `ssl.*` options of the login module, which is where Kafka takes the trust for `https`
+    /// from.
     pub tls: BTreeMap<String, String>,
     /// The limit for one request.
     pub timeout: Duration,

@@ -8,7 +8,8 @@ use super::settings::Settings;
 use super::{Failure, ServerStep, SettingsError};
 use crate::{Identity, Principal};
 
-/// The users of a listener. Passwords are kept as hashes, so that no comparison depends on their length.
+/// The users of a listener. Passwords are kept as hashes, so that no comparison depends on their
+/// length.
 pub(super) struct PlainUsers {
     key: hmac::Key,
     hashes: BTreeMap<String, hmac::Tag>,

@@ -1,5 +1,5 @@
-//! Parses the four messages of SCRAM (RFC 5802, section 7). The results borrow the text, because proofs are
-//! computed over the bytes that were sent.
+//! Parses the four messages of SCRAM (RFC 5802, section 7). The results borrow the text, because
+//! proofs are computed over the bytes that were sent.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -78,7 +78,8 @@ impl ClientFinal<'_> {
         let proof = binary(proof, "p=")?;
         let mut parts = without_proof.split(',');
 
-        // no mechanism with channel binding is offered, so there is nothing that this value could protect
+        // no mechanism with channel binding is offered, so there is nothing that this value could
+        // protect
         binary(parts.next()?, "c=")?;
         let nonce = nonce(parts.next()?)?;
         parts
@@ -106,7 +107,8 @@ impl ServerFinal<'_> {
     }
 }
 
-/// The authorization id and the rest of a first message; also for OAUTHBEARER. Refuses channel binding.
+/// The authorization id and the rest of a first message; also for OAUTHBEARER. Refuses channel
+/// binding.
 pub(super) fn split_gs2_header(message: &str) -> Option<(Option<String>, &str)> {
     let rest = message
         .strip_prefix("n,")

@@ -1,5 +1,5 @@
-//! The server's side of SCRAM. An unknown user gets a made-up credential and goes through the same steps as
-//! a known one, so that neither the answers nor their time show which users exist.
+//! The server's side of SCRAM. An unknown user gets a made-up credential and goes through the same
+//! steps as a known one, so that neither the answers nor their time show which users exist.
 
 use std::sync::Arc;
 
@@ -154,8 +154,8 @@ impl ScramServer {
         Ok((identity, None))
     }
 
-    /// Gives `credential` the keys of a valid token. Unknown ids skip the hashing: ids cannot be guessed, so
-    /// the time reveals nothing, and a stranger cannot cause the work.
+    /// Gives `credential` the keys of a valid token. Unknown ids skip the hashing: ids cannot be
+    /// guessed, so the time reveals nothing, and a stranger cannot cause the work.
     fn find_token(
         &self,
         id: &str,

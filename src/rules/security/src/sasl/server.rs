@@ -19,8 +19,8 @@ use super::{Credentials, KeySource, Mechanism, ScramMechanism, SettingsError, To
 pub struct ServerParts {
     /// Without it, delegation tokens are refused.
     pub token_key: Option<TokenKey>,
-    /// The salts of unknown users are derived from it. It should be the same on all nodes and after a
-    /// restart, and unknown to peers that have not logged in.
+    /// The salts of unknown users are derived from it. It should be the same on all nodes and after
+    /// a restart, and unknown to peers that have not logged in.
     pub salt_seed: String,
     /// The keys at the location that [`KeySetSettings`](super::KeySetSettings) names.
     pub keys: Option<Arc<dyn KeySource>>,
@@ -149,15 +149,16 @@ impl ServerExchange {
         self.mechanism
     }
 
-    /// Call it before [`step`](Self::step). If `message` has a token that was signed with an unknown key, it
-    /// waits for [`KeySource::refresh`]. It may be cancelled.
+    /// Call it before [`step`](Self::step). If `message` has a token that was signed with an
+    /// unknown key, it waits for [`KeySource::refresh`]. It may be cancelled.
     pub async fn prepare(&self, message: &[u8]) {
         if let State::Bearer(server) = &self.state {
             server.prepare(message).await;
         }
     }
 
-    /// Takes the client's next message. The first message with a delegation token takes milliseconds of CPU.
+    /// Takes the client's next message. The first message with a delegation token takes
+    /// milliseconds of CPU.
     pub fn step(
         &mut self,
         message: &[u8],

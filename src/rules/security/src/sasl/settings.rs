@@ -261,7 +261,8 @@ fn is_kafkas(module: &Module) -> bool {
         .any(|mechanism| mechanism.login_module() == kafka_class(&module.class))
 }
 
-/// The simple name of a class of Kafka, also if it was moved by shading; any other name stays as it is.
+/// The simple name of a class of Kafka, also if it was moved by shading; any other name stays as it
+/// is.
 fn kafka_class(class: &str) -> &str {
     match class.rsplit_once('.') {
         Some((package, name)) if package.contains("kafka.common.security") => name,

@@ -1,5 +1,5 @@
-//! Delegation tokens (KIP-48) as Kafka stores them. The secret of a token is not stored: every node computes
-//! it from the token's id and `delegation.token.secret.key`.
+//! Delegation tokens (KIP-48) as Kafka stores them. The secret of a token is not stored: every node
+//! computes it from the token's id and `delegation.token.secret.key`.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! Kafka's unsecured tokens (`"alg": "none"`), which any client can make for any name. For development only.
+//! Kafka's unsecured tokens (`"alg": "none"`), which any client can make for any name. For
+//! development only.
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;

@@ -5,8 +5,8 @@ use milena_types::{ErrorCode, ProducerId};
 use super::Context;
 use crate::transaction::{CLIENT_WITH_EPOCH_BUMP, Transaction};
 
-/// Aborts the open transaction and fences its producer. Fails if a new producer id is needed and there is
-/// none.
+/// Aborts the open transaction and fences its producer. Fails if a new producer id is needed and
+/// there is none.
 pub(crate) fn abort(state: &Transaction, context: &mut Context) -> Result<Transaction, ErrorCode> {
     if context.transaction_version < CLIENT_WITH_EPOCH_BUMP {
         return Ok(state.fenced(context.now));

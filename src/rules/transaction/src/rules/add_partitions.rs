@@ -7,8 +7,9 @@ use crate::partitions::Partitions;
 use crate::status::Status;
 use crate::transaction::Transaction;
 
-/// The most bytes of the partitions of a transaction. Kafka refuses records above `max.message.bytes`, which
-/// is 1,048,588 by default; the rest is for the transactional id and the other fields.
+/// The most bytes of the partitions of a transaction. Kafka refuses records above
+/// `max.message.bytes`, which is 1,048,588 by default; the rest is for the transactional id and the
+/// other fields.
 const PARTITIONS_BYTES_MAX: usize = 1_000_000;
 
 /// Adds partitions to the producer's transaction, and begins one if none is open.

@@ -6,7 +6,8 @@ use super::{Context, Decision, Producer, state_of};
 use crate::status::Status;
 use crate::transaction::{CLIENT_WITH_EPOCH_BUMP, Transaction};
 
-/// Ends the producer's transaction. Under version 2, the answer is the id and epoch of its next transaction.
+/// Ends the producer's transaction. Under version 2, the answer is the id and epoch of its next
+/// transaction.
 pub(crate) fn end(
     existing: Option<&Transaction>,
     producer: Producer,
@@ -24,8 +25,8 @@ pub(crate) fn end(
 
 type Ended = Result<Decision<Option<Producer>>, ErrorCode>;
 
-/// Version 1. A request that is sent again cannot be told from the end of the next transaction, so it gets
-/// the same answer as long as the outcome is the same.
+/// Version 1. A request that is sent again cannot be told from the end of the next transaction, so
+/// it gets the same answer as long as the outcome is the same.
 fn end_keeping_epoch(
     existing: Option<&Transaction>,
     producer: Producer,
@@ -46,7 +47,8 @@ fn end_keeping_epoch(
     }
 }
 
-/// Version 2 (KIP-890). Each end raises the epoch, so a late request cannot end a later transaction.
+/// Version 2 (KIP-890). Each end raises the epoch, so a late request cannot end a later
+/// transaction.
 fn end_raising_epoch(
     state: &Transaction,
     producer: Producer,
@@ -89,8 +91,8 @@ fn end_raising_epoch(
     Ok(Decision::change(ended, Some(producer)))
 }
 
-/// Whether the request has the epoch of the last transaction, which has ended: the producer did not get the
-/// reply.
+/// Whether the request has the epoch of the last transaction, which has ended: the producer did not
+/// get the reply.
 fn is_retry(state: &Transaction, (id, epoch): Producer) -> bool {
     let is_last_epoch =
         id == state.producer_id && epoch.0.checked_add(1) == Some(state.producer_epoch.0);

@@ -35,8 +35,8 @@ fn first_use(timeout_ms: i32, context: &mut Context) -> Result<Decision<Producer
     Ok(Decision::change(state, producer))
 }
 
-/// Checks that the producer has the current id. It may have the previous one if its epochs were exhausted,
-/// because it did not get the reply with the new id.
+/// Checks that the producer has the current id. It may have the previous one if its epochs were
+/// exhausted, because it did not get the reply with the new id.
 fn check_id(state: &Transaction, expected: Option<Producer>) -> Result<(), ErrorCode> {
     let is_current = |(id, epoch): Producer| {
         id == state.producer_id || (id == state.previous_producer_id && is_exhausted(epoch))
@@ -54,7 +54,8 @@ fn take_over(
     expected: Option<Producer>,
     context: &mut Context,
 ) -> Result<Decision<Producer>, ErrorCode> {
-    // Kafka compares only the id here, so that a fenced producer could abort the transaction of its successor
+    // Kafka compares only the id here, so that a fenced producer could abort the transaction of its
+    // successor
     if expected.is_some_and(|expected| expected != (state.producer_id, state.producer_epoch)) {
         sometimes!("a fenced producer could not take over a transaction");
         return Err(ErrorCode::ProducerFenced);

@@ -1,5 +1,5 @@
-//! The rules of Kafka's requests. Each takes the state of a transactional id and returns a [`Decision`]; none
-//! changes anything.
+//! The rules of Kafka's requests. Each takes the state of a transactional id and returns a
+//! [`Decision`]; none changes anything.
 
 mod abort;
 mod add_partitions;
@@ -59,7 +59,8 @@ pub(crate) struct Context<'a> {
     pub producer_ids: &'a mut ProducerIds,
 }
 
-/// The state, if `producer` is the current one. No client has the epoch that fenced the last producer.
+/// The state, if `producer` is the current one. No client has the epoch that fenced the last
+/// producer.
 fn state_of(existing: Option<&Transaction>, producer: Producer) -> Result<&Transaction, ErrorCode> {
     let state = existing.ok_or(ErrorCode::InvalidProducerIdMapping)?;
     if state.producer_id != producer.0 {

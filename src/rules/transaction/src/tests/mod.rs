@@ -1,5 +1,5 @@
-//! A small world for the core: a log, a clock, and markers that are written when a test says so. Its requests
-//! return readable text.
+//! A small world for the core: a log, a clock, and markers that are written when a test says so.
+//! Its requests return readable text.
 
 mod compatibility;
 mod ends;
@@ -263,8 +263,8 @@ impl World {
         })
     }
 
-    /// AddPartitionsToTxn with partitions of topic `t`: version 3 for clients of version 1, version 5 for the
-    /// others.
+    /// AddPartitionsToTxn with partitions of topic `t`: version 3 for clients of version 1, version
+    /// 5 for the others.
     pub(super) fn add(
         &mut self,
         version: i16,

@@ -1,5 +1,5 @@
-//! Random histories: producers of both versions, some of them fenced, requests and reports that arrive again
-//! or late, timeouts, and new coordinators at any time.
+//! Random histories: producers of both versions, some of them fenced, requests and reports that
+//! arrive again or late, timeouts, and new coordinators at any time.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,8 +59,8 @@ enum Step {
     },
     /// An earlier request arrives again.
     Repeat(prop::sample::Index),
-    /// Markers are written to some partitions (a bit for each), and reported. They may be of any decision so
-    /// far.
+    /// Markers are written to some partitions (a bit for each), and reported. They may be of any
+    /// decision so far.
     Markers {
         which: prop::sample::Index,
         partitions: u8,

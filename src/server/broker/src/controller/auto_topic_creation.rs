@@ -1,6 +1,6 @@
-//! Creates topics that a client needs and that do not exist: those that it asks about (`auto.create.topics.enable`), those
-//! of coordinators, and the internal topics of streams groups. They are created in the background,
-//! so that a request never waits long for a controller.
+//! Creates topics that a client needs and that do not exist: those that it asks about
+//! (`auto.create.topics.enable`), those of coordinators, and the internal topics of streams groups.
+//! They are created in the background, so that a request never waits long for a controller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,11 +22,11 @@ use crate::controller::client::{Changed, ControllerClient};
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The most topics that one metadata request creates. Clients ask again for the others.
 const TOPICS_MAX: usize = 100;
-/// The most topics that are being created at the same time. Without a limit they would pile up while no controller
-/// answers.
+/// The most topics that are being created at the same time. Without a limit they would pile up
+/// while no controller answers.
 const PENDING_MAX: usize = 1_000;
-/// The controller is not asked again for a topic that it refused before this time has passed. Clients ask for their
-/// coordinator several times a second.
+/// The controller is not asked again for a topic that it refused before this time has passed.
+/// Clients ask for their coordinator several times a second.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 /// The same refusal of a topic is logged again after this time.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -96,14 +96,15 @@ impl AutoTopicCreation {
         }
     }
 
-    /// Begins to create `names` for a client, or for this broker itself, and does not wait for the result.
+    /// Begins to create `names` for a client, or for this broker itself, and does not wait for the
+    /// result.
     pub(crate) async fn begin(&self, requester: Option<Requester>, names: &BTreeSet<TopicName>) {
         self.begin_with(requester, names, |name| self.topic(name))
             .await;
     }
 
-    /// Begins to create `topics` with their own settings. Returns why the controller refused one of them a short time
-    /// ago.
+    /// Begins to create `topics` with their own settings. Returns why the controller refused one of
+    /// them a short time ago.
     pub(crate) async fn begin_as_given(
         &self,
         requester: Requester,
@@ -153,8 +154,8 @@ impl AutoTopicCreation {
         });
     }
 
-    /// Waits until none of `names` is being created any more, or until the time to wait for them is over. A client that
-    /// asks again while no controller answers does not wait again.
+    /// Waits until none of `names` is being created any more, or until the time to wait for them is
+    /// over. A client that asks again while no controller answers does not wait again.
     pub(crate) async fn until_ended(&self, names: &BTreeSet<TopicName>) {
         let last = || {
             self.topics.with_now(|topics| {
@@ -247,7 +248,8 @@ impl AutoTopicCreation {
         }
     }
 
-    /// Returns once this broker shows the topics. Failures are only logged: clients see that the topic is missing.
+    /// Returns once this broker shows the topics. Failures are only logged: clients see that the
+    /// topic is missing.
     async fn create(
         &self,
         requester: Option<Requester>,

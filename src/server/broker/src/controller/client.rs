@@ -1,6 +1,7 @@
-//! Sends this broker's requests to the active controller. A request that changes metadata is answered once this broker
-//! shows the change, so that a client that asks again on the same connection sees its own change. Apache Kafka does not
-//! promise that, so no request waits longer than its timeout for it.
+//! Sends this broker's requests to the active controller. A request that changes metadata is
+//! answered once this broker shows the change, so that a client that asks again on the same
+//! connection sees its own change. Apache Kafka does not promise that, so no request waits longer
+//! than its timeout for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,8 @@ use milena_runtime::{BoxFuture, Runtime};
 use crate::controller::port::{ControllerPort, NoController};
 use crate::metadata_view::MetadataView;
 
-/// The longest wait until this broker shows a committed change, and the wait for requests without a timeout.
+/// The longest wait until this broker shows a committed change, and the wait for requests without a
+/// timeout.
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
 /// The connection to the active controller. Clones share it.
@@ -44,8 +46,8 @@ impl ControllerClient {
         }
     }
 
-    /// Sends what the client of `from` has asked for, and waits up to `timeout` until this broker shows the change. The
-    /// controller authorizes it.
+    /// Sends what the client of `from` has asked for, and waits up to `timeout` until this broker
+    /// shows the change. The controller authorizes it.
     pub(crate) async fn change_for(
         &self,
         from: &milena_rpc::Request,
@@ -55,7 +57,8 @@ impl ControllerClient {
         self.change(Some(requester(from)), request, timeout).await
     }
 
-    /// As [`ControllerClient::change_for`]. Without a `requester`, the request is this broker's own.
+    /// As [`ControllerClient::change_for`]. Without a `requester`, the request is this broker's
+    /// own.
     pub(crate) async fn change(
         &self,
         requester: Option<Requester>,

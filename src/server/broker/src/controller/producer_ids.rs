@@ -1,5 +1,5 @@
-//! Hands out producer ids from blocks that the controller allocates (KIP-730). Each id is given once: the rest of a
-//! block is lost when the process ends.
+//! Hands out producer ids from blocks that the controller allocates (KIP-730). Each id is given
+//! once: the rest of a block is lost when the process ends.
 
 use std::ops::Range;
 
@@ -30,8 +30,8 @@ impl ProducerIds {
         }
     }
 
-    /// An id that no producer had before. Fails with `COORDINATOR_LOAD_IN_PROGRESS`, which clients retry, while the
-    /// controller allocates none.
+    /// An id that no producer had before. Fails with `COORDINATOR_LOAD_IN_PROGRESS`, which clients
+    /// retry, while the controller allocates none.
     pub(crate) async fn next(&self) -> Result<ProducerId, ErrorCode> {
         let mut left = self.left.lock().await;
 

@@ -55,8 +55,9 @@ impl BrokerConnections {
         }
     }
 
-    /// Sends `request` to `node`. Stops waiting when that broker is fenced or restarts: a machine that has lost its power
-    /// never answers, and its partitions have new leaders long before the request times out.
+    /// Sends `request` to `node`. Stops waiting when that broker is fenced or restarts: a machine
+    /// that has lost its power never answers, and its partitions have new leaders long before the
+    /// request times out.
     pub(crate) async fn call<R: Request>(
         &self,
         node: NodeId,

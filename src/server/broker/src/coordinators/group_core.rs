@@ -48,7 +48,8 @@ pub(crate) struct GroupCore {
 }
 
 impl GroupCore {
-    /// Runs one decision. The snapshot is released afterwards, since it keeps deleted partitions open.
+    /// Runs one decision. The snapshot is released afterwards, since it keeps deleted partitions
+    /// open.
     pub(crate) fn with_cluster(
         &mut self,
         decide: impl FnOnce(&mut Groups) -> GroupsOutcome,

@@ -1,4 +1,5 @@
-//! The core of group coordinators, and the format of its records: that of Kafka's `__consumer_offsets`.
+//! The core of group coordinators, and the format of its records: that of Kafka's
+//! `__consumer_offsets`.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! The markers that the transaction coordinators on this broker still have to write. Pure.
 //!
-//! Each marker is sent to a partition again until it is committed there. A partition that fails is sent on a lane of its
-//! own, so that it does not hold up the markers of other partitions.
+//! Each marker is sent to a partition again until it is committed there. A partition that fails is
+//! sent on a lane of its own, so that it does not hold up the markers of other partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -159,7 +159,8 @@ impl MarkerQueue {
                 continue;
             }
 
-            // a request has one marker for each producer, and that of an earlier coordinator may have another result
+            // a request has one marker for each producer, and that of an earlier coordinator may
+            // have another result
             items.retain(|item| {
                 let is_wanted = self
                     .jobs
@@ -182,7 +183,8 @@ impl MarkerQueue {
         (work, self.answered(answered, now))
     }
 
-    /// Takes the answers for some items: whether the partition has the marker. The others are due again later.
+    /// Takes the answers for some items: whether the partition has the marker. The others are due
+    /// again later.
     pub(crate) fn answered(&mut self, answers: Vec<(Item, bool)>, now: Instant) -> Reports {
         let mut written: BTreeMap<u64, Vec<TopicPartition>> = BTreeMap::new();
         for (Item { partition, job, .. }, is_written) in answers {

@@ -1,5 +1,5 @@
-//! Sends the markers of the transaction coordinators on this broker to the leaders of the partitions, until each marker
-//! is committed.
+//! Sends the markers of the transaction coordinators on this broker to the leaders of the
+//! partitions, until each marker is committed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -153,8 +153,8 @@ impl MarkerSender {
     }
 }
 
-/// Whether the partition needs no marker any more. An epoch that is too old means that a later transaction is open
-/// there.
+/// Whether the partition needs no marker any more. An epoch that is too old means that a later
+/// transaction is open there.
 fn is_written(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::None | ErrorCode::InvalidProducerEpoch)
 }
@@ -191,7 +191,8 @@ pub(crate) fn new_marker(marker: &WritableTxnMarker) -> NewMarker {
     }
 }
 
-/// The partitions of a marker. A name that no topic can have is left out: there is nothing to write.
+/// The partitions of a marker. A name that no topic can have is left out: there is nothing to
+/// write.
 fn partitions_of(marker: &WritableTxnMarker) -> Vec<TopicPartition> {
     let of_topic = |topic: &WritableTxnMarkerTopic| {
         let name = milena_types::TopicName::new(&topic.name).ok();

@@ -41,8 +41,8 @@ impl MarkerWriter {
         }
     }
 
-    /// Writes a marker, and waits until `deadline` that it is committed. A marker that is in the log already is not
-    /// written again.
+    /// Writes a marker, and waits until `deadline` that it is committed. A marker that is in the
+    /// log already is not written again.
     pub(crate) async fn write(
         &self,
         partition: &TopicPartition,
@@ -80,8 +80,8 @@ impl MarkerWriter {
         }
     }
 
-    /// Lets the group coordinator of `partition` end the transaction. Returns its answer, or the condition for the
-    /// acknowledgement of a marker that is in the log already.
+    /// Lets the group coordinator of `partition` end the transaction. Returns its answer, or the
+    /// condition for the acknowledgement of a marker that is in the log already.
     async fn end_offsets(
         &self,
         partition: &Partition,
@@ -116,7 +116,8 @@ impl MarkerWriter {
 
         Ok(Ok(match answer {
             Ok(_) => ErrorCode::None,
-            // Kafka's transaction coordinators do not expect the codes of a group coordinator that is not ready
+            // Kafka's transaction coordinators do not expect the codes of a group coordinator that
+            // is not ready
             Err(
                 ErrorCode::CoordinatorNotAvailable
                 | ErrorCode::CoordinatorLoadInProgress

@@ -1,5 +1,6 @@
-//! The coordinators on this broker: one for each partition of `__consumer_offsets` and `__transaction_state` that it
-//! leads. They start and stop when new metadata is applied, before it is published.
+//! The coordinators on this broker: one for each partition of `__consumer_offsets` and
+//! `__transaction_state` that it leads. They start and stop when new metadata is applied, before it
+//! is published.
 
 pub(crate) mod broker_connections;
 mod group_core;
@@ -42,7 +43,8 @@ pub(crate) type GroupAnswer = Answer<GroupRules>;
 /// The result of a request to a transaction coordinator.
 pub(crate) type TransactionAnswer = Answer<TransactionRules>;
 
-/// How long the reply of a transaction coordinator waits until the records that it depends on are committed.
+/// How long the reply of a transaction coordinator waits until the records that it depends on are
+/// committed.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The feature whose level decides how transactions end (KIP-890).
@@ -102,8 +104,9 @@ impl Coordinators {
         }
     }
 
-    /// Starts and stops coordinators as `next` says, and lets them delete the offsets of the `deleted` topics. Called
-    /// before `next` is published, so that a client that finds its coordinator reaches it.
+    /// Starts and stops coordinators as `next` says, and lets them delete the offsets of the
+    /// `deleted` topics. Called before `next` is published, so that a client that finds its
+    /// coordinator reaches it.
     pub(crate) async fn apply(&self, next: &Snapshot, deleted: &[(TopicName, TopicId)]) {
         self.set_transaction_version(next.image.feature(TRANSACTION_VERSION))
             .await;

@@ -151,8 +151,9 @@ impl<R: Rules> TopicCoordinators<R> {
         self.running.with(find).await
     }
 
-    /// Sends a request about `key` to its coordinator. When this returns, the request is sent, and dropping the future
-    /// in the result does not cancel it. Fails with `NOT_COORDINATOR` if the coordinator is not on this broker.
+    /// Sends a request about `key` to its coordinator. When this returns, the request is sent, and
+    /// dropping the future in the result does not cancel it. Fails with `NOT_COORDINATOR` if the
+    /// coordinator is not on this broker.
     pub(crate) async fn ask(
         &self,
         snapshot: &Snapshot,

@@ -27,8 +27,8 @@ pub(crate) struct TransactionRequests {
 }
 
 impl TransactionRequests {
-    /// Adds partitions to a transaction, or looks for them there. Fails with the code of a coordinator that does not
-    /// answer.
+    /// Adds partitions to a transaction, or looks for them there. Fails with the code of a
+    /// coordinator that does not answer.
     pub(crate) async fn add_partitions(
         &self,
         snapshot: &Snapshot,

@@ -1,4 +1,5 @@
-//! The core of transaction coordinators, and the format of its records: that of Kafka's `__transaction_state`.
+//! The core of transaction coordinators, and the format of its records: that of Kafka's
+//! `__transaction_state`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! State of fetches between and during requests: sessions, and the purgatory in which requests wait.
+//! State of fetches between and during requests: sessions, and the purgatory in which requests
+//! wait.
 
 pub(crate) mod purgatory;
 pub(crate) mod session_partitions;

@@ -1,8 +1,8 @@
 //! Requests that wait: produces for their high watermark, fetches for records (Kafka's purgatory).
 //!
-//! A request waits for some partitions. It checks its condition again whenever one of them changes, and when its
-//! deadline passes. One task watches all deadlines. The purgatory knows nothing about the conditions, and must never
-//! miss a change between a check and the wait.
+//! A request waits for some partitions. It checks its condition again whenever one of them changes,
+//! and when its deadline passes. One task watches all deadlines. The purgatory knows nothing about
+//! the conditions, and must never miss a change between a check and the wait.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -238,12 +238,14 @@ impl Waiting {
 }
 
 impl WaitingRequest {
-    /// As [`WaitingRequest::changed`], for a request that never expires. Dropping the future misses no change.
+    /// As [`WaitingRequest::changed`], for a request that never expires. Dropping the future misses
+    /// no change.
     pub(crate) async fn next_change(&self) {
         self.changed.notified().await;
     }
 
-    /// Waits until one of the partitions has changed since the last call, or since the request was added.
+    /// Waits until one of the partitions has changed since the last call, or since the request was
+    /// added.
     pub(crate) async fn changed(&self) -> Result<(), Expired> {
         // `notify_one` leaves a permit if nothing waits for it, so an earlier change is not missed
         self.changed.notified().await;

@@ -1,5 +1,6 @@
-//! The partitions of a fetch, in the order in which they are answered, and the last answer for each. A fetch session
-//! (KIP-227) keeps them between requests. Pure. A partition is never answered twice.
+//! The partitions of a fetch, in the order in which they are answered, and the last answer for
+//! each. A fetch session (KIP-227) keeps them between requests. Pure. A partition is never answered
+//! twice.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +26,8 @@ pub(crate) struct PartitionFetch {
     pub from: Offset,
     /// The epoch of the last record that a follower has; -1: none.
     pub last_fetched: LeaderEpoch,
-    /// The high watermark that a follower knows (KIP-1166); the largest offset if it sent none, -1 if it knows none.
+    /// The high watermark that a follower knows (KIP-1166); the largest offset if it sent none, -1
+    /// if it knows none.
     pub high_watermark: Offset,
     /// The log start of a follower; -1: unknown.
     pub log_start: Offset,
@@ -48,7 +50,8 @@ pub(crate) struct Entry {
     last_answer: Option<LastAnswer>,
 }
 
-/// The index is compared first, because a name can be as long as a request and belong to a million partitions.
+/// The index is compared first, because a name can be as long as a request and belong to a million
+/// partitions.
 type Key = (i32, Arc<NamedTopic>);
 
 /// The partitions of a fetch, each once.
@@ -147,8 +150,8 @@ impl SessionPartitions {
         self.next += 1;
     }
 
-    /// Notes the answers. Partitions that were answered with records move to the end, as in Kafka, so that a partition
-    /// that always has some does not fill every response.
+    /// Notes the answers. Partitions that were answered with records move to the end, as in Kafka,
+    /// so that a partition that always has some does not fill every response.
     pub(crate) fn answered(&mut self, answered: &[FetchableTopicResponse]) {
         for topic in answered {
             let named = Arc::new(NamedTopic {
@@ -182,7 +185,8 @@ impl SessionPartitions {
 }
 
 impl Entry {
-    /// Whether `data` must be sent: it differs from the last answer, or the client does not know that answer.
+    /// Whether `data` must be sent: it differs from the last answer, or the client does not know
+    /// that answer.
     pub(crate) fn is_news(&self, data: &PartitionData) -> bool {
         let knows = self.asked.high_watermark;
         let starts = self.asked.log_start;
@@ -196,7 +200,8 @@ impl Entry {
             || (starts >= Offset::ZERO && starts.get() < data.log_start_offset)
     }
 
-    /// Whether the log start has grown since the last answer to a follower. Then the fetch does not wait.
+    /// Whether the log start has grown since the last answer to a follower. Then the fetch does not
+    /// wait.
     pub(crate) fn starts_later(&self, data: &PartitionData) -> bool {
         self.asked.log_start >= Offset::ZERO
             && self.asked.log_start.get() < data.log_start_offset

@@ -1,7 +1,7 @@
-//! Fetch sessions (KIP-227): the partitions that clients fetched before, so that requests and responses contain only
-//! changes. There are at most `max.incremental.fetch.session.cache.slots` sessions, which are evicted by Kafka's rules.
-//! A request takes the partitions out of its session and puts them back with its response, so that no two requests use
-//! them at the same time.
+//! Fetch sessions (KIP-227): the partitions that clients fetched before, so that requests and
+//! responses contain only changes. There are at most `max.incremental.fetch.session.cache.slots`
+//! sessions, which are evicted by Kafka's rules. A request takes the partitions out of its session
+//! and puts them back with its response, so that no two requests use them at the same time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,8 +21,8 @@ const INITIAL: i32 = 0;
 const FINAL: i32 = -1;
 /// How long a session is protected from eviction after its start and its last use.
 const PROTECTED: Duration = Duration::from_secs(120);
-/// The most partitions in all sessions of consumers together. Each takes about 200 bytes and its name, and one request
-/// can name a million.
+/// The most partitions in all sessions of consumers together. Each takes about 200 bytes and its
+/// name, and one request can name a million.
 const PARTITIONS_MOST: usize = 500_000;
 
 /// What happens to the partitions of a request after its response.
@@ -64,8 +64,8 @@ struct Session {
     began: Instant,
     used: Instant,
     size: usize,
-    /// `None` while a request uses them. If that request is dropped they are lost, and the client starts a new session,
-    /// as after every failed request.
+    /// `None` while a request uses them. If that request is dropped they are lost, and the client
+    /// starts a new session, as after every failed request.
     partitions: Option<SessionPartitions>,
 }
 
@@ -86,7 +86,8 @@ impl FetchSessions {
         }
     }
 
-    /// All partitions of `request`, including those in its session. Fails if the session is not valid.
+    /// All partitions of `request`, including those in its session. Fails if the session is not
+    /// valid.
     pub(crate) async fn open(
         &self,
         request: &FetchRequest,
@@ -114,8 +115,8 @@ impl FetchSessions {
         Ok((partitions, then))
     }
 
-    /// Keeps `partitions` for the next request. Returns the session id for the response; 0 if there is no session, and
-    /// the client must name all partitions next time.
+    /// Keeps `partitions` for the next request. Returns the session id for the response; 0 if there
+    /// is no session, and the client must name all partitions next time.
     pub(crate) async fn close(
         &self,
         then: SessionUse,
@@ -176,7 +177,8 @@ fn without_session(
 }
 
 impl Sessions {
-    /// Whether session `id` belongs to another principal. Its answers would name that principal's topics.
+    /// Whether session `id` belongs to another principal. Its answers would name that principal's
+    /// topics.
     fn is_foreign(&self, id: i32, owner: Option<&Principal>) -> bool {
         self.kept
             .get(&id)
@@ -340,9 +342,9 @@ impl Sessions {
         true
     }
 
-    /// Whether there is a slot for `new`. If needed, evicts a session that was unused for long, or else the smallest
-    /// one if it is smaller than `new`: a follower evicts consumers, and every session evicts those that are not
-    /// protected any more.
+    /// Whether there is a slot for `new`. If needed, evicts a session that was unused for long, or
+    /// else the smallest one if it is smaller than `new`: a follower evicts consumers, and every
+    /// session evicts those that are not protected any more.
     fn has_slot_for(&mut self, new: &Session, now: Instant) -> bool {
         if self.kept.len() < self.slots {
             return true;
@@ -606,8 +608,8 @@ mod tests {
     }
 
     proptest! {
-        /// Runs both sides of the protocol over a network that loses messages: every response is for the current
-        /// partitions, and afterwards the client knows their current state.
+        /// Runs both sides of the protocol over a network that loses messages: every response is
+        /// for the current partitions, and afterwards the client knows their current state.
         #[test]
         fn a_client_with_a_session_learns_the_same_as_one_without(
             steps in prop::collection::vec(

@@ -38,7 +38,8 @@ pub async fn handle(broker: &Arc<Broker>, served: &[ApiKey], request: Request) -
     Reply::of(&request, &versions(broker, served, request.version).await).ready()
 }
 
-/// A client that names another cluster or node as its destination must return to its bootstrap servers (KIP-1242).
+/// A client that names another cluster or node as its destination must return to its bootstrap
+/// servers (KIP-1242).
 fn misrouted(broker: &Broker, asked: &ApiVersionsRequest) -> Option<ErrorCode> {
     let other_cluster = asked
         .cluster_id

@@ -1,5 +1,5 @@
-//! DescribeCluster (KIP-700, KIP-1073): the brokers and the cluster id. Only controllers answer requests for
-//! controllers (KIP-919).
+//! DescribeCluster (KIP-700, KIP-1073): the brokers and the cluster id. Only controllers answer
+//! requests for controllers (KIP-919).
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
-//! DescribeTopicPartitions (KIP-966): topics with the eligible leaders of their partitions, in pages. The next page
-//! starts at a topic name and a partition index, and skips topics that were deleted meanwhile.
+//! DescribeTopicPartitions (KIP-966): topics with the eligible leaders of their partitions, in
+//! pages. The next page starts at a topic name and a partition index, and skips topics that were
+//! deleted meanwhile.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

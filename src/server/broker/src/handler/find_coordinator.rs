@@ -1,6 +1,7 @@
-//! FindCoordinator: the broker that coordinates a group, a transactional id or a share partition. The first request for a
-//! group or a transactional id creates the topic of its coordinators, and waits for it. Share partitions have no
-//! coordinators yet, and get the retriable error COORDINATOR_NOT_AVAILABLE.
+//! FindCoordinator: the broker that coordinates a group, a transactional id or a share partition.
+//! The first request for a group or a transactional id creates the topic of its coordinators, and
+//! waits for it. Share partitions have no coordinators yet, and get the retriable error
+//! COORDINATOR_NOT_AVAILABLE.
 
 use std::collections::BTreeSet;
 use std::slice;
@@ -25,7 +26,8 @@ const BATCHED_SINCE: i16 = 4;
 /// The first version with coordinators of share partitions (KIP-932).
 const SHARE_SINCE: i16 = 6;
 
-/// The most keys in one request. Each takes at least two bytes in the request and a hundred in the response.
+/// The most keys in one request. Each takes at least two bytes in the request and a hundred in the
+/// response.
 const KEYS_MAX: usize = 10_000;
 
 const NOT_SERVED: &str = "No coordinator is available: Milena does not serve share groups yet.";
@@ -113,7 +115,8 @@ fn resource_of(key_type: i8) -> ResourceType {
     }
 }
 
-/// Creates the `topic` of coordinators if it does not exist, and waits for it. Returns why it was not created.
+/// Creates the `topic` of coordinators if it does not exist, and waits for it. Returns why it was
+/// not created.
 async fn create_topic(broker: &Broker, topic: &str) -> String {
     if broker.snapshot().await.image.topic(topic).is_some() {
         return String::new();

@@ -1,4 +1,5 @@
-//! Adds the current leader and its address to errors that send a client to another broker (KIP-951).
+//! Adds the current leader and its address to errors that send a client to another broker
+//! (KIP-951).
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! ListOffsets: the start and the end of a log, and the offset for a timestamp. Clients never get an offset that a new
-//! leader could take back (KIP-207).
+//! ListOffsets: the start and the end of a log, and the offset for a timestamp. Clients never get
+//! an offset that a new leader could take back (KIP-207).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -90,8 +90,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     Reply::of(&request, &response).ready()
 }
 
-/// For each topic the index of the first one with the same name. Names can be long, so they are compared once for each
-/// topic.
+/// For each topic the index of the first one with the same name. Names can be long, so they are
+/// compared once for each topic.
 fn ranks(topics: &[ListOffsetsTopic]) -> Vec<usize> {
     let mut first = BTreeMap::new();
     let named = topics.iter().enumerate();

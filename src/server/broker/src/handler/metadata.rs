@@ -1,6 +1,6 @@
-//! Metadata: brokers, topics and leaders. Requested topics that do not exist are created if that is allowed. A request
-//! for such topics only waits for a while until they can be used, so that the client does not need to ask again. Any
-//! other request is answered immediately.
+//! Metadata: brokers, topics and leaders. Requested topics that do not exist are created if that is
+//! allowed. A request for such topics only waits for a while until they can be used, so that the
+//! client does not need to ask again. Any other request is answered immediately.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The request handlers, one file for each API. They translate between requests and the other modules, and contain no
-//! rules of their own.
+//! The request handlers, one file for each API. They translate between requests and the other
+//! modules, and contain no rules of their own.
 
 pub mod admin;
 pub mod api_versions;
@@ -21,7 +21,8 @@ use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::ErrorCode;
 use milena_wire::DecodeError;
 
-/// Whether the client may have `topic` created for it. Only a denial is logged; the controller logs the creation.
+/// Whether the client may have `topic` created for it. Only a denial is logged; the controller logs
+/// the creation.
 fn check_creation(access: &Access, topic: &str) -> Result<(), ErrorCode> {
     if access.allows_cluster(Operation::Create)
         || access.allows(Operation::Create, ResourceType::Topic, topic)

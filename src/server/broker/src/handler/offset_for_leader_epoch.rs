@@ -1,5 +1,5 @@
-//! OffsetForLeaderEpoch (KIP-101, 279, 320): the end of a leader epoch in the log of the leader. Consumers send it
-//! after a failover, and so do old followers. Only the leader answers it.
+//! OffsetForLeaderEpoch (KIP-101, 279, 320): the end of a leader epoch in the log of the leader.
+//! Consumers send it after a failover, and so do old followers. Only the leader answers it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

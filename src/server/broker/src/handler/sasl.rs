@@ -1,5 +1,5 @@
-//! SaslHandshake and SaslAuthenticate outside of a login, which `milena-rpc` handles: rejected as in Kafka, so that
-//! a client with SASL settings gets a clear error from a listener without SASL.
+//! SaslHandshake and SaslAuthenticate outside of a login, which `milena-rpc` handles: rejected as
+//! in Kafka, so that a client with SASL settings gets a clear error from a listener without SASL.
 
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_types::ErrorCode;

@@ -1,6 +1,6 @@
-//! One log directory of this node: its disk, its checkpoints and its group commit. After a failed sync or append the
-//! directory is out of service until the process ends, and must never be written again (KAFKA-10778).
-//! `LogDirectories` decides what that means for the node.
+//! One log directory of this node: its disk, its checkpoints and its group commit. After a failed
+//! sync or append the directory is out of service until the process ends, and must never be written
+//! again (KAFKA-10778). `LogDirectories` decides what that means for the node.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -41,7 +41,8 @@ pub struct LogDirectory {
 }
 
 impl LogDirectory {
-    /// Opens the directory with the `directory.id` `id`: reads its high watermarks and starts its group commit.
+    /// Opens the directory with the `directory.id` `id`: reads its high watermarks and starts its
+    /// group commit.
     pub async fn open(
         runtime: &Runtime,
         id: DirectoryId,
@@ -82,21 +83,21 @@ impl LogDirectory {
         self.role
     }
 
-    /// Whether no broker used it before this process. Then everything that the metadata locates here was on another
-    /// disk.
+    /// Whether no broker used it before this process. Then everything that the metadata locates
+    /// here was on another disk.
     pub(crate) fn is_new(&self) -> bool {
         self.high_watermarks.is_new()
     }
 
-    /// Notes that the log in `dir` was created. It is in the next checkpoint, so that a later start notices if it is
-    /// missing.
+    /// Notes that the log in `dir` was created. It is in the next checkpoint, so that a later start
+    /// notices if it is missing.
     pub(crate) fn note_log(&self, dir: &str) {
         self.high_watermarks.set(dir, Offset::ZERO);
         self.changed.notify_one();
     }
 
-    /// Notes that the log in `dir` is about to be deleted. The next checkpoint does not name it, so that it is not
-    /// reported as missing.
+    /// Notes that the log in `dir` is about to be deleted. The next checkpoint does not name it, so
+    /// that it is not reported as missing.
     pub(crate) fn forget_log(&self, dir: &str) {
         self.high_watermarks.forget(dir);
         self.changed.notify_one();
@@ -123,8 +124,9 @@ impl LogDirectory {
         &self.high_watermarks
     }
 
-    /// Removes the high watermark of the log in `dir`, which is deleted or about to be. Otherwise, after a crash,
-    /// consumers of the next log of that name would see records that are not committed.
+    /// Removes the high watermark of the log in `dir`, which is deleted or about to be. Otherwise,
+    /// after a crash, consumers of the next log of that name would see records that are not
+    /// committed.
     pub(crate) async fn forget_high_watermark(&self, dir: &str) -> Result<(), LogError> {
         let forgotten = self.high_watermarks.forget_now(dir).await;
         let what = "forgetting its high watermark failed";

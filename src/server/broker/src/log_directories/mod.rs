@@ -1,5 +1,6 @@
-//! The log directories of this node: which are online, which one gets a new partition, and when the node must stop. A
-//! failed directory does not affect the others, unless it holds the metadata log: then the node stops.
+//! The log directories of this node: which are online, which one gets a new partition, and when the
+//! node must stop. A failed directory does not affect the others, unless it holds the metadata log:
+//! then the node stops.
 
 pub(crate) mod log_directory;
 
@@ -16,8 +17,8 @@ use crate::log_directories::log_directory::LogDirectory;
 /// All log directories. Clones share them.
 #[derive(Clone)]
 pub struct LogDirectories {
-    /// The directories that worked at the start, in the order of `log.dirs`. The metadata log can have a directory of
-    /// its own.
+    /// The directories that worked at the start, in the order of `log.dirs`. The metadata log can
+    /// have a directory of its own.
     all: Arc<[LogDirectory]>,
     /// The paths of the others.
     offline_at_start: Arc<[String]>,
@@ -32,8 +33,8 @@ pub struct LogDirectories {
 }
 
 impl LogDirectories {
-    /// `all` are the working directories; exactly one holds the metadata log, and at least one can hold partitions.
-    /// `offline` are the paths of the others.
+    /// `all` are the working directories; exactly one holds the metadata log, and at least one can
+    /// hold partitions. `offline` are the paths of the others.
     pub fn new(rt: &Runtime, mut all: Vec<LogDirectory>, offline: Vec<String>) -> LogDirectories {
         let metadata = all
             .iter()
@@ -94,7 +95,8 @@ impl LogDirectories {
         failed.map(LogDirectory::id).collect()
     }
 
-    /// Creates the checkpoint of high watermarks in new directories, once the controller knows which logs are gone.
+    /// Creates the checkpoint of high watermarks in new directories, once the controller knows
+    /// which logs are gone.
     pub(crate) async fn mark_used(&self) {
         for directory in self.online().filter(|directory| directory.is_new()) {
             // without it, the next start reports the missing logs once more
@@ -104,7 +106,8 @@ impl LogDirectories {
         }
     }
 
-    /// Cordons the directories at `paths`, with `*` for all, and no others: they get no new partitions (KIP-1066).
+    /// Cordons the directories at `paths`, with `*` for all, and no others: they get no new
+    /// partitions (KIP-1066).
     pub(crate) fn cordon(&self, paths: &[String]) {
         let plain = |path: &str| path.trim_end_matches('/').to_owned();
         let paths: BTreeSet<String> = paths.iter().map(|path| plain(path)).collect();
@@ -134,8 +137,8 @@ impl LogDirectories {
         !self.offline_at_start.is_empty() || !self.failed_ids().is_empty()
     }
 
-    /// Resolves a directory id from the metadata: one that says that a replica does not open leads to the directory
-    /// that holds it.
+    /// Resolves a directory id from the metadata: one that says that a replica does not open leads
+    /// to the directory that holds it.
     pub fn resolve(&self, reported: DirectoryId) -> DirectoryId {
         let is_of_it = |one: &&LogDirectory| one.id() == directory::withheld(reported);
         self.all
@@ -144,9 +147,9 @@ impl LogDirectories {
             .map_or(reported, LogDirectory::id)
     }
 
-    /// Chooses the directory of a new log, and counts the log: the one that it is `assigned` to, otherwise the first of
-    /// those with the fewest logs, as in Kafka. Cordoned directories are used only if no other works. `None` if none
-    /// works.
+    /// Chooses the directory of a new log, and counts the log: the one that it is `assigned` to,
+    /// otherwise the first of those with the fewest logs, as in Kafka. Cordoned directories are
+    /// used only if no other works. `None` if none works.
     pub fn place(&self, assigned: Option<DirectoryId>) -> Option<LogDirectory> {
         let cordoned = self.cordoned.with_now(|cordoned| cordoned.clone());
         self.logs.with_now(|logs| {
@@ -208,7 +211,8 @@ impl LogDirectories {
         }
     }
 
-    /// Whether the node must stop: the directory of the metadata log failed, or all directories for partitions did.
+    /// Whether the node must stop: the directory of the metadata log failed, or all directories for
+    /// partitions did.
     pub fn has_failed(&self) -> bool {
         let metadata = self
             .all

@@ -1,5 +1,6 @@
-//! Writes the recovery points and high watermarks of each log directory at regular intervals, so that the next start
-//! does not need to read what is known to be synced. Acknowledgements never wait for it.
+//! Writes the recovery points and high watermarks of each log directory at regular intervals, so
+//! that the next start does not need to read what is known to be synced. Acknowledgements never
+//! wait for it.
 
 use std::time::Duration;
 

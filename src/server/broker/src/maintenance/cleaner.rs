@@ -1,6 +1,6 @@
-//! Compacts the partitions of compacted topics, one at a time and the dirtiest first (Kafka's LogCleaner). An append
-//! waits only while a segment is replaced. The cleaner must never clean at or above the high watermark, and tries a
-//! damaged partition only once in a process.
+//! Compacts the partitions of compacted topics, one at a time and the dirtiest first (Kafka's
+//! LogCleaner). An append waits only while a segment is replaced. The cleaner must never clean at
+//! or above the high watermark, and tries a damaged partition only once in a process.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -233,7 +233,8 @@ impl Cleaner {
     }
 }
 
-/// Whether the cleaner may write to `directory`. On a full disk, the space of the reserve is needed for other files.
+/// Whether the cleaner may write to `directory`. On a full disk, the space of the reserve is needed
+/// for other files.
 fn may_be_written(directory: &LogDirectory) -> bool {
     !directory.has_failed() && !directory.points().reserve().is_released()
 }
@@ -260,8 +261,9 @@ impl Partition {
         })
     }
 
-    /// Markers and tombstones are removed only if `is_in_sync`. A replica that has the records of a transaction and never
-    /// gets its marker would keep it open for ever, or give it the result of the producer's next one.
+    /// Markers and tombstones are removed only if `is_in_sync`. A replica that has the records of a
+    /// transaction and never gets its marker would keep it open for ever, or give it the result of
+    /// the producer's next one.
     async fn begin_cleaning(
         &self,
         candidate: &Candidate,
@@ -278,7 +280,8 @@ impl Partition {
         let mut now = self.runtime.clock.wall();
         let mut rules = candidate.rules;
         if !is_in_sync {
-            // seen from time 0, no delete horizon has passed; new ones are the same as seen from now
+            // seen from time 0, no delete horizon has passed; new ones are the same as seen from
+            // now
             rules.delete_retention_ms = rules.delete_retention_ms.saturating_add(now.get());
             now = Timestamp(0);
         }
@@ -304,10 +307,12 @@ impl Partition {
         Ok(())
     }
 
-    /// Writes the end of the clean part to the checkpoint. If that fails, the log is only cleaned once more.
+    /// Writes the end of the clean part to the checkpoint. If that fails, the log is only cleaned
+    /// once more.
     async fn note_cleaned(&self, end: Offset, cuts: u64) -> Result<(), CleanError> {
         {
-            // while the writer is locked the log cannot be deleted: a later log of this name must not get this offset
+            // while the writer is locked the log cannot be deleted: a later log of this name must
+            // not get this offset
             let writer = self.writer.lock().await;
             let log = writer
                 .as_ref()

@@ -1,5 +1,6 @@
-//! Which partition is cleaned next, and what happens after a failure. Pure. A partition that fails must not keep the
-//! others from being cleaned, and a temporary error must not exclude a partition until the next start.
+//! Which partition is cleaned next, and what happens after a failure. Pure. A partition that fails
+//! must not keep the others from being cleaned, and a temporary error must not exclude a partition
+//! until the next start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,8 +22,8 @@ pub(crate) enum AfterFailure {
     FailDirectory,
 }
 
-/// A failed write takes the log directory out of service, as for an append (KAFKA-10778). A failed read does not, as
-/// for a fetch.
+/// A failed write takes the log directory out of service, as for an append (KAFKA-10778). A failed
+/// read does not, as for a fetch.
 pub(crate) fn after_failure(error: &CleanError) -> AfterFailure {
     match error {
         CleanError::Stopped(_) | CleanError::NoSpace | CleanError::Read(_) => {
@@ -71,8 +72,8 @@ impl CleaningSchedule {
         self.delayed.remove(&id);
     }
 
-    /// Delays a partition that failed at `now` with the error `reason`. Returns whether the last error was a different
-    /// one.
+    /// Delays a partition that failed at `now` with the error `reason`. Returns whether the last
+    /// error was a different one.
     pub(crate) fn retry_later(
         &mut self,
         id: TopicIdPartition,

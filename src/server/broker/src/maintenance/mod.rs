@@ -1,4 +1,5 @@
-//! Background work on the logs of this node: compaction, retention, scrubbing, checkpoints and the expiry of producers.
+//! Background work on the logs of this node: compaction, retention, scrubbing, checkpoints and the
+//! expiry of producers.
 
 pub(crate) mod checkpoints;
 pub(crate) mod cleaner;

@@ -1,5 +1,5 @@
-//! Removes the state of idempotent producers that were inactive for `producer.id.expiration.ms`, so that it stays
-//! small.
+//! Removes the state of idempotent producers that were inactive for `producer.id.expiration.ms`, so
+//! that it stays small.
 
 use std::time::Duration;
 

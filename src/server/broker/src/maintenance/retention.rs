@@ -1,4 +1,5 @@
-//! Tasks that free disk space: they apply retention, delete files that are due, and refill the reserve for full disks.
+//! Tasks that free disk space: they apply retention, delete files that are due, and refill the
+//! reserve for full disks.
 
 use std::time::Duration;
 
@@ -46,7 +47,8 @@ pub(crate) fn start_retention(
     });
 }
 
-/// Refills the reserve of each log directory once its disk has free space again. Then topics can be written.
+/// Refills the reserve of each log directory once its disk has free space again. Then topics can be
+/// written.
 pub(crate) fn start_reserves(runtime: &Runtime, directories: &LogDirectories) {
     for directory in directories.all() {
         let own = runtime.clone();

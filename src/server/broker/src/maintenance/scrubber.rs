@@ -1,5 +1,6 @@
-//! Reads all segments again and again at a limited rate, to find corrupted records while other replicas still have
-//! them. It writes no files, and locks a partition's writer only to note its findings.
+//! Reads all segments again and again at a limited rate, to find corrupted records while other
+//! replicas still have them. It writes no files, and locks a partition's writer only to note its
+//! findings.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -43,9 +43,10 @@ pub struct Appended {
 }
 
 impl Partition {
-    /// Appends `batches`, which are valid and come from one request. Returns once they are in the log or rejected;
-    /// [`Partition::acknowledgement`] tells when the producer gets its reply. The first batch of a transaction needs a
-    /// `verification` that the transaction coordinator has confirmed.
+    /// Appends `batches`, which are valid and come from one request. Returns once they are in the
+    /// log or rejected; [`Partition::acknowledgement`] tells when the producer gets its reply. The
+    /// first batch of a transaction needs a `verification` that the transaction coordinator has
+    /// confirmed.
     pub(crate) async fn append(
         self: &Arc<Partition>,
         batches: Vec<Batch>,
@@ -61,8 +62,9 @@ impl Partition {
         .await
     }
 
-    /// Appends the records of a coordinator, but only in `leader_epoch`. As in Kafka, the in-sync replicas may be fewer
-    /// than `min.insync.replicas`: the records are committed when there are enough again.
+    /// Appends the records of a coordinator, but only in `leader_epoch`. As in Kafka, the in-sync
+    /// replicas may be fewer than `min.insync.replicas`: the records are committed when there are
+    /// enough again.
     pub(crate) async fn append_in_epoch(
         self: &Arc<Partition>,
         batches: Vec<Batch>,

@@ -9,9 +9,9 @@ use milena_types::{LeaderEpoch, Offset};
 /// The most offsets in one chunk: index entries store offsets relative to the segment in 32 bits.
 const OFFSETS_MAX: i64 = i32::MAX as i64;
 
-/// Splits `records` into chunks of whole batches, each at most `limit` bytes long unless a single batch is longer. An
-/// incomplete last batch is left out. So is everything from the first batch on whose leader epoch is later than
-/// `epoch`, because no later leader was asked (KAFKA-18723).
+/// Splits `records` into chunks of whole batches, each at most `limit` bytes long unless a single
+/// batch is longer. An incomplete last batch is left out. So is everything from the first batch on
+/// whose leader epoch is later than `epoch`, because no later leader was asked (KAFKA-18723).
 pub(crate) fn chunks(
     records: Bytes,
     limit: usize,

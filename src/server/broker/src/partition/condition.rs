@@ -1,12 +1,12 @@
-//! The condition of a replica: how much of what is committed it has, and whether damage in its log is being repaired.
-//! Pure.
+//! The condition of a replica: how much of what is committed it has, and whether damage in its log
+//! is being repaired. Pure.
 
 /// How much of what its leader has committed a replica has, as far as this node knows.
 ///
-/// A new replica is `Behind`. One whose log the metadata counts on, but which was gone at the start, begins as
-/// `LogLost`. Every append from the leader that reaches the leader's high watermark leads to `CaughtUp`, one that does
-/// not leads from `CaughtUp` to `Behind`. A truncation in a damaged part of the log leads to `RecordsLost`, but not
-/// from `LogLost`.
+/// A new replica is `Behind`. One whose log the metadata counts on, but which was gone at the
+/// start, begins as `LogLost`. Every append from the leader that reaches the leader's high
+/// watermark leads to `CaughtUp`, one that does not leads from `CaughtUp` to `Behind`. A truncation
+/// in a damaged part of the log leads to `RecordsLost`, but not from `LogLost`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Completeness {
     /// It had everything when it was fetched for last.
@@ -15,8 +15,8 @@ pub(crate) enum Completeness {
     Behind,
     /// Committed records were truncated together with damaged ones, and were not fetched again yet.
     RecordsLost,
-    /// The metadata counts on a log that was gone when this node started, and its replacement does not have everything
-    /// yet.
+    /// The metadata counts on a log that was gone when this node started, and its replacement does
+    /// not have everything yet.
     LogLost,
 }
 
@@ -50,16 +50,18 @@ impl Completeness {
 
 /// What this node does about damage in a replica's log.
 ///
-/// A leader goes from `Nothing` to `BlocksFollowers` when a follower asks for damaged records, and back when another
-/// broker leads. A replica that no broker counts on goes to `BeingReplaced`, and stays there until its log is deleted.
+/// A leader goes from `Nothing` to `BlocksFollowers` when a follower asks for damaged records, and
+/// back when another broker leads. A replica that no broker counts on goes to `BeingReplaced`, and
+/// stays there until its log is deleted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Repair {
     /// There is no damage, or it does not matter to other replicas.
     Nothing,
-    /// This replica leads, and a follower cannot continue because the records that it needs are damaged here.
+    /// This replica leads, and a follower cannot continue because the records that it needs are
+    /// damaged here.
     BlocksFollowers,
-    /// The log is being deleted, so that a new one can be filled from the leader. Nothing is reported about it any
-    /// more.
+    /// The log is being deleted, so that a new one can be filled from the leader. Nothing is
+    /// reported about it any more.
     BeingReplaced,
 }
 

@@ -1,5 +1,6 @@
-//! Deletes old records of a partition: retention and DeleteRecords. It must never delete at or above the high watermark
-//! (L17): the bound is read while the writer is locked, so it can only have grown since.
+//! Deletes old records of a partition: retention and DeleteRecords. It must never delete at or
+//! above the high watermark (L17): the bound is read while the writer is locked, so it can only
+//! have grown since.
 
 use std::sync::Arc;
 
@@ -13,8 +14,8 @@ use crate::partition::Partition;
 const TO_HIGH_WATERMARK: i64 = -1;
 
 impl Partition {
-    /// DeleteRecords: raises the log start to `to`, or to the high watermark for -1, and returns that offset. The new
-    /// start is durable on this broker when this returns.
+    /// DeleteRecords: raises the log start to `to`, or to the high watermark for -1, and returns
+    /// that offset. The new start is durable on this broker when this returns.
     pub(crate) async fn delete_records(
         self: &Arc<Partition>,
         to: Offset,

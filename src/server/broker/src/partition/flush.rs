@@ -1,9 +1,10 @@
-//! When the appended records of a partition are submitted to the group commit: immediately if acknowledgements are
-//! durable, otherwise after `flush.messages` records, after `flush.ms`, or when a segment is rolled, as in Kafka. A
-//! partition never fills the queue of the group commit: above a limit, records wait in the log until a sync completes.
+//! When the appended records of a partition are submitted to the group commit: immediately if
+//! acknowledgements are durable, otherwise after `flush.messages` records, after `flush.ms`, or
+//! when a segment is rolled, as in Kafka. A partition never fills the queue of the group commit:
+//! above a limit, records wait in the log until a sync completes.
 //!
-//! Kafka looks for logs that are due every `log.flush.scheduler.interval.ms`, which by default is never. Here a
-//! partition sets a timer for its oldest unsynced record.
+//! Kafka looks for logs that are due every `log.flush.scheduler.interval.ms`, which by default is
+//! never. Here a partition sets a timer for its oldest unsynced record.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +23,8 @@ const SUBMISSIONS_MAX: u32 = 64;
 /// How many records may be unsynced, and for how long.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FlushLimits {
-    /// `flush.messages`: the number of unsynced records that causes a sync. With 1 every record is synced before it is
-    /// acknowledged.
+    /// `flush.messages`: the number of unsynced records that causes a sync. With 1 every record is
+    /// synced before it is acknowledged.
     pub messages: i64,
     /// `flush.ms`: the longest time that a record is unsynced.
     pub ms: i64,
@@ -218,8 +219,8 @@ impl Partition {
         }
     }
 
-    /// Syncs and closes the log: every later append is rejected. Fails if something could not be synced; then the log
-    /// is not marked as synced.
+    /// Syncs and closes the log: every later append is rejected. Fails if something could not be
+    /// synced; then the log is not marked as synced.
     pub(crate) async fn close(self: &Arc<Partition>) -> Result<(), String> {
         let mut writer = self.writer.lock().await;
         let Some(mut log) = writer.take() else {
@@ -248,8 +249,8 @@ impl Partition {
             .map_err(|error| format!("{}: {error}", self.name))
     }
 
-    /// Deletes the log without syncing it: every later append is rejected, and the name of its directory is free when
-    /// this returns.
+    /// Deletes the log without syncing it: every later append is rejected, and the name of its
+    /// directory is free when this returns.
     pub(crate) async fn delete(self: &Arc<Partition>) -> Result<(), String> {
         self.stop_leading().await;
         let mut writer = self.writer.lock().await;

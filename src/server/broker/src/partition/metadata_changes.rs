@@ -1,6 +1,6 @@
-//! Passes changes of the metadata on to a partition: immediately if its log is not in use, otherwise in a task of its
-//! own. Metadata updates must never wait for a disk, because one disk that hangs would delay the news for all
-//! partitions.
+//! Passes changes of the metadata on to a partition: immediately if its log is not in use,
+//! otherwise in a task of its own. Metadata updates must never wait for a disk, because one disk
+//! that hangs would delay the news for all partitions.
 //!
 //! Of the changes that wait for a partition only the newest is applied.
 
@@ -14,8 +14,8 @@ use milena_runtime::{Lane, Runtime};
 use crate::partition::Partition;
 use crate::partition::settings::PartitionSettings;
 
-/// How long a metadata update waits for busy partitions, all together. Usually they have applied it by then, and behave
-/// as the published metadata says.
+/// How long a metadata update waits for busy partitions, all together. Usually they have applied it
+/// by then, and behave as the published metadata says.
 const BUSY_WAIT: Duration = Duration::from_millis(200);
 
 /// A change for one partition.

@@ -1,4 +1,5 @@
-//! One partition on this node: its log and its replica core. The core decides; this module applies its decisions.
+//! One partition on this node: its log and its replica core. The core decides; this module applies
+//! its decisions.
 
 pub(crate) mod append;
 pub(crate) mod batch_chunks;
@@ -57,11 +58,11 @@ pub struct Partition {
     pub(crate) synced: Signal,
     /// The log directory that holds the log.
     pub(crate) place: Shared<Arc<LogDirectory>>,
-    /// Locked while another task than the writer works on the files of the log: compaction, or a copy to another
-    /// directory.
+    /// Locked while another task than the writer works on the files of the log: compaction, or a
+    /// copy to another directory.
     pub(crate) maintenance: Mutex<()>,
-    /// Whether the log was created although this node should have had one already, so that it may lack committed
-    /// records.
+    /// Whether the log was created although this node should have had one already, so that it may
+    /// lack committed records.
     pub(crate) is_recreated: bool,
     pub(crate) services: PartitionServices,
 }
@@ -89,13 +90,14 @@ pub(crate) struct State {
     pub(crate) throttled: Throttled,
     pub(crate) completeness: Completeness,
     pub(crate) repair: Repair,
-    /// The directory that this process reported last for this log. The report may still be under way.
+    /// The directory that this process reported last for this log. The report may still be under
+    /// way.
     pub(crate) reported_directory: Option<DirectoryId>,
 }
 
 impl State {
-    /// Notes that this node is about to report `directory`. Returns false if nothing must be reported, because the log
-    /// is being replaced.
+    /// Notes that this node is about to report `directory`. Returns false if nothing must be
+    /// reported, because the log is being replaced.
     pub(crate) fn report(&mut self, directory: DirectoryId) -> bool {
         let is_reported = self.repair != Repair::BeingReplaced;
         if is_reported {
@@ -133,8 +135,8 @@ pub struct Standing {
     pub high_watermark: HighWatermark,
     /// The end of its log.
     pub log_end: LogEndOffset,
-    /// For a leader: the newest partition epoch that it knows, and the replicas that it waits for before it calls a
-    /// record committed.
+    /// For a leader: the newest partition epoch that it knows, and the replicas that it waits for
+    /// before it calls a record committed.
     pub leads: Option<(PartitionEpoch, Vec<NodeId>)>,
 }
 
@@ -199,7 +201,8 @@ impl Partition {
         }
     }
 
-    /// Applies the settings, then the leader. The caller has locked the writer. Does not wait for a disk.
+    /// Applies the settings, then the leader. The caller has locked the writer. Does not wait for a
+    /// disk.
     async fn apply(self: &Arc<Partition>, log: &mut Log, change: MetadataChange) {
         self.apply_settings(log, change.settings).await;
         self.apply_leader(log, change.event).await;
@@ -209,7 +212,8 @@ impl Partition {
         // the content of a failed log is unknown, and nothing reads it any more
         let is_sound = !self.directory().has_failed() && log.fenced().is_none();
 
-        // all at once: a follower that asks a new leader must find the start of its epoch (KAFKA-7415)
+        // all at once: a follower that asks a new leader must find the start of its epoch
+        // (KAFKA-7415)
         self.state
             .with(|state| {
                 for action in self.react(state, event) {
@@ -243,8 +247,8 @@ impl Partition {
             .await;
     }
 
-    /// Records that must be synced under the new settings are submitted immediately, as there may be no further append:
-    /// a follower fetches more only once everything that it has is synced.
+    /// Records that must be synced under the new settings are submitted immediately, as there may
+    /// be no further append: a follower fetches more only once everything that it has is synced.
     async fn apply_settings(self: &Arc<Partition>, log: &mut Log, settings: PartitionSettings) {
         self.state
             .with(|state| {
@@ -262,8 +266,8 @@ impl Partition {
         }
     }
 
-    /// Removes the leader, because the partition is about to be deleted here. Waiting requests fail with
-    /// `NOT_LEADER_OR_FOLLOWER`.
+    /// Removes the leader, because the partition is about to be deleted here. Waiting requests fail
+    /// with `NOT_LEADER_OR_FOLLOWER`.
     pub(crate) async fn stop_leading(&self) {
         let leader_epoch = self.state.with(|state| state.replica.leader_epoch()).await;
         self.change_leader(Event::Follow {
@@ -342,7 +346,8 @@ impl Partition {
         self.directory().id()
     }
 
-    /// Whether this replica leads and a follower cannot continue, because the records that it needs are damaged here.
+    /// Whether this replica leads and a follower cannot continue, because the records that it needs
+    /// are damaged here.
     pub fn keeps_followers_back(&self) -> bool {
         self.state
             .with_now(|state| state.repair == Repair::BlocksFollowers)

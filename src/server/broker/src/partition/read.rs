@@ -1,4 +1,5 @@
-//! What can be read of a partition. Consumers must never see records at or above the high watermark.
+//! What can be read of a partition. Consumers must never see records at or above the high
+//! watermark.
 
 use std::sync::Arc;
 
@@ -32,15 +33,16 @@ impl Readable {
         }
     }
 
-    /// The start of the oldest transaction that is open, or whose end is not replicated yet; without one the high
-    /// watermark.
+    /// The start of the oldest transaction that is open, or whose end is not replicated yet;
+    /// without one the high watermark.
     pub fn last_stable_offset(&self) -> LastStableOffset {
         self.view.last_stable_offset(self.high_watermark)
     }
 }
 
 impl Partition {
-    /// What a request can read that names `current` as the leader epoch (-1: none). Fails unless this broker leads.
+    /// What a request can read that names `current` as the leader epoch (-1: none). Fails unless
+    /// this broker leads.
     pub async fn readable(&self, current: LeaderEpoch) -> Result<Readable, ErrorCode> {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError);
@@ -71,7 +73,8 @@ impl Partition {
             .await
     }
 
-    /// What is committed as far as this replica knows, whether it leads or not. For work on the replica's own log.
+    /// What is committed as far as this replica knows, whether it leads or not. For work on the
+    /// replica's own log.
     pub(crate) async fn committed_here(&self) -> Result<Readable, ErrorCode> {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError);
@@ -114,7 +117,8 @@ impl Partition {
         })
     }
 
-    /// The follower from which a consumer in `rack` should read records from `from` on; `None` for this broker itself.
+    /// The follower from which a consumer in `rack` should read records from `from` on; `None` for
+    /// this broker itself.
     pub(crate) async fn nearest(
         &self,
         from: Offset,

@@ -1,5 +1,5 @@
-//! Why an append was rejected, for the producer. The error message is formatted only when it is needed, because one
-//! request can be rejected a hundred thousand times.
+//! Why an append was rejected, for the producer. The error message is formatted only when it is
+//! needed, because one request can be rejected a hundred thousand times.
 
 use milena_batch::{BatchError, RecordFault};
 use milena_types::{ErrorCode, LogStartOffset};
@@ -31,8 +31,8 @@ impl Refused {
         }
     }
 
-    /// Adds the log start of the partition that rejected the append. Kafka returns it except for some errors, and
-    /// except for batches that were rejected before they reached the log.
+    /// Adds the log start of the partition that rejected the append. Kafka returns it except for
+    /// some errors, and except for batches that were rejected before they reached the log.
     pub(crate) fn by(self, log_start: LogStartOffset) -> Refused {
         let is_format_error = matches!(&self.why, Why::Batch(error) if error.is_format_error());
         let is_kept = matches!(

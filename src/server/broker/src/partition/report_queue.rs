@@ -1,5 +1,5 @@
-//! What this node has to report to the controller about its partitions. Each partition has at most one report, the
-//! newest, and one request takes along all that are waiting.
+//! What this node has to report to the controller about its partitions. Each partition has at most
+//! one report, the newest, and one request takes along all that are waiting.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The parts of a transaction in one partition: the first batch, which needs the coordinator's confirmation, and the
-//! marker at the end.
+//! The parts of a transaction in one partition: the first batch, which needs the coordinator's
+//! confirmation, and the marker at the end.
 
 use std::sync::Arc;
 
@@ -32,8 +32,8 @@ impl TransactionalBatch {
 }
 
 impl Partition {
-    /// Begins to verify the transaction of `batch`. `None` if it is open here already, so that nothing must be
-    /// verified.
+    /// Begins to verify the transaction of `batch`. `None` if it is open here already, so that
+    /// nothing must be verified.
     pub(crate) async fn begin_verification(
         &self,
         batch: &TransactionalBatch,
@@ -85,9 +85,9 @@ impl Partition {
         Ok(())
     }
 
-    /// Begins to verify a transaction that commits offsets in this partition of `__consumer_offsets`. Also returns whether
-    /// the coordinator has confirmed it before. The log does not show whether it is open, because a marker may be
-    /// waiting for the group coordinator.
+    /// Begins to verify a transaction that commits offsets in this partition of
+    /// `__consumer_offsets`. Also returns whether the coordinator has confirmed it before. The log
+    /// does not show whether it is open, because a marker may be waiting for the group coordinator.
     pub(crate) async fn begin_offsets_verification(
         &self,
         batch: &TransactionalBatch,
@@ -123,8 +123,8 @@ impl Partition {
         })
     }
 
-    /// Decides about a marker that the group coordinator writes, and calls `send` if it must. `None` if the marker is in
-    /// the log already.
+    /// Decides about a marker that the group coordinator writes, and calls `send` if it must.
+    /// `None` if the marker is in the log already.
     pub(crate) async fn end_offsets<R>(
         &self,
         new: &NewMarker,
@@ -155,7 +155,8 @@ impl Partition {
         })))
     }
 
-    /// Writes the marker that ends a transaction, unless it is written. It counts when the result is acknowledged.
+    /// Writes the marker that ends a transaction, unless it is written. It counts when the result
+    /// is acknowledged.
     pub(crate) async fn append_marker(
         self: &Arc<Partition>,
         new: &NewMarker,
@@ -216,7 +217,8 @@ fn is_fenced(log: &Log, batch: &TransactionalBatch) -> bool {
         .is_some_and(|known| known.epoch() > batch.epoch)
 }
 
-/// WriteTxnMarkers before version 2 does not say whether a marker raises the epoch. An open transaction shows it.
+/// WriteTxnMarkers before version 2 does not say whether a marker raises the epoch. An open
+/// transaction shows it.
 fn with_epoch_rule(log: &Log, new: &NewMarker) -> NewMarker {
     let open = log
         .producers()

@@ -1,8 +1,9 @@
-//! The producers whose transaction is not open in a partition yet, while the transaction coordinator is asked whether
-//! the partition belongs to it (KIP-890). Without this, a delayed batch could open a transaction that never ends. Pure.
+//! The producers whose transaction is not open in a partition yet, while the transaction
+//! coordinator is asked whether the partition belongs to it (KIP-890). Without this, a delayed
+//! batch could open a transaction that never ends. Pure.
 //!
-//! The marker of a transaction ends the verification, so that a batch that was verified before the marker cannot be
-//! appended after it.
+//! The marker of a transaction ends the verification, so that a batch that was verified before the
+//! marker cannot be appended after it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +11,8 @@ use std::time::Duration;
 use milena_log::producers::NewMarker;
 use milena_types::{ErrorCode, Instant, LeaderEpoch, ProducerEpoch, ProducerId, Sequence};
 
-/// How long a verification is kept after the last batch of its producer. It takes a few requests, each with a timeout.
+/// How long a verification is kept after the last batch of its producer. It takes a few requests,
+/// each with a timeout.
 const KEPT: Duration = Duration::from_secs(300);
 
 /// The most verifications of a partition. Further producers must try again.
@@ -24,8 +26,8 @@ pub(crate) struct TransactionalBatch {
     pub first_sequence: Sequence,
 }
 
-/// A verification that was begun. It permits an append if the coordinator confirms the transaction, and no marker
-/// was written meanwhile.
+/// A verification that was begun. It permits an append if the coordinator confirms the transaction,
+/// and no marker was written meanwhile.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Verification {
     producer_id: ProducerId,
@@ -47,7 +49,8 @@ struct Pending {
     number: u64,
     /// The lowest sequence that the producer sent. Later batches must not be appended before it.
     lowest_sequence: Sequence,
-    /// Whether the coordinator has confirmed that the partition belongs to the transaction. Only used for offsets.
+    /// Whether the coordinator has confirmed that the partition belongs to the transaction. Only
+    /// used for offsets.
     is_confirmed: bool,
     until: Instant,
 }
@@ -160,7 +163,8 @@ impl Verifications {
         pending.is_some_and(|pending| pending.number == verification.number && pending.is_confirmed)
     }
 
-    /// Notes that the coordinator has confirmed the transaction. It stays confirmed until a marker is written.
+    /// Notes that the coordinator has confirmed the transaction. It stays confirmed until a marker
+    /// is written.
     pub(crate) fn confirm(&mut self, verification: &Verification) {
         let pending = self.pending.get_mut(&verification.producer_id);
         if let Some(pending) = pending.filter(|pending| pending.number == verification.number) {
@@ -168,8 +172,9 @@ impl Verifications {
         }
     }
 
-    /// Ends the verification of the transaction that a marker ends. If that raises the epoch, a verification in the
-    /// marker's epoch belongs to the next transaction, which a producer begins without waiting for markers.
+    /// Ends the verification of the transaction that a marker ends. If that raises the epoch, a
+    /// verification in the marker's epoch belongs to the next transaction, which a producer begins
+    /// without waiting for markers.
     pub(crate) fn end_by_marker(&mut self, new: &NewMarker) {
         let is_later = |pending: &Pending| {
             pending.epoch > new.epoch || (pending.epoch == new.epoch && new.raises_epoch)

@@ -1,6 +1,7 @@
-//! Reports the log directory of each replica to the controller where the metadata has another one or none (KIP-858).
-//! When a directory fails, the controller moves leadership only of the replicas that it knows to be there. A replica
-//! with an empty log must never become leader while others may have its records.
+//! Reports the log directory of each replica to the controller where the metadata has another one
+//! or none (KIP-858). When a directory fails, the controller moves leadership only of the replicas
+//! that it knows to be there. A replica with an empty log must never become leader while others may
+//! have its records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -109,7 +110,8 @@ impl DirectoryReports {
         (current != in_metadata || has_changed).then_some(current)
     }
 
-    /// Whether the log was gone that the metadata counts on. A replica that an operator made leader leads all the same.
+    /// Whether the log was gone that the metadata counts on. A replica that an operator made leader
+    /// leads all the same.
     fn has_lost_log(
         &self,
         partition: &Partition,
@@ -130,8 +132,8 @@ impl DirectoryReports {
         known.is_some_and(|known| known.epoch == self.registration.epoch() && known.is_active())
     }
 
-    /// Reports the logs that are gone, before the controller makes this broker a leader. Returns whether the controller
-    /// knows all.
+    /// Reports the logs that are gone, before the controller makes this broker a leader. Returns
+    /// whether the controller knows all.
     pub(crate) async fn report_lost_logs(&self) -> bool {
         let now = self.metadata.snapshot().await;
         if now.image.next_offset() == Offset::ZERO {
@@ -162,9 +164,9 @@ impl DirectoryReports {
             }
     }
 
-    /// Whether the directory of the replica `id` can be reported now. If a new disk left a replica empty that was the
-    /// last leader, Kafka elects it again, and the others truncate their logs. Here it is reported only after another
-    /// replica was elected.
+    /// Whether the directory of the replica `id` can be reported now. If a new disk left a replica
+    /// empty that was the last leader, Kafka elects it again, and the others truncate their logs.
+    /// Here it is reported only after another replica was elected.
     async fn can_report(&self, now: &Snapshot, id: TopicIdPartition) -> bool {
         let topic = now.image.topic_by_id(id.topic_id);
         let Some(registered) = topic.and_then(|topic| topic.partition(id.partition)) else {
@@ -176,8 +178,8 @@ impl DirectoryReports {
 
         let node = self.registration.node_id;
         let has_leader = match registered.leader {
-            // before the current registration this can be old, and afterwards only an operator makes this replica
-            // leader
+            // before the current registration this can be old, and afterwards only an operator
+            // makes this replica leader
             Some(leader) if leader == node => self.is_registered_in(now),
             leader => leader.is_some(),
         };
@@ -238,8 +240,8 @@ impl DirectoryReports {
                 loop {
                     let waiting = reports.queue.next().await;
 
-                    // at least as new as the snapshot that was checked; what cannot be reported yet is checked again with
-                    // the next one
+                    // at least as new as the snapshot that was checked; what cannot be reported yet
+                    // is checked again with the next one
                     let now = reports.metadata.snapshot().await;
                     let mut assigned = BTreeMap::new();
                     for id in waiting.into_keys() {
@@ -270,9 +272,10 @@ impl DirectoryReports {
             });
     }
 
-    /// Sends a request and returns the controller's error code; `None` if there was no answer. Errors of single
-    /// partitions are ignored: they mean that the metadata has changed, and the next snapshot is checked anyway. The
-    /// reports are about the logs in `now`, and are left out for logs that are being replaced since.
+    /// Sends a request and returns the controller's error code; `None` if there was no answer.
+    /// Errors of single partitions are ignored: they mean that the metadata has changed, and the
+    /// next snapshot is checked anyway. The reports are about the logs in `now`, and are left out
+    /// for logs that are being replaced since.
     async fn send(
         &self,
         now: &Snapshot,

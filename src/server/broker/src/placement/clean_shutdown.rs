@@ -1,6 +1,6 @@
-//! `.kafka_cleanshutdown`: a file that proves that the previous process synced everything and completed its controlled
-//! shutdown (KIP-966). It is deleted before this process does anything, and written last when it stops, but not after a
-//! failed start (KAFKA-15375).
+//! `.kafka_cleanshutdown`: a file that proves that the previous process synced everything and
+//! completed its controlled shutdown (KIP-966). It is deleted before this process does anything,
+//! and written last when it stops, but not after a failed start (KAFKA-15375).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ const FILE: &str = ".kafka_cleanshutdown";
 const BEFORE: &str = "{\"version\":0,\"brokerEpoch\":";
 const AFTER: &str = "}";
 
-/// Deletes the files, and returns the previous broker epoch if all working directories have the same one, as Kafka
-/// requires. A directory whose file cannot be deleted is taken out of service.
+/// Deletes the files, and returns the previous broker epoch if all working directories have the
+/// same one, as Kafka requires. A directory whose file cannot be deleted is taken out of service.
 pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch> {
     let mut epochs = BTreeSet::new();
     for directory in directories.all() {
@@ -48,8 +48,8 @@ pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch
     }
 }
 
-/// Writes the file to every working directory, after its recovery points and high watermarks. Fails with the first
-/// error; a directory with an error gets no file.
+/// Writes the file to every working directory, after its recovery points and high watermarks. Fails
+/// with the first error; a directory with an error gets no file.
 pub(crate) async fn write_all(
     directories: &LogDirectories,
     epoch: BrokerEpoch,

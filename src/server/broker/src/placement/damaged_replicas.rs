@@ -1,6 +1,6 @@
-//! When a damaged replica steps back: it reports that its log does not open, so that another broker leads, once the
-//! others can do without it. Kafka fails fetches of damaged records for as long as the log exists. The last copy of a
-//! record must never be given up.
+//! When a damaged replica steps back: it reports that its log does not open, so that another broker
+//! leads, once the others can do without it. Kafka fails fetches of damaged records for as long as
+//! the log exists. The last copy of a record must never be given up.
 
 use milena_metadata::{Partition as Registration, directory, online_directory};
 use milena_types::{DirectoryId, NodeId};
@@ -11,10 +11,10 @@ use crate::partition::condition::Repair;
 use crate::placement::log_placement::{OTHER_COPIES_MIN, ReplicaMetadata};
 use crate::snapshot::Snapshot;
 
-/// Whether the other replicas can do without the one on `node`. Usually as many others must be in sync as
-/// `min.insync.replicas` says, and at least two. If it `blocks_followers`, any other replica that can lead is enough,
-/// because the ISR can only grow without the damaged leader. `can_lead` tells whether a replica could become leader
-/// now.
+/// Whether the other replicas can do without the one on `node`. Usually as many others must be in
+/// sync as `min.insync.replicas` says, and at least two. If it `blocks_followers`, any other
+/// replica that can lead is enough, because the ISR can only grow without the damaged leader.
+/// `can_lead` tells whether a replica could become leader now.
 fn can_step_back(
     registration: &Registration,
     node: NodeId,
@@ -62,11 +62,12 @@ pub(crate) fn steps_back(
     can_step_back(registration, node, min, blocks_followers, can_lead)
 }
 
-/// The directory id that a replica reports when it steps back. `in_metadata` is the id in the metadata.
+/// The directory id that a replica reports when it steps back. `in_metadata` is the id in the
+/// metadata.
 ///
-/// If the metadata already has the report of an earlier damaged log, the replica reports another id. A report that
-/// changes nothing would not come back as a new metadata record, and the log must be deleted only by metadata that is
-/// newer than the damage.
+/// If the metadata already has the report of an earlier damaged log, the replica reports another
+/// id. A report that changes nothing would not come back as a new metadata record, and the log must
+/// be deleted only by metadata that is newer than the damage.
 pub(crate) fn report(
     node: NodeId,
     directories: &LogDirectories,
@@ -83,8 +84,8 @@ pub(crate) fn report(
     choose_report(withheld, reported, is_reported_already)
 }
 
-/// `reported` is the last report about this log. `is_reported_already` tells whether the metadata has `withheld`, from
-/// any log.
+/// `reported` is the last report about this log. `is_reported_already` tells whether the metadata
+/// has `withheld`, from any log.
 fn choose_report(
     withheld: DirectoryId,
     reported: Option<DirectoryId>,

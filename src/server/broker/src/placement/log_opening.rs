@@ -1,5 +1,6 @@
-//! Opens or creates the log of a partition. A log that cannot be opened takes only its own partition out of service. No
-//! new log is created in a working directory if the current one may be in a directory that is offline.
+//! Opens or creates the log of a partition. A log that cannot be opened takes only its own
+//! partition out of service. No new log is created in a working directory if the current one may be
+//! in a directory that is offline.
 
 use std::sync::Arc;
 
@@ -44,7 +45,8 @@ struct Opened {
     log: Log,
     /// As [`Partition::is_recreated`].
     is_recreated: bool,
-    /// Whether there was a log that is gone. A log whose creation was interrupted by a crash held nothing.
+    /// Whether there was a log that is gone. A log whose creation was interrupted by a crash held
+    /// nothing.
     is_gone: bool,
 }
 
@@ -139,7 +141,8 @@ impl LogOpening {
             .open_or_create(&directory, wanted, exists, config)
             .await;
 
-        // recovery writes little, and a start must serve existing logs on a full disk; a new log can wait
+        // recovery writes little, and a start must serve existing logs on a full disk; a new log
+        // can wait
         if exists && opened.as_ref().is_err_and(|error| error.no_space) {
             directory.points().reserve().release().await;
             opened = self
@@ -155,7 +158,8 @@ impl LogOpening {
             let should_exist = is_created && !wanted.replica.is_new;
             let is_gone = should_exist && (was_missing || directory.is_new());
 
-            // a replica that can lead and has no trace of a log never had one: its disk failed before the log was created
+            // a replica that can lead and has no trace of a log never had one: its disk failed
+            // before the log was created
             let can_lead = wanted.replica.is_eligible || wanted.replica.is_last_resort;
             let is_recreated = should_exist && (is_gone || !can_lead);
             Opened {
@@ -195,7 +199,8 @@ impl LogOpening {
                 .expect("the log was found in it")
         };
 
-        // a crash interrupted a move after the copy was complete, and nothing was appended to the original since
+        // a crash interrupted a move after the copy was complete, and nothing was appended to the
+        // original since
         if let [copy] = copies[..] {
             sometimes!(
                 "a start finished a move to another log directory",
@@ -207,7 +212,8 @@ impl LogOpening {
                 self.removal.set_copy_aside(by_id(other), &dir).await;
             }
 
-            // the original may be in a directory that is offline, and the metadata may still name that one
+            // the original may be in a directory that is offline, and the metadata may still name
+            // that one
             if !self.directories.is_any_offline() || wanted.replica.assigned == Some(copy) {
                 copied::unmark(by_id(copy).disk(), &dir).await?;
             }

@@ -1,13 +1,13 @@
-//! In which log directory the log of a partition is, judged by where it was found and by the metadata. Pure. An old
-//! copy or an empty log must never be taken for the current one, unless other brokers have everything that is
-//! committed.
+//! In which log directory the log of a partition is, judged by where it was found and by the
+//! metadata. Pure. An old copy or an empty log must never be taken for the current one, unless
+//! other brokers have everything that is committed.
 
 use milena_metadata::{Partition as Registration, directory};
 use milena_probe::sometimes;
 use milena_types::{DirectoryId, NodeId};
 
-/// The number of other complete replicas without which a damaged log is not deleted. With only one, that one could be
-/// damaged too.
+/// The number of other complete replicas without which a damaged log is not deleted. With only one,
+/// that one could be damaged too.
 pub(crate) const OTHER_COPIES_MIN: usize = 2;
 
 /// The directory ids in the metadata for a replica that does not serve.
@@ -18,24 +18,28 @@ pub(crate) const NOT_SERVING: [DirectoryId; 2] = [directory::LOST, directory::EM
 pub(crate) struct ReplicaMetadata {
     /// Its log directory (KIP-858).
     pub assigned: Option<DirectoryId>,
-    /// Whether the partition was created or moved to this node while it was running. Then no log directory has it yet.
+    /// Whether the partition was created or moved to this node while it was running. Then no log
+    /// directory has it yet.
     pub is_new: bool,
     /// Whether other brokers have replicas.
     pub has_other_replicas: bool,
     /// Whether it can become leader: it is in the ISR or the ELR.
     pub is_eligible: bool,
-    /// Whether the partition waits for it as its last leader, because the ISR and the ELR are empty.
+    /// Whether the partition waits for it as its last leader, because the ISR and the ELR are
+    /// empty.
     pub is_last_resort: bool,
-    /// Whether another broker leads and this replica is neither in the ISR nor in the ELR. Then no committed record
-    /// depends on this log.
+    /// Whether another broker leads and this replica is neither in the ISR nor in the ELR. Then no
+    /// committed record depends on this log.
     pub is_out_of_sync: bool,
-    /// Whether the log can be deleted: the replica is out of sync, it was reported as not serving, so that it cannot
-    /// join the ISR before the next report, and enough other replicas are complete.
+    /// Whether the log can be deleted: the replica is out of sync, it was reported as not serving,
+    /// so that it cannot join the ISR before the next report, and enough other replicas are
+    /// complete.
     pub can_be_deleted: bool,
 }
 
 impl ReplicaMetadata {
-    /// What `registration` says about the replica on `node`. `resolve` is [`LogDirectories::resolve`].
+    /// What `registration` says about the replica on `node`. `resolve` is
+    /// [`LogDirectories::resolve`].
     ///
     /// [`LogDirectories::resolve`]: crate::log_directories::LogDirectories::resolve
     pub(crate) fn of(
@@ -78,8 +82,8 @@ pub(crate) enum PlacementError {
     MaybeOffline,
 }
 
-/// Decides which of the directories that were `found` to have the log is used; `None` creates a new log. `online` are
-/// the working directories, and `is_any_offline` tells whether there are others.
+/// Decides which of the directories that were `found` to have the log is used; `None` creates a new
+/// log. `online` are the working directories, and `is_any_offline` tells whether there are others.
 pub(crate) fn place(
     found: &[DirectoryId],
     replica: ReplicaMetadata,
@@ -101,8 +105,8 @@ pub(crate) fn place(
             Err(PlacementError::MaybeOutdated(*one))
         }
         [one] => Ok(Some(*one)),
-        // a log that was created while the old one was offline is named in the metadata only after it has caught up
-        // with a leader
+        // a log that was created while the old one was offline is named in the metadata only after
+        // it has caught up with a leader
         [one, other, ..] => {
             match named.filter(|id| replica.has_other_replicas && found.contains(id)) {
                 Some(named) => Ok(Some(named)),
@@ -153,7 +157,8 @@ mod tests {
     #[test]
     fn a_log_that_was_found_once_is_used() {
         assert_eq!(place(&[A], only_replica(A), &[A, B], false), Ok(Some(A)));
-        // an operator moved it from another directory, which is online or was removed from the configuration
+        // an operator moved it from another directory, which is online or was removed from the
+        // configuration
         assert_eq!(place(&[A], only_replica(B), &[A, B], false), Ok(Some(A)));
         assert_eq!(place(&[A], only_replica(C), &[A, B], false), Ok(Some(A)));
         assert_eq!(place(&[A], only_replica(B), &[A, B], true), Ok(Some(A)));

@@ -1,5 +1,5 @@
-//! Deletes logs, or keeps them under a name that is not served. An error of a disk takes its log directory out of
-//! service.
+//! Deletes logs, or keeps them under a name that is not served. An error of a disk takes its log
+//! directory out of service.
 
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ pub(crate) struct LogRemoval {
 }
 
 impl LogRemoval {
-    /// Deletes the log in `dir`, which is not open, from all log directories if it belongs to the topic `id`. A log
-    /// whose topic cannot be read is left alone.
+    /// Deletes the log in `dir`, which is not open, from all log directories if it belongs to the
+    /// topic `id`. A log whose topic cannot be read is left alone.
     pub(crate) async fn delete_unopened(&self, dir: &str, id: TopicId) {
         for directory in self
             .directories
@@ -64,7 +64,8 @@ impl LogRemoval {
         }
     }
 
-    /// Deletes the log in `dir` of `directory` without a delay, because all its records are elsewhere.
+    /// Deletes the log in `dir` of `directory` without a delay, because all its records are
+    /// elsewhere.
     pub(crate) async fn delete_now(&self, directory: &LogDirectory, dir: &str) {
         directory.forget_log(dir);
         self.directories.uncount_log(directory);
@@ -109,7 +110,8 @@ impl LogRemoval {
         }
     }
 
-    /// Renames the log in `dir` of `directory`, so that it is kept but not served. Returns the new name.
+    /// Renames the log in `dir` of `directory`, so that it is kept but not served. Returns the new
+    /// name.
     pub(crate) async fn set_aside(
         &self,
         directory: &LogDirectory,

@@ -1,5 +1,5 @@
-//! Where the logs of this node are: placement in log directories, opening, moves, removal, and reports to the
-//! controller.
+//! Where the logs of this node are: placement in log directories, opening, moves, removal, and
+//! reports to the controller.
 
 pub(crate) mod assignments;
 pub(crate) mod clean_shutdown;

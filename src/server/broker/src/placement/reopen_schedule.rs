@@ -1,5 +1,6 @@
-//! When the logs that a disk error kept from opening are tried again. Pure. The first tries come soon, because a full
-//! disk may have room again at once; later ones are rare, because each failure is logged.
+//! When the logs that a disk error kept from opening are tried again. Pure. The first tries come
+//! soon, because a full disk may have room again at once; later ones are rare, because each failure
+//! is logged.
 
 use std::time::Duration;
 

@@ -1,11 +1,14 @@
-//! Moves replicas between the log directories of this node while they are in use (KIP-113). Steps of a move:
+//! Moves replicas between the log directories of this node while they are in use (KIP-113). Steps
+//! of a move:
 //! 1. copy the log in batches, under a name that is not served, and with a marker file;
 //! 2. with the writer locked, copy the rest and close the copy;
-//! 3. rename the copy to the log's name and use it; leaders, followers and waiting requests do not notice;
+//! 3. rename the copy to the log's name and use it; leaders, followers and waiting requests do not
+//!    notice;
 //! 4. delete the original, then the marker.
 //!
-//! At any moment a start finds a complete log of that name, and if it finds two, the one with the marker is used
-//! (`log_opening.rs`). So nothing is appended to the original once the copy may have the name.
+//! At any moment a start finds a complete log of that name, and if it finds two, the one with the
+//! marker is used (`log_opening.rs`). So nothing is appended to the original once the copy may have
+//! the name.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -219,8 +222,8 @@ impl ReplicaMover {
             return Ok(());
         };
 
-        // compaction must not change the files meanwhile, nor remove transaction markers of records that are copied
-        // already
+        // compaction must not change the files meanwhile, nor remove transaction markers of records
+        // that are copied already
         let _maintenance = partition.maintenance.lock().await;
         let from = partition.directory();
         let destination = self
@@ -354,7 +357,8 @@ impl ReplicaMover {
             .await
             .map_err(text)?;
 
-        // from here on a start can use the copy, so nothing may be appended to the original any more
+        // from here on a start can use the copy, so nothing may be appended to the original any
+        // more
         copy.is_temporary = false;
         let renamed = deletion::rename_log(disk, points, (&copy.name, &dir), synced).await;
         let opened = match renamed {
@@ -534,7 +538,8 @@ impl LogCopy {
     }
 }
 
-/// Whether `copy` is a prefix of the log in `view`: the newest epoch of the copy reaches as far there (KIP-101).
+/// Whether `copy` is a prefix of the log in `view`: the newest epoch of the copy reaches as far
+/// there (KIP-101).
 fn is_prefix(copy: &Log, view: &LogView) -> bool {
     let end = copy.log_end_offset().offset();
     let reaches = |epoch| {

@@ -1,6 +1,6 @@
-//! Cleans up the log directories at the start: logs that a crash kept from being deleted, and logs that do not belong
-//! to a partition on this node. It deletes only what the metadata says was deleted, and logs one message for everything
-//! that it leaves.
+//! Cleans up the log directories at the start: logs that a crash kept from being deleted, and logs
+//! that do not belong to a partition on this node. It deletes only what the metadata says was
+//! deleted, and logs one message for everything that it leaves.
 
 use std::collections::BTreeSet;
 
@@ -66,7 +66,8 @@ impl StrayLogs<'_> {
                 RootEntry::Log(id) if log_directory.role().partitions && self.owns(&dir, id) => {
                     partitions += 1
                 }
-                // a deleted log has no recovery point any more; one without was put back by an operator, or is very new
+                // a deleted log has no recovery point any more; one without was put back by an
+                // operator, or is very new
                 RootEntry::Log(id)
                     if self.deleted.contains(&id) && points.get(&dir) > Offset::ZERO =>
                 {
@@ -169,8 +170,8 @@ fn removed_log(dir: &str, found: RootEntry) -> Option<String> {
         .map(|(name, _)| name.to_owned())
 }
 
-/// Removes logs that do not exist from all checkpoints, so that a later log of the same name does not get their
-/// offsets. Those that were not `removed` are noted as missing.
+/// Removes logs that do not exist from all checkpoints, so that a later log of the same name does
+/// not get their offsets. Those that were not `removed` are noted as missing.
 async fn forget_missing(
     log_directory: &LogDirectory,
     existing: &BTreeSet<String>,

@@ -1,4 +1,5 @@
-//! Measures one request, charges it to its client, and mutes the connection if the client is above a quota.
+//! Measures one request, charges it to its client, and mutes the connection if the client is above
+//! a quota.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -108,10 +109,12 @@ impl Account {
             .with_now(|usage| usage.fetch_bytes_max(&limit))
     }
 
-    /// Charges a fetch whose response has `bytes`, and mutes the connection for the time in the verdict.
+    /// Charges a fetch whose response has `bytes`, and mutes the connection for the time in the
+    /// verdict.
     ///
-    /// Kafka also withholds the records from a client that is above its `request_percentage`. The time for them is
-    /// spent by then, and a client whose every fetch exceeds the quota would never get any.
+    /// Kafka also withholds the records from a client that is above its `request_percentage`. The
+    /// time for them is spent by then, and a client whose every fetch exceeds the quota would never
+    /// get any.
     pub(crate) fn charge_fetch(&self, bytes: usize) -> FetchVerdict {
         let for_time = self.charge_time();
         let now = self.quotas.runtime.clock.now();

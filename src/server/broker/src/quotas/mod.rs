@@ -1,5 +1,5 @@
-//! Enforces client quotas on this broker. A client above its quota gets its response at once, with a throttle time,
-//! and its connection is muted for that time (KIP-219).
+//! Enforces client quotas on this broker. A client above its quota gets its response at once, with
+//! a throttle time, and its connection is muted for that time (KIP-219).
 
 mod account;
 mod throttle_time;
@@ -27,7 +27,8 @@ pub(crate) struct Quotas {
 }
 
 impl Quotas {
-    /// No usage yet. The limits are read from `metadata` each time, so a change applies to the next request.
+    /// No usage yet. The limits are read from `metadata` each time, so a change applies to the next
+    /// request.
     pub(crate) fn new(runtime: &Runtime, metadata: &MetadataView, server: &ServerConfig) -> Quotas {
         let windows = Windows::from(server.security.quota_window);
         Quotas {
@@ -38,10 +39,12 @@ impl Quotas {
         }
     }
 
-    /// The account for a request that is to go through [`Account::serve`]; `None` if nothing is charged.
+    /// The account for a request that is to go through [`Account::serve`]; `None` if nothing is
+    /// charged.
     #[inline]
     pub(crate) fn account(&self, request: &Request) -> Option<Account> {
-        // markers come from brokers, and only the handler of a fetch knows whether it comes from a follower
+        // markers come from brokers, and only the handler of a fetch knows whether it comes from a
+        // follower
         if !self.metadata.has_quotas()
             || matches!(request.key, ApiKey::WriteTxnMarkers | ApiKey::Fetch)
         {
@@ -74,8 +77,8 @@ impl Quotas {
         (is_limited && connection.is_authenticated).then(|| Account::new(self, client, connection))
     }
 
-    /// Counts a new connection from `address`. Fails with the time after which to close it, if the address is above
-    /// its `connection_creation_rate`.
+    /// Counts a new connection from `address`. Fails with the time after which to close it, if the
+    /// address is above its `connection_creation_rate`.
     pub(crate) fn admits(&self, address: IpAddr) -> Result<(), Duration> {
         let Some(limit) = self
             .metadata

@@ -1,5 +1,6 @@
-//! Reads and sets `throttle_time_ms` in a response that is encoded already, so that handlers need not know about
-//! quotas. Only the responses of throttled clients, and those that the controller may have throttled, are decoded again.
+//! Reads and sets `throttle_time_ms` in a response that is encoded already, so that handlers need
+//! not know about quotas. Only the responses of throttled clients, and those that the controller
+//! may have throttled, are decoded again.
 
 use std::time::Duration;
 

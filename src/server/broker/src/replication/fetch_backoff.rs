@@ -1,6 +1,6 @@
-//! Delays the next fetch of a partition after an error. The first delay is short, because a new leader can learn of its
-//! election later than its followers, and acknowledges nothing until they fetch. It doubles up to
-//! `replica.fetch.backoff.ms`, and ends with the leader epoch of the error.
+//! Delays the next fetch of a partition after an error. The first delay is short, because a new
+//! leader can learn of its election later than its followers, and acknowledges nothing until they
+//! fetch. It doubles up to `replica.fetch.backoff.ms`, and ends with the leader epoch of the error.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +23,8 @@ struct Delay {
 pub(crate) struct FetchBackoff(BTreeMap<TopicIdPartition, Delay>);
 
 impl FetchBackoff {
-    /// Notes an error for `partition` at `now`, in the leader epoch `epoch`. `most` is the longest delay.
+    /// Notes an error for `partition` at `now`, in the leader epoch `epoch`. `most` is the longest
+    /// delay.
     pub(crate) fn failed(
         &mut self,
         partition: TopicIdPartition,

@@ -1,6 +1,6 @@
-//! The order of the partitions in a fetch request: those that got records last come last, as in Kafka. A leader fills
-//! its response in this order, so a partition that is always last could starve, and a batch that is larger than the
-//! limit is only sent for the first partition.
+//! The order of the partitions in a fetch request: those that got records last come last, as in
+//! Kafka. A leader fills its response in this order, so a partition that is always last could
+//! starve, and a batch that is larger than the limit is only sent for the first partition.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,8 @@ impl FetchOrder {
         self.last_records.insert(partition, self.count);
     }
 
-    /// Sorts `all`: first those that never got records, then those that waited longest. Forgets all other partitions.
+    /// Sorts `all`: first those that never got records, then those that waited longest. Forgets all
+    /// other partitions.
     pub(crate) fn sort<T>(&mut self, all: &mut [T], id: impl Fn(&T) -> TopicIdPartition) {
         let mut last_records = BTreeMap::new();
         for one in all.iter() {
@@ -48,7 +49,8 @@ mod tests {
         }
     }
 
-    /// The response of a leader: batches in the order of the request, as long as they fit; the first one in any case.
+    /// The response of a leader: batches in the order of the request, as long as they fit; the
+    /// first one in any case.
     fn answer(asked: &[usize], batch: &[usize], budget: usize) -> Vec<usize> {
         let mut left = budget;
         let mut served = Vec::new();

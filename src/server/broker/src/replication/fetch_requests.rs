@@ -1,5 +1,5 @@
-//! The requests of a follower and their responses: Fetch in versions 12 to 18, and ListOffsets. This module only
-//! translates; the replica core decides what an answer means.
+//! The requests of a follower and their responses: Fetch in versions 12 to 18, and ListOffsets.
+//! This module only translates; the replica core decides what an answer means.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -71,8 +71,8 @@ pub(crate) struct Follower<'a> {
     pub config: &'a ReplicationConfig,
 }
 
-/// Fetches all `partitions`, which are in order of their ids, with one request. The leader has nothing new for
-/// partitions without an answer.
+/// Fetches all `partitions`, which are in order of their ids, with one request. The leader has
+/// nothing new for partitions without an answer.
 pub(crate) async fn fetch(
     follower: &Follower<'_>,
     client: &RpcClient,

@@ -1,8 +1,9 @@
 //! One fetcher: fetches the records of several partitions from one leader. Steps of a round:
-//! 1. fetch for every partition whose appended records are synced, because a fetch tells the leader that everything
-//!    below it is durable;
+//! 1. fetch for every partition whose appended records are synced, because a fetch tells the leader
+//!    that everything below it is durable;
 //! 2. pass the answers to the partitions, whose replica cores decide what they mean;
-//! 3. wait until the appended records are synced, but not long, because one slow disk must not delay all partitions.
+//! 3. wait until the appended records are synced, but not long, because one slow disk must not
+//!    delay all partitions.
 //!
 //! A fetcher never has two requests under way.
 
@@ -258,8 +259,8 @@ impl Fetcher {
         self.backoff.failed(partition.id, epoch, now, most);
     }
 
-    /// Waits until the records of the `appended` partitions are synced. Partitions that take too long are left out of
-    /// the next fetch.
+    /// Waits until the records of the `appended` partitions are synced. Partitions that take too
+    /// long are left out of the next fetch.
     async fn until_synced(&self, appended: Vec<Arc<Partition>>) {
         // a fetch may leave out any partition
         if buggify!("fetcher: the next request does not wait for the disk") {
@@ -329,7 +330,8 @@ impl Fetcher {
     }
 }
 
-/// Waits until the answer to a fetch of `partitions` cannot be used any more, because all their positions have changed.
+/// Waits until the answer to a fetch of `partitions` cannot be used any more, because all their
+/// positions have changed.
 async fn until_obsolete(followed: &FollowedPartitions, partitions: &[PartitionToFetch]) {
     loop {
         followed.changed.notified().await;

@@ -1,5 +1,6 @@
-//! Assigns the followers on this node to fetchers. There are up to `num.replica.fetchers` for each leader, each with
-//! its own connection, so that one that waits does not delay the others. A partition never has two fetchers.
+//! Assigns the followers on this node to fetchers. There are up to `num.replica.fetchers` for each
+//! leader, each with its own connection, so that one that waits does not delay the others. A
+//! partition never has two fetchers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,8 +39,8 @@ impl Fetchers {
         }
     }
 
-    /// Fetches `partition` from `leader` from now on; from no broker if that is `None`. This comes before the core
-    /// learns the leader, so that it wakes the right fetcher.
+    /// Fetches `partition` from `leader` from now on; from no broker if that is `None`. This comes
+    /// before the core learns the leader, so that it wakes the right fetcher.
     pub(crate) async fn assign(&self, partition: &Arc<Partition>, leader: Option<NodeId>) {
         let id = partition.id;
         let slot = leader.map(|leader| (leader, self.number(id)));

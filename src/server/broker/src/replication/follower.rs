@@ -86,7 +86,8 @@ impl Partition {
             .await
     }
 
-    /// Waits until it can fetch again: all appended records are synced, or there is no leader any more.
+    /// Waits until it can fetch again: all appended records are synced, or there is no leader any
+    /// more.
     pub(crate) async fn until_fetchable(&self) {
         self.synced
             .until(|| {
@@ -217,8 +218,8 @@ impl Partition {
                 NextStep::BackOff
             }
             Ok(log_end) => {
-                // the remaining records were deleted on the leader, and its records at these offsets may have been
-                // others
+                // the remaining records were deleted on the leader, and its records at these
+                // offsets may have been others
                 if log_end.offset() == leader_start
                     && let Err(error) = log.raise_start(leader_start, leader_start).await
                 {
@@ -258,8 +259,9 @@ impl Partition {
         }
     }
 
-    /// Replaces the log with an empty one that starts at offset 0. It has no known records in common with the leader's,
-    /// which was elected uncleanly, or lost old leader epochs by compaction.
+    /// Replaces the log with an empty one that starts at offset 0. It has no known records in
+    /// common with the leader's, which was elected uncleanly, or lost old leader epochs by
+    /// compaction.
     async fn replace_log(&self, writer: &mut Option<Log>) -> NextStep {
         let directory = self.directory();
         if let Err(error) = directory

@@ -1,5 +1,6 @@
-//! Asks the controller for the ISR changes that leaders on this node want (AlterPartition), with one request at a time.
-//! Every partition gets an answer, because without one it asks for no further change.
+//! Asks the controller for the ISR changes that leaders on this node want (AlterPartition), with
+//! one request at a time. Every partition gets an answer, because without one it asks for no
+//! further change.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,7 +26,8 @@ use crate::snapshot::{Hosted, Snapshot};
 /// The wait after a request with errors, most of which are temporary.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// How long a leader waits for the metadata with a smaller ISR. Afterwards the request counts as failed.
+/// How long a leader waits for the metadata with a smaller ISR. Afterwards the request counts as
+/// failed.
 const SHOWN_WITHIN: Duration = Duration::from_secs(1);
 
 type Changes = BTreeMap<TopicIdPartition, Alteration>;
@@ -62,8 +64,8 @@ impl IsrChanges {
         let request = Request::AlterPartition(self.request(&changes));
         let now = self.metadata.snapshot().await;
 
-        // the controller compares the size of the ISR with its own min.insync.replicas, and the leader must know that
-        // value before it continues with a smaller ISR
+        // the controller compares the size of the ISR with its own min.insync.replicas, and the
+        // leader must know that value before it continues with a smaller ISR
         let timeout = if changes.iter().any(|one| shrinks(&now, one)) {
             SHOWN_WITHIN
         } else {
@@ -122,7 +124,8 @@ impl IsrChanges {
                 leader_epoch: change.leader_epoch.get(),
                 partition_epoch: change.partition_epoch.get(),
                 new_isr_with_epochs: change.isr.iter().map(state).collect(),
-                // after an unclean election this leader has nothing to recover before it serves (KIP-704)
+                // after an unclean election this leader has nothing to recover before it serves
+                // (KIP-704)
                 leader_recovery_state: 0,
                 ..Default::default()
             };

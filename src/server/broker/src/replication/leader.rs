@@ -1,5 +1,6 @@
-//! How a leader answers the fetches of followers, and checks which of them are behind. A follower never gets records
-//! that were read after the leader was replaced: they may have been truncated during the read.
+//! How a leader answers the fetches of followers, and checks which of them are behind. A follower
+//! never gets records that were read after the leader was replaced: they may have been truncated
+//! during the read.
 
 use std::time::Duration;
 
@@ -61,8 +62,8 @@ struct Noted {
 }
 
 impl Partition {
-    /// Answers the fetch of a follower with at most `limit` bytes, but with at least one batch if `first`. Notes the
-    /// follower's position.
+    /// Answers the fetch of a follower with at most `limit` bytes, but with at least one batch if
+    /// `first`. Notes the follower's position.
     pub(crate) async fn serve_follower(
         &self,
         request: FollowerRequest,
@@ -104,7 +105,8 @@ impl Partition {
             return Ok(answer);
         }
 
-        // followers in sync are not throttled and do not count, otherwise the throttle would never end
+        // followers in sync are not throttled and do not count, otherwise the throttle would never
+        // end
         let throttle = (throttled && !is_in_sync).then_some(&self.services.throttles.leader);
         if let Some(throttle) = throttle {
             if throttle.delay().await > Duration::ZERO {
@@ -212,7 +214,8 @@ impl Partition {
         })
     }
 
-    /// Applies the answer of the controller to an ISR change that was based on the partition epoch `asked_on`.
+    /// Applies the answer of the controller to an ISR change that was based on the partition epoch
+    /// `asked_on`.
     pub(crate) async fn isr_change_answered(
         &self,
         asked_on: PartitionEpoch,
@@ -235,8 +238,8 @@ impl Partition {
     }
 }
 
-/// Lets the leaders on this node check at regular intervals whether followers are too far behind for the ISR, as often
-/// as Kafka does.
+/// Lets the leaders on this node check at regular intervals whether followers are too far behind
+/// for the ISR, as often as Kafka does.
 pub(crate) fn start_lag_checks(runtime: &Runtime, metadata: &MetadataView, lag_time_max: Duration) {
     let own = runtime.clone();
     let metadata = metadata.clone();

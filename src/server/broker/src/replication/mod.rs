@@ -1,5 +1,5 @@
-//! Replication between brokers: what leaders answer their followers, the fetchers of followers, changes of the ISR, and
-//! the removal and repair of replicas.
+//! Replication between brokers: what leaders answer their followers, the fetchers of followers,
+//! changes of the ISR, and the removal and repair of replicas.
 
 pub(crate) mod fetch_backoff;
 pub(crate) mod fetch_order;

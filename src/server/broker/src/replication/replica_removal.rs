@@ -1,4 +1,5 @@
-//! Removes replicas from this node: the topic was deleted, the partition moved to other brokers, or the log is damaged.
+//! Removes replicas from this node: the topic was deleted, the partition moved to other brokers, or
+//! the log is damaged.
 
 use std::sync::Arc;
 

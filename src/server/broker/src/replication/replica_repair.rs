@@ -1,5 +1,6 @@
-//! Replaces damaged logs: once no committed record depends on a replica, its log is deleted, and a new one is filled
-//! from the leader. `placement/damaged_replicas.rs` decides when a damaged replica steps back.
+//! Replaces damaged logs: once no committed record depends on a replica, its log is deleted, and a
+//! new one is filled from the leader. `placement/damaged_replicas.rs` decides when a damaged
+//! replica steps back.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +22,8 @@ use crate::snapshot::{Hosted, Snapshot};
 /// How often all replicas are checked for reports about them.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Checks the reports about all replicas at regular intervals, because they can change without a change of the
-/// metadata.
+/// Checks the reports about all replicas at regular intervals, because they can change without a
+/// change of the metadata.
 pub(crate) fn start_checks(
     runtime: &Runtime,
     metadata: &MetadataView,
@@ -44,8 +45,8 @@ pub(crate) fn start_checks(
     });
 }
 
-/// Removes the damaged replicas of `topic` that no committed record depends on from `next`. They are created again,
-/// empty, and filled from the leader.
+/// Removes the damaged replicas of `topic` that no committed record depends on from `next`. They
+/// are created again, empty, and filled from the leader.
 pub(crate) async fn remove_damaged(
     node: NodeId,
     removal: &ReplicaRemoval,
@@ -76,8 +77,9 @@ pub(crate) async fn remove_damaged(
     }
 }
 
-/// Marks `partition` as being replaced if it is damaged and the metadata has its last report. If a newer report is
-/// under way, the replica may join the ISR before this node learns of it. Returns whether the partition is marked.
+/// Marks `partition` as being replaced if it is damaged and the metadata has its last report. If a
+/// newer report is under way, the replica may join the ISR before this node learns of it. Returns
+/// whether the partition is marked.
 async fn begin_replacement(
     node: NodeId,
     partition: &Partition,

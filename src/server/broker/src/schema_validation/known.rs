@@ -81,8 +81,8 @@ impl KnownSchemas {
         }
     }
 
-    /// Whether `id` is registered for the `part` (key or value) of `topic`. The broker parses no schemas, so
-    /// any text counts as a record name.
+    /// Whether `id` is registered for the `part` (key or value) of `topic`. The broker parses no
+    /// schemas, so any text counts as a record name.
     pub(super) fn allows(
         &self,
         id: SchemaId,

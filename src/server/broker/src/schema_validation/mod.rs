@@ -1,5 +1,6 @@
-//! Refuses records whose schema id is not registered for their subject. The broker reads the registry's topic
-//! itself, and only once a topic asks for validation. An id is called unknown only after a read to the end.
+//! Refuses records whose schema id is not registered for their subject. The broker reads the
+//! registry's topic itself, and only once a topic asks for validation. An id is called unknown only
+//! after a read to the end.
 
 mod known;
 mod reader;

@@ -26,7 +26,8 @@ pub(super) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Unlike the high watermark in a fetch, the latest offset does not fall after an election (KIP-207).
+    /// Unlike the high watermark in a fetch, the latest offset does not fall after an election
+    /// (KIP-207).
     pub(super) async fn offset(&self, timestamp: i64) -> Result<Offset, Failure> {
         let partition = ListOffsetsPartition {
             current_leader_epoch: self.epoch.get(),

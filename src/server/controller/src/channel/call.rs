@@ -1,5 +1,6 @@
-//! One request to one controller over a connection. Requests of the node itself are sent directly, and those
-//! of clients in an Envelope, which names the client (KIP-590). This file must never retry.
+//! One request to one controller over a connection. Requests of the node itself are sent directly,
+//! and those of clients in an Envelope, which names the client (KIP-590). This file must never
+//! retry.
 
 use bytes::{Bytes, BytesMut};
 use milena_metadata::{Reply, Request, Requester};
@@ -122,8 +123,8 @@ async fn send_envelope(
     }
 }
 
-/// The high watermark of the metadata log at its leader. Zero if this node may not describe the cluster: its
-/// clients then may not see their changes at once, as in Kafka.
+/// The high watermark of the metadata log at its leader. Zero if this node may not describe the
+/// cluster: its clients then may not see their changes at once, as in Kafka.
 pub(super) async fn high_watermark(client: &RpcClient) -> Result<Offset, CallError> {
     let partition = PartitionData {
         partition_index: 0,

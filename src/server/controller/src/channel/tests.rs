@@ -201,8 +201,8 @@ impl FaultyController {
     }
 }
 
-/// Sends a request over a channel to a controller with this behaviour. Returns the result and the time it
-/// took.
+/// Sends a request over a channel to a controller with this behaviour. Returns the result and the
+/// time it took.
 fn send(behaviour: Behaviour, request: Request) -> (Result<CommittedReply, Unreachable>, Duration) {
     let world = SteppedWorld::new();
     let here = world.runtime();

@@ -1,5 +1,5 @@
-//! ApiVersions of this controller. A node that expects another cluster or another node gets an error
-//! (KIP-1242), and another cluster is also logged.
+//! ApiVersions of this controller. A node that expects another cluster or another node gets an
+//! error (KIP-1242), and another cluster is also logged.
 
 use milena_metadata::{add_features, has_valid_software_names};
 use milena_metalog::MetaLog;

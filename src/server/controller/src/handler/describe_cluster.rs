@@ -1,4 +1,5 @@
-//! DescribeCluster at a controller (KIP-919): the registered controllers, and which of them is active.
+//! DescribeCluster at a controller (KIP-919): the registered controllers, and which of them is
+//! active.
 
 use milena_metadata::Image;
 use milena_rpc::{Reply, Request};

@@ -1,4 +1,5 @@
-//! DescribeConfigs at a controller (KIP-919): the effective configuration of a topic or of this node.
+//! DescribeConfigs at a controller (KIP-919): the effective configuration of a topic or of this
+//! node.
 
 use milena_metadata::{ApiError, check_config, describe_configs};
 use milena_rpc::{Reply, Request};

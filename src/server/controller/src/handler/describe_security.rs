@@ -1,4 +1,5 @@
-//! DescribeAcls and DescribeUserScramCredentials at a controller (KIP-919), from its committed metadata.
+//! DescribeAcls and DescribeUserScramCredentials at a controller (KIP-919), from its committed
+//! metadata.
 
 use milena_metadata::{Image, acls_disabled, describe_acls, describe_scram_credentials};
 use milena_rpc::{Reply, Request};

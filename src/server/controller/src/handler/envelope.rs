@@ -1,7 +1,7 @@
-//! Envelope: a client's request that a broker forwards (KIP-590). The inner request is answered like a direct
-//! one of the client that the Envelope names, and its response is returned in an Envelope as well. If this
-//! node is not the active controller, the Envelope itself has the error, so that the broker looks for the
-//! active one.
+//! Envelope: a client's request that a broker forwards (KIP-590). The inner request is answered
+//! like a direct one of the client that the Envelope names, and its response is returned in an
+//! Envelope as well. If this node is not the active controller, the Envelope itself has the error,
+//! so that the broker looks for the active one.
 
 use bytes::{Bytes, BytesMut};
 use milena_metadata::Requester;
@@ -18,8 +18,8 @@ use crate::authorization::requester_of;
 use crate::messages::is_forwarded;
 use crate::principal_data::{decode_address, decode_identity};
 
-/// The inner request of an Envelope whose sender was authorized, and its client. The error is the reply to an
-/// invalid Envelope.
+/// The inner request of an Envelope whose sender was authorized, and its client. The error is the
+/// reply to an invalid Envelope.
 pub(crate) fn unwrap(request: &Request) -> Result<(Request, Requester), Reply> {
     let envelope = request.decode().map_err(|error| Reply::Close {
         reason: error.to_string(),

@@ -1,5 +1,5 @@
-//! The requests that each controller answers itself, one file per API. Decisions and requests to the metadata
-//! log are elsewhere.
+//! The requests that each controller answers itself, one file per API. Decisions and requests to
+//! the metadata log are elsewhere.
 
 pub(crate) mod api_versions;
 pub(crate) mod describe_cluster;

@@ -1,4 +1,5 @@
-//! SaslHandshake and SaslAuthenticate that are not part of a login, which `rpc` performs: rejected as in Kafka.
+//! SaslHandshake and SaslAuthenticate that are not part of a login, which `rpc` performs: rejected
+//! as in Kafka.
 
 use milena_rpc::{Reply, Request};
 use milena_types::ErrorCode;

@@ -1,4 +1,5 @@
-//! A log that the test controls, in a world where tasks run and time passes only when the test says so.
+//! A log that the test controls, in a world where tasks run and time passes only when the test says
+//! so.
 
 #![allow(clippy::disallowed_types, reason = "a test world may hold a bare lock")]
 
@@ -139,7 +140,8 @@ impl World {
         self.settle();
     }
 
-    /// Another node leads for a while and truncates what is not committed; then this one leads again.
+    /// Another node leads for a while and truncates what is not committed; then this one leads
+    /// again.
     pub fn elect(&self) {
         self.change(|state| {
             state.epoch = LeaderEpoch(state.epoch.get() + 2);

@@ -1,6 +1,7 @@
-//! Validates the batches of a leader's fetch response before any of them is written: they must be complete,
-//! intact and in order, with epochs and voter sets that can follow the local log. Invalid bytes of another
-//! replica then cannot stop this node. Invalid batches are dropped and fetched again (KAFKA-18723). Pure.
+//! Validates the batches of a leader's fetch response before any of them is written: they must be
+//! complete, intact and in order, with epochs and voter sets that can follow the local log. Invalid
+//! bytes of another replica then cannot stop this node. Invalid batches are dropped and fetched
+//! again (KAFKA-18723). Pure.
 
 use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader};
@@ -26,8 +27,8 @@ pub(crate) struct LogTail {
     pub kraft_version: i16,
 }
 
-/// Returns the response, its valid batches, and what is wrong with the first invalid one. The response is
-/// `None` if it should contain batches and has no valid one.
+/// Returns the response, its valid batches, and what is wrong with the first invalid one. The
+/// response is `None` if it should contain batches and has no valid one.
 pub(crate) fn validate(
     reply: Reply,
     tail: LogTail,
@@ -163,8 +164,8 @@ mod tests {
         )
     }
 
-    /// Validates a response in epoch 5 for a log that ends in epoch 3. Returns how many batches are valid,
-    /// their bounds, and the error.
+    /// Validates a response in epoch 5 for a log that ends in epoch 3. Returns how many batches are
+    /// valid, their bounds, and the error.
     fn check(batches: &[Bytes]) -> (usize, Option<(i64, i64)>, Option<String>) {
         let outcome = FetchOutcome::Records {
             base: Offset(10),

@@ -1,5 +1,5 @@
-//! Reports of other tasks to the driver. Only the newest report of each kind counts, so the inbox never fills
-//! up and reporting never waits.
+//! Reports of other tasks to the driver. Only the newest report of each kind counts, so the inbox
+//! never fills up and reporting never waits.
 
 use std::sync::Arc;
 

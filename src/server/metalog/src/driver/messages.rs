@@ -1,6 +1,6 @@
-//! The driver's messages to and from other replicas: passes their requests and responses to the core, sends
-//! the core's requests, and changes the log as a follower's core demands. Messages leave in the order of the
-//! core's actions.
+//! The driver's messages to and from other replicas: passes their requests and responses to the
+//! core, sends the core's requests, and changes the log as a follower's core demands. Messages
+//! leave in the order of the core's actions.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -63,7 +63,8 @@ impl Driver {
             Incoming::Request { request, reply } => {
                 self.messages.pending.retain(|_, reply| !reply.is_closed());
 
-                // fetches may wait for new records for a long time, so some places are reserved for votes
+                // fetches may wait for new records for a long time, so some places are reserved for
+                // votes
                 let is_fetch = matches!(request, Request::Fetch(_));
                 let limit = if is_fetch {
                     FETCHES_PENDING_MAX
@@ -165,7 +166,8 @@ impl Driver {
         self.published.change(|state| state.quorum = info).await;
     }
 
-    /// Keeps the valid batches of a response for the core's actions, and logs why others are invalid.
+    /// Keeps the valid batches of a response for the core's actions, and logs why others are
+    /// invalid.
     fn validate(&mut self, reply: Reply) -> Option<Response> {
         if let Body::FetchSnapshot { .. } = &reply.response.body {
             self.snapshots.chunk = reply.records;

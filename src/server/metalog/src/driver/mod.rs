@@ -1,6 +1,7 @@
-//! The only task that writes to the log. It passes events to the core and executes the actions in order. For
-//! a sole voter it waits only for writes to the page cache; with peers, also for the batches that an answer
-//! returns and for truncations. Syncs and writes of the election state are reported when they are done.
+//! The only task that writes to the log. It passes events to the core and executes the actions in
+//! order. For a sole voter it waits only for writes to the page cache; with peers, also for the
+//! batches that an answer returns and for truncations. Syncs and writes of the election state are
+//! reported when they are done.
 
 mod fetched;
 pub(crate) mod inbox;
@@ -189,8 +190,8 @@ impl Driver {
         }
     }
 
-    /// Whether a node that resigned may stop: the other voters know or the deadline has passed, and the log
-    /// is durable.
+    /// Whether a node that resigned may stop: the other voters know or the deadline has passed, and
+    /// the log is durable.
     fn has_handed_over(&self, until: Instant) -> bool {
         let waited = self.rt.now().monotonic >= until;
         (self.quorum.has_handed_over() || waited) && self.is_durable()
@@ -208,7 +209,8 @@ impl Driver {
             let mut actions = Vec::new();
             self.quorum.on_event(event, self.rt.now(), &mut actions);
 
-            // before any commit: a subscriber that starts after it then knows the high watermark to reach
+            // before any commit: a subscriber that starts after it then knows the high watermark to
+            // reach
             self.publish_quorum_info().await;
             for action in actions {
                 match action {

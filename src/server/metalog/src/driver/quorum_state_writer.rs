@@ -1,5 +1,6 @@
-//! Writes the election state to the disk in its own task: a slow disk delays only what depends on the state.
-//! When several states wait, only the newest is written, because nothing depends on the older ones any more.
+//! Writes the election state to the disk in its own task: a slow disk delays only what depends on
+//! the state. When several states wait, only the newest is written, because nothing depends on the
+//! older ones any more.
 
 use std::sync::Arc;
 
@@ -47,7 +48,8 @@ impl QuorumStateWriter {
                 match state {
                     Some(state) => match write(&own, &disk, &reserve, &inbox, state).await {
                         Ok(()) => inbox.report(|reports| reports.persisted = Some(state)),
-                        // the state may or may not be on the disk, so nothing may be written after it
+                        // the state may or may not be on the disk, so nothing may be written after
+                        // it
                         Err(error) => {
                             return inbox.report(|reports| {
                                 reports.failed.get_or_insert(error);
@@ -72,8 +74,8 @@ impl QuorumStateWriter {
     }
 }
 
-/// Writes `state`, and waits for space on a full disk. The file is replaced atomically, so it always holds
-/// the old or the new state and the write can be repeated.
+/// Writes `state`, and waits for space on a full disk. The file is replaced atomically, so it
+/// always holds the old or the new state and the write can be repeated.
 async fn write(
     rt: &Runtime,
     disk: &Arc<dyn Disk>,

@@ -1,7 +1,8 @@
-//! The driver's work with snapshots: has them written in the background, deletes old ones and the log that
-//! they cover, sends chunks, and replaces the log with a fetched snapshot. The order of the steps makes it
-//! safe to crash at any point: first the snapshot is complete and durable under its name, then the log
-//! durably starts at the end of a snapshot, and only then older files are deleted.
+//! The driver's work with snapshots: has them written in the background, deletes old ones and the
+//! log that they cover, sends chunks, and replaces the log with a fetched snapshot. The order of
+//! the steps makes it safe to crash at any point: first the snapshot is complete and durable under
+//! its name, then the log durably starts at the end of a snapshot, and only then older files are
+//! deleted.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,8 +27,8 @@ use crate::{MetaLogError, names, space};
 pub(crate) struct Snapshots {
     /// The valid snapshots on the disk, oldest first.
     pub(crate) stored: Vec<StoredSnapshot>,
-    /// The voter sets of the log and the snapshots, oldest first, as far back as a new snapshot may need
-    /// them.
+    /// The voter sets of the log and the snapshots, oldest first, as far back as a new snapshot may
+    /// need them.
     pub(crate) voters: Vec<Voters>,
     pub(crate) trigger: SnapshotTrigger,
     /// Whether a snapshot is being written.
@@ -82,8 +83,8 @@ impl Snapshots {
     }
 }
 
-/// Empties `log` and moves it to `end`, the end of a durable snapshot. Can be repeated after an error for
-/// lack of space.
+/// Empties `log` and moves it to `end`, the end of a durable snapshot. Can be repeated after an
+/// error for lack of space.
 pub(crate) async fn restart_log_at(log: &mut Log, end: Offset) -> Result<(), LogError> {
     let start = log.log_start_offset().offset();
     log.truncate_to(start).await?;
@@ -105,7 +106,8 @@ impl Driver {
                 .is_due(&self.config.snapshots, self.rt.now().monotonic)
     }
 
-    /// Starts to write a snapshot of everything below `end`. Its last record was appended at `newest`.
+    /// Starts to write a snapshot of everything below `end`. Its last record was appended at
+    /// `newest`.
     pub(crate) async fn take_snapshot(&mut self, end: Offset, newest: Timestamp, records: Records) {
         let view = self.log.view();
         let is_newer = self
@@ -185,14 +187,14 @@ impl Driver {
         self.snapshots.stored.push(snapshot);
         let deleted = self.apply_retention().await?;
 
-        // readers open the newest published snapshot, so a file is deleted only after a newer one is
-        // published
+        // readers open the newest published snapshot, so a file is deleted only after a newer one
+        // is published
         self.publish_snapshots().await?;
         self.remove_files(&deleted).await
     }
 
-    /// Deletes old snapshots and the log below the oldest remaining one. Returns the ids whose files can be
-    /// deleted.
+    /// Deletes old snapshots and the log below the oldest remaining one. Returns the ids whose
+    /// files can be deleted.
     async fn apply_retention(&mut self) -> Result<Vec<SnapshotId>, MetaLogError> {
         let mut deleted = Vec::new();
         let watermark = self
@@ -324,7 +326,8 @@ impl Driver {
             });
     }
 
-    /// Stores a chunk of the leader's snapshot. After the last chunk, the snapshot replaces the log.
+    /// Stores a chunk of the leader's snapshot. After the last chunk, the snapshot replaces the
+    /// log.
     pub(crate) async fn store_chunk(
         &mut self,
         id: SnapshotId,

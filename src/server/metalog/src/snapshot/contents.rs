@@ -1,7 +1,7 @@
-//! The bytes of a snapshot (KIP-630), in the layout of Kafka's `RecordsSnapshotWriter`: a control batch with
-//! the header and the current voters, the records of the state, and a control batch with the footer. Offsets
-//! start at 0, and every batch has the epoch of the last covered record. Only a complete snapshot is
-//! accepted: header first, footer last, and intact batches in order. Pure.
+//! The bytes of a snapshot (KIP-630), in the layout of Kafka's `RecordsSnapshotWriter`: a control
+//! batch with the header and the current voters, the records of the state, and a control batch with
+//! the footer. Offsets start at 0, and every batch has the epoch of the last covered record. Only a
+//! complete snapshot is accepted: header first, footer last, and intact batches in order. Pure.
 
 use bytes::Bytes;
 use milena_batch::{Batch, BatchBuilder, Compression, ControlRecordType, Limits, read_control};
@@ -171,8 +171,8 @@ pub(crate) fn decode(id: SnapshotId, mut bytes: Bytes) -> Result<Contents, Strin
     }
 }
 
-/// Stores the timestamp of the header in `newest`, if the batch has a header. Returns whether it has the
-/// footer.
+/// Stores the timestamp of the header in `newest`, if the batch has a header. Returns whether it
+/// has the footer.
 fn read_frame(batch: &Batch, newest: &mut Option<Timestamp>) -> Result<bool, String> {
     let mut is_last = false;
     for record in batch

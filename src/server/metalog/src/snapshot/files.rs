@@ -1,6 +1,6 @@
-//! Snapshot files. A snapshot is written under a temporary name, synced and renamed, and then the directory
-//! is synced, so a file with a snapshot's name is complete and durable. Still, a snapshot must never be used
-//! before all of it was read and checked.
+//! Snapshot files. A snapshot is written under a temporary name, synced and renamed, and then the
+//! directory is synced, so a file with a snapshot's name is complete and durable. Still, a snapshot
+//! must never be used before all of it was read and checked.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use crate::snapshot::contents::{Contents, decode, encode};
 /// The maximum size of a snapshot, because its contents are held in memory.
 const SNAPSHOT_BYTES_MAX: u64 = 2 << 30;
 
-/// The snapshots in the metadata log's directory, oldest first, without the bootstrap checkpoint; and the
-/// paths of unfinished ones.
+/// The snapshots in the metadata log's directory, oldest first, without the bootstrap checkpoint;
+/// and the paths of unfinished ones.
 pub(crate) async fn list(disk: &Arc<dyn Disk>) -> io::Result<(Vec<SnapshotId>, Vec<String>)> {
     let mut ids = Vec::new();
     let mut unfinished = Vec::new();
@@ -120,8 +120,8 @@ pub(crate) async fn remove(disk: &Arc<dyn Disk>, paths: &[String]) -> io::Result
     }
 }
 
-/// Reads up to `max_bytes` of the snapshot `id` from `position`, and returns them with the size of the
-/// snapshot. `None` if it does not exist.
+/// Reads up to `max_bytes` of the snapshot `id` from `position`, and returns them with the size of
+/// the snapshot. `None` if it does not exist.
 pub(crate) async fn read_chunk(
     disk: &Arc<dyn Disk>,
     id: SnapshotId,

@@ -1,6 +1,7 @@
-//! The bootstrap checkpoint `0-0` (KIP-630, KIP-853): a snapshot that holds only the voter set, in the layout
-//! of Kafka's `RecordsSnapshotWriter`: one control batch with the header, `kraft.version` and the voters, and
-//! one with the footer. A snapshot without a footer is incomplete. Pure.
+//! The bootstrap checkpoint `0-0` (KIP-630, KIP-853): a snapshot that holds only the voter set, in
+//! the layout of Kafka's `RecordsSnapshotWriter`: one control batch with the header,
+//! `kraft.version` and the voters, and one with the footer. A snapshot without a footer is
+//! incomplete. Pure.
 
 use bytes::{Bytes, BytesMut};
 use milena_batch::{Batch, BatchBuilder, Compression, ControlRecordType, Limits, read_control};
@@ -55,8 +56,8 @@ pub fn bootstrap(voters: &VoterSet, now: Timestamp) -> Bytes {
     bytes.freeze()
 }
 
-/// Reads the voter set from a bootstrap checkpoint. `None` if it has none (`kraft.version` 0). The error says
-/// what is wrong with the bytes.
+/// Reads the voter set from a bootstrap checkpoint. `None` if it has none (`kraft.version` 0). The
+/// error says what is wrong with the bytes.
 pub fn read_bootstrap(mut bytes: Bytes) -> Result<Option<Voters>, String> {
     let mut kraft_version = 0;
     let mut set = None;

@@ -8,15 +8,17 @@ use milena_types::{Instant, Timestamp};
 /// When snapshots are taken, and how many are retained.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SnapshotConfig {
-    /// `metadata.log.max.record.bytes.between.snapshots`: a snapshot is due after this many committed bytes.
+    /// `metadata.log.max.record.bytes.between.snapshots`: a snapshot is due after this many
+    /// committed bytes.
     pub bytes_between: u64,
-    /// `metadata.log.max.snapshot.interval.ms`: a snapshot is due after this time if anything was committed.
-    /// `None` disables the interval.
+    /// `metadata.log.max.snapshot.interval.ms`: a snapshot is due after this time if anything was
+    /// committed. `None` disables the interval.
     pub interval: Option<Duration>,
-    /// `metadata.max.retention.bytes`: the maximum size of log and snapshots together. `None` means no limit.
-    pub retention_bytes: Option<u64>,
-    /// `metadata.max.retention.ms`: the maximum age of the newest record that a snapshot covers. `None` means
+    /// `metadata.max.retention.bytes`: the maximum size of log and snapshots together. `None` means
     /// no limit.
+    pub retention_bytes: Option<u64>,
+    /// `metadata.max.retention.ms`: the maximum age of the newest record that a snapshot covers.
+    /// `None` means no limit.
     pub retention_ms: Option<i64>,
 }
 
@@ -67,8 +69,8 @@ impl SnapshotTrigger {
     }
 }
 
-/// Whether the oldest of `snapshots` should be deleted, so that the log starts at the end of the next one.
-/// The newest is never deleted.
+/// Whether the oldest of `snapshots` should be deleted, so that the log starts at the end of the
+/// next one. The newest is never deleted.
 pub(crate) fn should_delete_oldest(
     snapshots: &[StoredSnapshot],
     log_bytes: u64,

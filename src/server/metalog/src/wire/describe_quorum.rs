@@ -1,5 +1,5 @@
-//! DescribeQuorum (KIP-595, KIP-836, KIP-853): the state of all replicas, as the leader knows it. The core
-//! uses the monotonic clock; the response has wall-clock timestamps.
+//! DescribeQuorum (KIP-595, KIP-836, KIP-853): the state of all replicas, as the leader knows it.
+//! The core uses the monotonic clock; the response has wall-clock timestamps.
 
 use milena_machine::Now;
 use milena_quorum::ReplicaProgress;

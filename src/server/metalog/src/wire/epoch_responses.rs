@@ -1,4 +1,5 @@
-//! The responses of BeginQuorumEpoch and EndQuorumEpoch, which have the same fields under different types.
+//! The responses of BeginQuorumEpoch and EndQuorumEpoch, which have the same fields under different
+//! types.
 
 /// Defines `response_to_wire`, `error_response` and `response_from_wire` for one of them.
 macro_rules! epoch_responses {

@@ -1,5 +1,6 @@
-//! Fetch of the metadata partition by another replica: versions 12 to 18 (KIP-595; KIP-516 since 13, KIP-903
-//! since 15, KIP-853 since 17, KIP-1166 since 18). Older versions lack the epoch of the last fetched record.
+//! Fetch of the metadata partition by another replica: versions 12 to 18 (KIP-595; KIP-516 since
+//! 13, KIP-903 since 15, KIP-853 since 17, KIP-1166 since 18). Older versions lack the epoch of the
+//! last fetched record.
 
 use bytes::Bytes;
 use milena_quorum::{

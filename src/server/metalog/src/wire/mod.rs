@@ -1,6 +1,6 @@
-//! Converts between the core's messages and Kafka's, one file per API. Like Kafka, it rejects requests for
-//! another cluster, another topic or several partitions before the core sees them. Pure; it must never judge
-//! epochs, offsets or votes.
+//! Converts between the core's messages and Kafka's, one file per API. Like Kafka, it rejects
+//! requests for another cluster, another topic or several partitions before the core sees them.
+//! Pure; it must never judge epochs, offsets or votes.
 
 pub mod begin_epoch;
 pub mod describe_quorum;

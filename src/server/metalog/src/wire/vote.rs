@@ -15,7 +15,8 @@ use crate::names::TOPIC;
 
 /// The first version with directory ids and endpoints (KIP-853).
 const KEYS_SINCE: i16 = 1;
-/// The first version with pre-votes (KIP-996). In an older version, a voter would grant a real vote.
+/// The first version with pre-votes (KIP-996). In an older version, a voter would grant a real
+/// vote.
 pub const PRE_VOTE_SINCE: i16 = 2;
 
 /// Converts the core's request. Pre-votes need [`PRE_VOTE_SINCE`].

@@ -1,5 +1,5 @@
-//! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853, KIP-1186). Only UpdateRaftVoter has an epoch
-//! in the request and the leader in the response.
+//! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853, KIP-1186). Only UpdateRaftVoter has
+//! an epoch in the request and the leader in the response.
 
 use milena_quorum::{
     Body, Change, ChangeVotersRequest, Endpoint, ReplicaKey, Request, Response, Voter,
@@ -78,8 +78,8 @@ pub fn request_to_wire(
     }
 }
 
-/// Converts AddRaftVoter for the core. The request does not contain the versions that the voter supports; the
-/// caller asks the voter for them (ApiVersions).
+/// Converts AddRaftVoter for the core. The request does not contain the versions that the voter
+/// supports; the caller asks the voter for them (ApiVersions).
 pub fn add_from_wire(
     context: Context,
     request: &AddRaftVoterRequest,
@@ -237,8 +237,8 @@ pub fn update_error_response(error: ErrorCode) -> UpdateRaftVoterResponse {
     }
 }
 
-/// Converts the response to AddRaftVoter or RemoveRaftVoter, which has no epoch and no leader. `epoch` is
-/// that of the request.
+/// Converts the response to AddRaftVoter or RemoveRaftVoter, which has no epoch and no leader.
+/// `epoch` is that of the request.
 pub fn response_from_wire(error: i16, epoch: LeaderEpoch) -> Response {
     let error = error_code(error);
     Response {

@@ -1,5 +1,5 @@
-//! A simple state in the metadata log, readers of it, and the history of the whole log to compare snapshots
-//! with.
+//! A simple state in the metadata log, readers of it, and the history of the whole log to compare
+//! snapshots with.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -99,7 +99,8 @@ impl Truth {
     }
 }
 
-/// The state that a reader knows, and its next offset. The reader offers snapshots when they are due.
+/// The state that a reader knows, and its next offset. The reader offers snapshots when they are
+/// due.
 #[derive(Clone, Default)]
 pub struct Reader(Arc<Mutex<(Offset, Facts)>>);
 

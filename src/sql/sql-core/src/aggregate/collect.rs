@@ -1,4 +1,5 @@
-//! The aggregates that keep values. The state is a struct of their size in bytes and an array or map of them.
+//! The aggregates that keep values. The state is a struct of their size in bytes and an array or
+//! map of them.
 
 use std::sync::Arc;
 
@@ -22,7 +23,8 @@ pub(crate) enum Collect {
         is_distinct: bool,
         order: Order,
     },
-    /// Structs of an offset and a value, the oldest first. Without a count, the result is one value.
+    /// Structs of an offset and a value, the oldest first. Without a count, the result is one
+    /// value.
     ByOffset {
         is_latest: bool,
         count: Option<usize>,

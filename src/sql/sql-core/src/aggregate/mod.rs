@@ -27,7 +27,8 @@ pub(crate) enum Fold {
     Collect(Collect),
 }
 
-/// A bound call of an aggregate function. Its state is a [`Value`], which [`Value::encode`] can store.
+/// A bound call of an aggregate function. Its state is a [`Value`], which [`Value::encode`] can
+/// store.
 ///
 /// A method that fails leaves the state as it was.
 #[derive(Clone, Debug)]

@@ -53,7 +53,8 @@ pub enum SelectItem {
 /// A source in `FROM` or `JOIN`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Relation {
-    /// A stream, table or topic. Names such as `shop.order-lines` need no quotes; a string counts as a quoted name.
+    /// A stream, table or topic. Names such as `shop.order-lines` need no quotes; a string counts
+    /// as a quoted name.
     pub name: Name,
     /// `AS`
     pub alias: Option<Name>,

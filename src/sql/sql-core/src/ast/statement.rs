@@ -101,7 +101,8 @@ pub enum Statement {
         properties: Properties,
         timeout_ms: Option<i64>,
     },
-    /// `ASSERT [NOT EXISTS] SCHEMA [SUBJECT subject] [ID id] [TIMEOUT n unit]`; it has a subject, an id or both.
+    /// `ASSERT [NOT EXISTS] SCHEMA [SUBJECT subject] [ID id] [TIMEOUT n unit]`; it has a subject,
+    /// an id or both.
     AssertSchema {
         exists: bool,
         subject: Option<String>,

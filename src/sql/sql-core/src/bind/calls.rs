@@ -23,7 +23,8 @@ pub fn table_calls(expr: &Expr) -> Vec<&Expr> {
     calls_of(FunctionKind::Table, expr)
 }
 
-/// Finds a call of a function that does not exist. Without it, nobody can say whether an expression aggregates.
+/// Finds a call of a function that does not exist. Without it, nobody can say whether an expression
+/// aggregates.
 ///
 /// # Errors
 /// The first such call.
@@ -187,7 +188,8 @@ impl Binder<'_> {
         Ok(self.apply(kernel, call.arguments, is_strict, call.result, call.at))
     }
 
-    /// How an aggregate folds, its input, and the type of its result. Several arguments form one struct.
+    /// How an aggregate folds, its input, and the type of its result. Several arguments form one
+    /// struct.
     pub(super) fn aggregate(&mut self, expr: &Expr) -> Result<(Fold, Typed, SqlType)> {
         let (info, exprs) = resolve(expr, FunctionKind::Aggregate)?;
         let Body::Aggregate(prepare) = info.body else {

@@ -21,8 +21,8 @@ fn decimal(whole: u32, scale: u32) -> Option<SqlType> {
     })
 }
 
-/// The type that holds the values of both: INT widens to BIGINT, DECIMAL and DOUBLE, collections widen by their
-/// parts, and structs get the fields of both.
+/// The type that holds the values of both: INT widens to BIGINT, DECIMAL and DOUBLE, collections
+/// widen by their parts, and structs get the fields of both.
 pub fn common_type(left: &SqlType, right: &SqlType) -> Option<SqlType> {
     common_with_literal(left, right, None)
 }
@@ -116,7 +116,8 @@ fn number_type(text: &str) -> Option<SqlType> {
         .map(|number| number.own_type())
 }
 
-/// Whether a column of type `to` takes a value of type `from`. A decimal or a string must then still fit.
+/// Whether a column of type `to` takes a value of type `from`. A decimal or a string must then
+/// still fit.
 pub(super) fn is_assignable(from: &SqlType, to: &SqlType) -> bool {
     use SqlType::{
         Any, Array, BigInt, Bytes, Date, Decimal, Double, Int, Map, Null, String, Struct, Time,

@@ -1,4 +1,5 @@
-//! Checks expressions against the columns of a row and turns them into nodes that evaluate without look-ups.
+//! Checks expressions against the columns of a row and turns them into nodes that evaluate without
+//! look-ups.
 
 mod calls;
 mod coerce;
@@ -25,13 +26,15 @@ use crate::{Env, FunctionKind, Position, SqlError, SqlType, Value};
 
 type Result<T> = std::result::Result<T, SqlError>;
 
-/// The BIGINT columns that hold milliseconds since 1970, and compare with strings and timestamps as times.
+/// The BIGINT columns that hold milliseconds since 1970, and compare with strings and timestamps as
+/// times.
 const TIME_COLUMNS: [&str; 3] = ["ROWTIME", "WINDOWSTART", "WINDOWEND"];
 
 /// How many bytes of constants one expression may compute ahead; the rest is computed for each row.
 const MAX_FOLDED_BYTES: usize = 64 << 10;
 
-/// The work that one call may do ahead. Planning has no time limit, so costly calls wait for the rows.
+/// The work that one call may do ahead. Planning has no time limit, so costly calls wait for the
+/// rows.
 const MAX_FOLDING_WORK: usize = 256 << 10;
 
 struct Binder<'a> {
@@ -223,7 +226,8 @@ impl<'a> Binder<'a> {
             .or_null()
     }
 
-    /// A conversion that the statement implies. A constant that does not convert is a mistake in the statement.
+    /// A conversion that the statement implies. A constant that does not convert is a mistake in
+    /// the statement.
     fn coerce(&mut self, value: Typed, to: &SqlType) -> Result<Typed> {
         let at = value.at;
         let Some(constant) = value.constant() else {
@@ -246,7 +250,8 @@ impl<'a> Binder<'a> {
         Ok(self.conversion(value, to, false, at))
     }
 
-    /// Gives all items one type. With `reads_literals`, a constant is read as the type of the items before it.
+    /// Gives all items one type. With `reads_literals`, a constant is read as the type of the items
+    /// before it.
     fn unify(&mut self, items: Vec<Typed>, reads_literals: bool) -> Result<(Vec<Typed>, SqlType)> {
         let ty = items.iter().try_fold(SqlType::Null, |ty, item| {
             common_with_literal(&ty, &item.ty, item.constant().filter(|_| reads_literals))

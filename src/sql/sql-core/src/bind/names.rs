@@ -33,7 +33,8 @@ impl ColumnNames {
         Self { stems }
     }
 
-    /// A column keeps its name, `a->b` becomes `B` or `B_1`, and anything else `KSQL_COL_0` and so on.
+    /// A column keeps its name, `a->b` becomes `B` or `B_1`, and anything else `KSQL_COL_0` and so
+    /// on.
     pub fn name_for(&mut self, expr: &Expr) -> String {
         match &expr.kind {
             ExprKind::Column { name, .. } => name.text.clone(),

@@ -220,7 +220,8 @@ impl Scope {
         }
     }
 
-    /// Gives every reference to a column one spelling. Unknown columns stay, to fail when they are bound.
+    /// Gives every reference to a column one spelling. Unknown columns stay, to fail when they are
+    /// bound.
     fn qualify(&self, expr: &Expr) -> Expr {
         let mut qualified = expr.clone();
         let mut pending = vec![&mut qualified];

@@ -1,8 +1,8 @@
 //! Matches the types of arguments with a signature such as `(ARRAY<T>, INT?) -> T`.
 //!
-//! `T`, `K` and `V` stand for any one type, `N` for a number type, `C` for a type with an order, and `DECIMAL`
-//! for a decimal type. `ANY` takes each argument as it is. `?` marks an optional parameter, and `...` one that
-//! repeats any number of times.
+//! `T`, `K` and `V` stand for any one type, `N` for a number type, `C` for a type with an order,
+//! and `DECIMAL` for a decimal type. `ANY` takes each argument as it is. `?` marks an optional
+//! parameter, and `...` one that repeats any number of times.
 
 use std::collections::BTreeMap;
 

@@ -57,8 +57,8 @@ pub(crate) fn decimals(
     Ok(result.fit(precision, scale)?.into())
 }
 
-/// For values without a schema. Integers and decimals give an exact result, which never wraps around. JSON does
-/// not tell 3 from 3.0, so a division always gives a double.
+/// For values without a schema. Integers and decimals give an exact result, which never wraps
+/// around. JSON does not tell 3 from 3.0, so a division always gives a double.
 pub(crate) fn dynamic(op: Arithmetic, left: &Value, right: &Value) -> Outcome {
     if let Some(result) = exact_integers(op, left, right) {
         return Ok(result.into());
@@ -95,7 +95,8 @@ fn exact_integers(op: Arithmetic, left: &Value, right: &Value) -> Option<i64> {
     }
 }
 
-/// `None` also for a result with too many digits: a product in `REDUCE` could otherwise grow without end.
+/// `None` also for a result with too many digits: a product in `REDUCE` could otherwise grow
+/// without end.
 fn exact_decimals(op: Arithmetic, left: &Value, right: &Value) -> Option<Decimal> {
     let left = left.as_exact()?;
     let right = right.as_exact()?;

@@ -78,7 +78,8 @@ pub fn cast(value: &Value, from: &SqlType, to: &SqlType) -> Result<Value, EvalEr
     convert(value, from, to, false)
 }
 
-/// An exact conversion, which the user did not ask for, neither rounds a decimal nor reads any word as false.
+/// An exact conversion, which the user did not ask for, neither rounds a decimal nor reads any word
+/// as false.
 pub(crate) fn convert(value: &Value, from: &SqlType, to: &SqlType, is_exact: bool) -> Outcome {
     let converted = match (value, to) {
         (Value::Null, _) | (Value::String(_), SqlType::String) => Some(value.clone()),
@@ -116,7 +117,8 @@ pub(crate) fn convert(value: &Value, from: &SqlType, to: &SqlType, is_exact: boo
     })
 }
 
-/// The whole part of a value without a schema. If that is too large for the type, it does not wrap around.
+/// The whole part of a value without a schema. If that is too large for the type, it does not wrap
+/// around.
 fn untyped_integer(value: &Value, to: &SqlType) -> Option<Value> {
     let whole = match to_number(value).ok()? {
         Value::Int(whole) => i64::from(whole),

@@ -6,8 +6,8 @@ use super::cast::{cast, to_number};
 use crate::ast::Comparison;
 use crate::{SqlType, Value};
 
-/// Only values without a schema differ in kind. A string is read as the kind of the other side, and a number
-/// as the milliseconds of a timestamp.
+/// Only values without a schema differ in kind. A string is read as the kind of the other side, and
+/// a number as the milliseconds of a timestamp.
 fn order_of_kinds(left: &Value, right: &Value) -> Option<Ordering> {
     let read_as = |value: &Value, other: &Value| match (value, other) {
         (Value::String(_), _) if other.own_type().is_number() => to_number(value).ok(),
@@ -22,8 +22,8 @@ fn order_of_kinds(left: &Value, right: &Value) -> Option<Ordering> {
         .or_else(|| read_as(right, left).map(|right| order_of_one_kind(left, &right)))
 }
 
-/// A decimal meets a double as a double, so that `1.1` equals `1.1e0`. Where both types are known, binding has
-/// converted it already.
+/// A decimal meets a double as a double, so that `1.1` equals `1.1e0`. Where both types are known,
+/// binding has converted it already.
 #[inline]
 fn order_of_one_kind(left: &Value, right: &Value) -> Ordering {
     match (left, right) {

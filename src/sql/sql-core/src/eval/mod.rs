@@ -74,7 +74,8 @@ pub(crate) fn kernel(body: impl Fn(&Args<'_>) -> Outcome + Send + Sync + 'static
     Arc::new(body)
 }
 
-/// The arguments of a call. Binding has checked their types; NULL and missing ones read as empty or zero.
+/// The arguments of a call. Binding has checked their types; NULL and missing ones read as empty or
+/// zero.
 pub(crate) struct Args<'a> {
     values: &'a [Cow<'a, Value>],
     pub env: &'a Env,

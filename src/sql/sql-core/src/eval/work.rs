@@ -8,7 +8,8 @@ use super::Env;
 use crate::EvalError;
 use crate::value::check_size;
 
-/// Tells the evaluations of a query, from another thread, that nobody waits for them any more. Clones share it.
+/// Tells the evaluations of a query, from another thread, that nobody waits for them any more.
+/// Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct Stop(Arc<AtomicBool>);
 
@@ -23,8 +24,9 @@ impl Stop {
     }
 }
 
-/// The work of one evaluation: the bytes that it makes, those that it reads inside lambdas, and the steps of its
-/// patterns. The limit bounds time and memory, and gives the same outcome on a slow machine as on a fast one.
+/// The work of one evaluation: the bytes that it makes, those that it reads inside lambdas, and the
+/// steps of its patterns. The limit bounds time and memory, and gives the same outcome on a slow
+/// machine as on a fast one.
 pub(crate) struct Work<'a> {
     env: &'a Env,
     limit: usize,

@@ -114,7 +114,8 @@ fn log(a: &Args<'_>) -> Outcome {
     }))
 }
 
-/// Rounds a number without a schema. A decimal has no more digits after the point than were asked for.
+/// Rounds a number without a schema. A decimal has no more digits after the point than were asked
+/// for.
 fn round_untyped(number: &Value, places: i64, rounding: Rounding) -> Outcome {
     let exact = number
         .as_exact()

@@ -1,6 +1,7 @@
 //! The catalogue of functions. Each group has a file with its table and the code of its functions.
 
-/// Lists functions as `NAME [signatures] "description" Body(code);`. See `bind::signature` for the signatures.
+/// Lists functions as `NAME [signatures] "description" Body(code);`. See `bind::signature` for the
+/// signatures.
 macro_rules! catalogue {
     ($category:literal: $($name:ident [$($signature:literal),+] $description:literal $body:ident($code:expr);)+) => {
         pub(super) static FUNCTIONS: &[super::FunctionInfo] = &[$(
@@ -55,8 +56,8 @@ pub struct FunctionInfo {
     pub category: &'static str,
     /// One sentence.
     pub description: &'static str,
-    /// Such as `(ARRAY<T>, STRING?) -> STRING`. `T`, `K` and `V` are any types, `N` is a number and `C` has an
-    /// order; `?` marks an optional parameter and `...` one that repeats.
+    /// Such as `(ARRAY<T>, STRING?) -> STRING`. `T`, `K` and `V` are any types, `N` is a number and
+    /// `C` has an order; `?` marks an optional parameter and `...` one that repeats.
     pub signatures: &'static [&'static str],
     pub(crate) body: Body,
 }

@@ -114,7 +114,8 @@ fn split(pattern: &Pattern, a: &Args<'_>) -> Outcome {
     }
     parts.push(&text[start..]);
 
-    // For a pattern that matches the empty text, ksqlDB uses Java's split, which drops empty parts at the end.
+    // For a pattern that matches the empty text, ksqlDB uses Java's split, which drops empty parts
+    // at the end.
     if !text.is_empty() && Search::new(pattern, "", a.work).matches()? {
         while parts.last() == Some(&"") {
             parts.pop();

@@ -246,7 +246,8 @@ fn pad(a: &Args<'_>, is_left: bool) -> Outcome {
     })
 }
 
-/// The masks start at the argument `first`; `range` gets the length of the text and the count in the call.
+/// The masks start at the argument `first`; `range` gets the length of the text and the count in
+/// the call.
 fn mask(a: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) -> Outcome {
     if a.starting_at(0).take(first).any(Value::is_null) {
         return Ok(Value::Null);

@@ -425,7 +425,8 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// An exponent makes a DOUBLE and a point a DECIMAL; a whole number gets the smallest type that holds it.
+/// An exponent makes a DOUBLE and a point a DECIMAL; a whole number gets the smallest type that
+/// holds it.
 fn number(text: &str) -> Option<Value> {
     if text.contains('E') {
         return text

@@ -426,7 +426,8 @@ impl Parser<'_> {
         let mut name = self.name()?.text.to_ascii_uppercase();
         self.advance();
 
-        // Binding reports other unknown functions. Here the arguments would be blamed before it gets its turn.
+        // Binding reports other unknown functions. Here the arguments would be blamed before it
+        // gets its turn.
         if (self.peek().is("DISTINCT") || self.peek().is("*")) && crate::function(&name).is_none() {
             return Err(SqlError::new(at, format!("Unknown function {name}.")));
         }

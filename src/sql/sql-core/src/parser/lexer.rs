@@ -53,7 +53,8 @@ fn is_word_part(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '@')
 }
 
-/// Editors and web pages also leave invisible characters between words, and joined files leave byte order marks.
+/// Editors and web pages also leave invisible characters between words, and joined files leave byte
+/// order marks.
 fn is_blank(character: char) -> bool {
     character.is_whitespace() || matches!(character, '\u{200b}' | '\u{2060}' | '\u{feff}')
 }
@@ -113,7 +114,8 @@ impl<'a> Lexer<'a> {
         })
     }
 
-    /// The tokens of the next statement that is not empty, with its `;` if it has one; none at the end.
+    /// The tokens of the next statement that is not empty, with its `;` if it has one; none at the
+    /// end.
     pub fn statement(&mut self) -> Result<Vec<Token>, SqlError> {
         let mut tokens = Vec::new();
         loop {

@@ -22,7 +22,8 @@ use crate::{Position, SqlError, SqlType};
 pub const MAX_SCRIPT_BYTES: usize = 4 << 20;
 /// The most words and symbols in one statement.
 pub const MAX_TOKENS: usize = 100_000;
-/// The deepest nesting of an expression or a type. Each operator of a chain but `AND` and `OR` adds a level.
+/// The deepest nesting of an expression or a type. Each operator of a chain but `AND` and `OR` adds
+/// a level.
 pub const MAX_DEPTH: usize = 100;
 
 /// What earlier statements have defined.

@@ -1,5 +1,5 @@
-//! Replaces `${name}` in the tokens of a statement. A value never adds syntax: it stays inside its string, or
-//! it is one name or literal.
+//! Replaces `${name}` in the tokens of a statement. A value never adds syntax: it stays inside its
+//! string, or it is one name or literal.
 
 use std::collections::BTreeMap;
 

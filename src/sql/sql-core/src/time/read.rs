@@ -10,7 +10,8 @@ use super::{DAY, Zone};
 use crate::EvalError;
 use crate::error::excerpt;
 
-/// Java reads the abbreviation of a zone as a region, whose rules then decide on daylight saving time.
+/// Java reads the abbreviation of a zone as a region, whose rules then decide on daylight saving
+/// time.
 const ABBREVIATIONS: [(&[&str], &str); 9] = [
     (&["PST", "PDT"], "America/Los_Angeles"),
     (&["MST", "MDT"], "America/Denver"),
@@ -30,7 +31,8 @@ struct Reader<'a> {
     fields: Vec<(char, i64)>,
     offset: Option<i64>,
     zone: Option<Zone>,
-    /// The rules of Java's older `SimpleDateFormat`: any number of digits, and values that carry over.
+    /// The rules of Java's older `SimpleDateFormat`: any number of digits, and values that carry
+    /// over.
     is_lenient: bool,
 }
 
@@ -277,7 +279,8 @@ impl TimePattern {
         self.parse(text, &Zone::utc(), false)
     }
 
-    /// Reads an instant in `zone`, unless the text has its own. A lenient reading also ignores text at the end.
+    /// Reads an instant in `zone`, unless the text has its own. A lenient reading also ignores text
+    /// at the end.
     pub(crate) fn parse(
         &self,
         text: &str,

@@ -80,7 +80,8 @@ impl Zone {
         }
     }
 
-    /// The instant of a local time. Like Java, it takes the first of two, and moves a skipped time forward.
+    /// The instant of a local time. Like Java, it takes the first of two, and moves a skipped time
+    /// forward.
     pub(super) fn instant_of(&self, local: i64) -> i64 {
         let before = self.offset_at(local - DAY);
         let after = self.offset_at(local + DAY);

@@ -1,4 +1,5 @@
-//! Values as bytes: a tag, then the content. State stores keep these bytes, so the tags never change.
+//! Values as bytes: a tag, then the content. State stores keep these bytes, so the tags never
+//! change.
 
 use bytes::Bytes;
 
@@ -64,7 +65,8 @@ impl Value {
         self.encode_with(out, Self::encode);
     }
 
-    /// Appends bytes that are the same exactly for equal values, such as 1 and 1.0. They do not sort like the values.
+    /// Appends bytes that are the same exactly for equal values, such as 1 and 1.0. They do not
+    /// sort like the values.
     pub fn encode_key(&self, out: &mut Vec<u8>) {
         match self {
             Self::Int(number) => put(out, BIGINT, i64::from(*number)),

@@ -23,8 +23,9 @@ const MAX_VALUE_DEPTH: usize = 200;
 
 /// A value; cloning it copies no content.
 ///
-/// The order is total: numbers of all types compare by value, NaN is the greatest number, and NULL comes last.
-/// It prints as `CAST(… AS STRING)` does, but without the field names of structs, which only the type knows.
+/// The order is total: numbers of all types compare by value, NaN is the greatest number, and NULL
+/// comes last. It prints as `CAST(… AS STRING)` does, but without the field names of structs, which
+/// only the type knows.
 #[derive(Clone, Debug, Default)]
 pub enum Value {
     /// NULL, of any type.
@@ -129,7 +130,8 @@ impl Value {
         self.size_up_to(usize::MAX / 4, 0)
     }
 
-    /// Stops counting above `limit`, because parts that are shared many times can make the count very long.
+    /// Stops counting above `limit`, because parts that are shared many times can make the count
+    /// very long.
     fn size_up_to(&self, limit: usize, depth: usize) -> usize {
         if depth > MAX_VALUE_DEPTH {
             return MAX_VALUE_BYTES + 1;

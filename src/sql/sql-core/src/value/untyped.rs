@@ -1,7 +1,8 @@
-//! Numbers and order among values of the type ANY, such as the fields of a JSON topic without a definition.
+//! Numbers and order among values of the type ANY, such as the fields of a JSON topic without a
+//! definition.
 //!
-//! Two rules hold for them. A number keeps all its digits. A string that holds a number counts as that number
-//! wherever values are computed or ordered.
+//! Two rules hold for them. A number keeps all its digits. A string that holds a number counts as
+//! that number wherever values are computed or ordered.
 
 use std::cmp::Ordering;
 
@@ -12,8 +13,9 @@ use crate::SqlType;
 pub(crate) type Order = fn(&Value, &Value) -> Ordering;
 
 impl Value {
-    /// The number in a text such as `-7`, `9.50` or `1e-5`: a BIGINT if it fits, or else a DECIMAL. Only a number
-    /// with more than [`MAX_PRECISION`](crate::MAX_PRECISION) digits is rounded to a DOUBLE.
+    /// The number in a text such as `-7`, `9.50` or `1e-5`: a BIGINT if it fits, or else a DECIMAL.
+    /// Only a number with more than [`MAX_PRECISION`](crate::MAX_PRECISION) digits is rounded to a
+    /// DOUBLE.
     pub fn parse_number(text: &str) -> Option<Value> {
         // This also excludes the words that Rust reads as doubles, such as `inf`.
         let is_numeric = |byte: u8| matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E');
@@ -61,6 +63,7 @@ fn untyped_order(left: &Value, right: &Value) -> Ordering {
         .unwrap_or(left)
         .cmp(right_number.as_ref().unwrap_or(right));
 
-    // `'1.0'` and `'1.00'` are different strings. Which of them MAX gives must not depend on the order of the rows.
+    // `'1.0'` and `'1.00'` are different strings. Which of them MAX gives must not depend on the
+    // order of the rows.
     by_number.then_with(|| left.cmp(right))
 }

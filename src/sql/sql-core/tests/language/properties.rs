@@ -1,4 +1,5 @@
-//! Properties of the parser, the evaluation and the encodings. A failure prints its smallest input and its seed.
+//! Properties of the parser, the evaluation and the encodings. A failure prints its smallest input
+//! and its seed.
 
 use milena_sql_core::{
     Column, Context, Decimal, Env, FunctionKind, Scope, SqlType, Value, functions, parse,

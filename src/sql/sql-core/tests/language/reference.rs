@@ -1,4 +1,5 @@
-//! Generates the table of functions in `docs/sql-reference.md` from ksqlDB's list and the passing cases.
+//! Generates the table of functions in `docs/sql-reference.md` from ksqlDB's list and the passing
+//! cases.
 
 use std::collections::BTreeMap;
 

@@ -20,12 +20,14 @@ pub struct Command {
     pub start_offsets: Vec<(String, i32, i64)>,
     /// The id that ksqlDB gave the query, if ksqlDB wrote the entry.
     pub foreign_query_id: Option<String>,
-    /// For a user with ACLs: the topics behind the statement's names when its permissions were checked. The
-    /// command is refused if its text names others when it is replayed.
+    /// For a user with ACLs: the topics behind the statement's names when its permissions were
+    /// checked. The command is refused if its text names others when it is replayed.
     pub checked_topics: Option<Vec<String>>,
-    /// For a query of a user with ACLs: that user. The query runs only while it has the permissions.
+    /// For a query of a user with ACLs: that user. The query runs only while it has the
+    /// permissions.
     pub creator: Option<Creator>,
-    /// Whether it comes from `ksql.queries.file`. Its query is terminated when the file no longer has it.
+    /// Whether it comes from `ksql.queries.file`. Its query is terminated when the file no longer
+    /// has it.
     pub is_from_file: bool,
 }
 
@@ -85,7 +87,8 @@ impl Command {
     }
 }
 
-/// ksqlDB's id of a command, such as ``stream/`ORDERS`/create``. `None` if the statement does not go into the log.
+/// ksqlDB's id of a command, such as ``stream/`ORDERS`/create``. `None` if the statement does not
+/// go into the log.
 pub fn command_id(statement: &Statement) -> Option<String> {
     let source =
         |kind, name: &str, action| format!("{}/`{name}`/{action}", kind_name(kind).to_lowercase());

@@ -230,7 +230,8 @@ pub fn column(kind: SourceKind, it: &ColumnDefinition) -> Result<SourceColumn> {
     })
 }
 
-/// The source of `CREATE STREAM` or `CREATE TABLE`. Its columns are not checked, since the registry may add some.
+/// The source of `CREATE STREAM` or `CREATE TABLE`. Its columns are not checked, since the registry
+/// may add some.
 pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> Result<Source> {
     let with = With::new(&create.properties, KEYS)?;
     if create.or_replace && create.read_only {
@@ -262,7 +263,8 @@ pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> R
     })
 }
 
-/// The source that a query fills. By default it has the formats of the first source that the query reads.
+/// The source that a query fills. By default it has the formats of the first source that the query
+/// reads.
 pub fn derived(
     create: &CreateAs,
     plan: &Plan,

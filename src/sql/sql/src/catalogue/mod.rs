@@ -1,5 +1,5 @@
-//! The streams, tables, types and persistent queries. Pure: applying the same commands gives every server the same
-//! catalogue, and the same verdict on each command.
+//! The streams, tables, types and persistent queries. Pure: applying the same commands gives every
+//! server the same catalogue, and the same verdict on each command.
 
 mod command;
 pub mod define;
@@ -144,8 +144,8 @@ impl Catalogue {
             .filter(move |query| query.sink.name == name)
     }
 
-    /// The topics behind the sources and queries that `statement` names; an empty text for a name that is unknown.
-    /// The log stores the result, so it must stay the same in later releases.
+    /// The topics behind the sources and queries that `statement` names; an empty text for a name
+    /// that is unknown. The log stores the result, so it must stay the same in later releases.
     pub fn topics_of(&self, statement: &Statement) -> Vec<String> {
         let names: Vec<&Name> = match statement {
             Statement::CreateSource(create) => {

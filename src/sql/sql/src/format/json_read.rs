@@ -1,4 +1,5 @@
-//! Reads JSON as values of known types. Fields that nothing asks for are checked and skipped, without being copied.
+//! Reads JSON as values of known types. Fields that nothing asks for are checked and skipped,
+//! without being copied.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use milena_sql_core::{Decimal, SqlType, Value, cast};
@@ -70,7 +71,8 @@ impl<'a> Parser<'a> {
         self.reader.raw().map_err(explain)
     }
 
-    /// Reads an object into the slots of `row`, which are NULL. A name in another case counts if the exact one is missing.
+    /// Reads an object into the slots of `row`, which are NULL. A name in another case counts if
+    /// the exact one is missing.
     pub fn fields(&mut self, wanted: &[Wanted], row: &mut [Value]) -> Parsed<()> {
         self.object(|parser, name| {
             let mut found = None;

@@ -1,4 +1,5 @@
-//! JSON Schema: schemas for SQL types and SQL types for schemas, with the annotations of Confluent's converter.
+//! JSON Schema: schemas for SQL types and SQL types for schemas, with the annotations of
+//! Confluent's converter.
 
 use milena_sql_core::SqlType;
 use serde_json::{Map, Value as Json, json};

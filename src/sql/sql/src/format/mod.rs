@@ -259,7 +259,8 @@ fn camel_case(name: &str) -> String {
     }
 }
 
-/// The Protobuf message with the full name `name`, or the first one, and the indexes that select it in a record.
+/// The Protobuf message with the full name `name`, or the first one, and the indexes that select it
+/// in a record.
 fn message(
     schema: &Schema,
     name: Option<&str>,

@@ -1,7 +1,8 @@
 //! Reads the records of a topic that no statement has defined.
 //!
-//! Each value is read in its own format: with its schema if it has a schema id, and otherwise as JSON. One that does
-//! not parse still gives a row, so every query of the topic sees the same rows, whichever fields it names.
+//! Each value is read in its own format: with its schema if it has a schema id, and otherwise as
+//! JSON. One that does not parse still gives a row, so every query of the topic sees the same rows,
+//! whichever fields it names.
 
 use std::borrow::Cow;
 
@@ -42,8 +43,8 @@ struct Decoded<'a> {
 }
 
 impl TopicReader {
-    /// Fills slots that are NULL. If the record does not parse, it leaves the fields NULL and returns the reason.
-    /// It fails only for a schema that is not known yet.
+    /// Fills slots that are NULL. If the record does not parse, it leaves the fields NULL and
+    /// returns the reason. It fails only for a schema that is not known yet.
     #[inline]
     pub fn read(
         &self,

@@ -66,7 +66,8 @@ impl Writer {
         })
     }
 
-    /// `values` has one value for each column. `None`: there is no column, or a single bare one is NULL.
+    /// `values` has one value for each column. `None`: there is no column, or a single bare one is
+    /// NULL.
     pub fn write(&self, values: &[Value]) -> Parsed<Option<Bytes>> {
         let whole = match values {
             [] => return Ok(None),

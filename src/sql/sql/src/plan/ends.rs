@@ -1,7 +1,7 @@
 //! The processors at both ends of a topology: records become rows, and rows become records.
 //!
-//! A record that cannot be read or written is reported and skipped. Only an unreachable registry fails the task, so that
-//! the record is read again.
+//! A record that cannot be read or written is reported and skipped. Only an unreachable registry
+//! fails the task, so that the record is read again.
 
 use std::sync::Arc;
 
@@ -112,13 +112,15 @@ impl Processor<Bytes, Bytes> for Parse {
     }
 }
 
-/// Selects, and writes the result. The keys that it gets and forwards end in their window, if they have one.
+/// Selects, and writes the result. The keys that it gets and forwards end in their window, if they
+/// have one.
 #[derive(Clone)]
 pub(super) struct Finish {
     plan: Arc<Plan>,
     keys: KeyReader,
     target: Target,
-    /// For each column of the target: its position in the select list, and its type if that differs.
+    /// For each column of the target: its position in the select list, and its type if that
+    /// differs.
     columns: Vec<(usize, Option<SqlType>)>,
     /// The bytes of the key are those that the target needs.
     keeps_key: bool,
@@ -169,7 +171,8 @@ impl Finish {
         })
     }
 
-    /// The values of the select list. Without a row, only those of the key and the window are known.
+    /// The values of the select list. Without a row, only those of the key and the window are
+    /// known.
     fn select(
         &self,
         key: Option<&[u8]>,

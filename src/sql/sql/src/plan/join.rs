@@ -1,4 +1,5 @@
-//! Plans `FROM` and `JOIN`: which joins are valid, which side gets new keys, and what the key of the result is.
+//! Plans `FROM` and `JOIN`: which joins are valid, which side gets new keys, and what the key of
+//! the result is.
 
 use std::sync::Arc;
 
@@ -115,7 +116,8 @@ pub fn join(
     ))
 }
 
-/// The sides of the condition: that of the earlier inputs, then that of the new one, which starts at `offset`.
+/// The sides of the condition: that of the earlier inputs, then that of the new one, which starts
+/// at `offset`.
 fn sides<'a>(join: &'a Join, scope: &Scope, offset: usize) -> Result<[(&'a Expr, BoundExpr); 2]> {
     let ExprKind::Compare {
         op: Comparison::Equal,

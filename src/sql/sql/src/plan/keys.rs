@@ -9,15 +9,16 @@ use crate::error::Result;
 use crate::format::{Format, KnownSchemas, Part, Reader, Unread, Writer};
 use crate::source::{KeyWindow, Source};
 
-/// When a query takes two keys in JSON, DELIMITED or PROTOBUF_NOSR for the same. These formats can spell a value in
-/// several ways: a `STRING` column reads both `1` and `"1"` as the same text.
+/// When a query takes two keys in JSON, DELIMITED or PROTOBUF_NOSR for the same. These formats can
+/// spell a value in several ways: a `STRING` column reads both `1` and `"1"` as the same text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum KeyComparison {
-    /// If they have the same bytes, unless they are JSON objects. A stored query that names no comparison has built its
-    /// topics and stores this way.
+    /// If they have the same bytes, unless they are JSON objects. A stored query that names no
+    /// comparison has built its topics and stores this way.
     #[default]
     Bytes,
-    /// If they have the same values. A join repartitions such keys, since each spelling has its own partition.
+    /// If they have the same values. A join repartitions such keys, since each spelling has its own
+    /// partition.
     Values,
 }
 
@@ -43,7 +44,8 @@ impl KeyCodec {
         matches!(self, KeyCodec::Topic(part) if part.encoding.format.in_registry().is_some())
     }
 
-    /// Whether the bytes of two sources can be compared. Schema ids differ, and so do the case and order of JSON fields.
+    /// Whether the bytes of two sources can be compared. Schema ids differ, and so do the case and
+    /// order of JSON fields.
     pub fn is_joinable(&self, comparison: KeyComparison) -> bool {
         if comparison == KeyComparison::Values {
             return self.is_canonical();
@@ -87,8 +89,8 @@ impl KeyCodec {
     }
 }
 
-/// The serde for keys of `source` that reach a store without a repartition topic. It writes each key in one spelling.
-/// `None` if they need none.
+/// The serde for keys of `source` that reach a store without a repartition topic. It writes each
+/// key in one spelling. `None` if they need none.
 pub fn respelling(source: &Source) -> Result<Option<Serde<Bytes>>> {
     let part = source.key_part();
     let codec = KeyCodec::Topic(part.clone());

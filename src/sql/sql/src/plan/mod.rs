@@ -1,7 +1,8 @@
-//! The plan of a query: its steps with bound expressions, and the Streams topology that runs them. Pure.
+//! The plan of a query: its steps with bound expressions, and the Streams topology that runs them.
+//! Pure.
 //!
-//! A query joins its inputs, filters, applies table functions, groups, and selects. A row is a list of values; that of
-//! a join is the rows of its inputs, one after another.
+//! A query joins its inputs, filters, applies table functions, groups, and selects. A row is a list
+//! of values; that of a join is the rows of its inputs, one after another.
 
 mod ends;
 mod join;
@@ -75,7 +76,8 @@ struct JoinStep {
     synthetic_key: Option<[BoundExpr; 2]>,
 }
 
-/// After it, a row has the keys, the results of the aggregates, and the bounds of the window if there is one.
+/// After it, a row has the keys, the results of the aggregates, and the bounds of the window if
+/// there is one.
 pub struct Grouping {
     pub keys: Vec<BoundExpr>,
     pub aggregates: Vec<Aggregate>,

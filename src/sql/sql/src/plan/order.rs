@@ -1,5 +1,5 @@
-//! The order in which a query takes the waiting records of its inputs. Streams keeps this order for a persistent query;
-//! push queries and the sandbox follow it with what is here.
+//! The order in which a query takes the waiting records of its inputs. Streams keeps this order for
+//! a persistent query; push queries and the sandbox follow it with what is here.
 
 use milena_client::{Record, TopicName};
 use milena_schema::SchemaId;

@@ -158,7 +158,8 @@ impl Problems {
         }
     }
 
-    /// Whether a log or a client that has heard of `told` problems should hear that there are now `count`.
+    /// Whether a log or a client that has heard of `told` problems should hear that there are now
+    /// `count`.
     pub fn is_worth_announcing(told: u64, count: u64) -> bool {
         count > told && (told < ANNOUNCED_MAX || count.ilog2() > told.ilog2())
     }

@@ -8,7 +8,8 @@ use crate::error::{Result, refuse};
 use crate::source::PSEUDO_COLUMNS;
 
 const COLUMNS_MAX: usize = 5000;
-/// For the text of all entries of the select list that other clauses repeat by their name or position.
+/// For the text of all entries of the select list that other clauses repeat by their name or
+/// position.
 const REPEATED_BYTES_MAX: usize = 1 << 20;
 const CONSTANT_BYTES_MAX: usize = 16 << 20;
 
@@ -176,8 +177,8 @@ fn all(input: &Input, query: &Query, purpose: Purpose, at: Position) -> Vec<(Str
     names.into_iter().map(item).collect()
 }
 
-/// In a scan, `GROUP BY`, `HAVING` and `ORDER BY` may name an entry of the select list, and the first and last may
-/// give its position.
+/// In a scan, `GROUP BY`, `HAVING` and `ORDER BY` may name an entry of the select list, and the
+/// first and last may give its position.
 pub fn resolve_aliases(
     query: &Query,
     items: &[(String, Expr)],
@@ -246,7 +247,8 @@ pub fn resolve_aliases(
     Ok(query)
 }
 
-/// The bounds of the query's own window belong to no source, but may be written with the name of one.
+/// The bounds of the query's own window belong to no source, but may be written with the name of
+/// one.
 pub fn unqualify_bounds(query: &Query) -> Query {
     let mut query = query.clone();
     let selected = query.select.iter_mut().filter_map(|item| {
@@ -273,7 +275,8 @@ pub fn unqualify_bounds(query: &Query) -> Query {
     query
 }
 
-/// Binds the select list. Of the expressions that have the value of a key column, the first that is selected is the key.
+/// Binds the select list. Of the expressions that have the value of a key column, the first that is
+/// selected is the key.
 pub fn bind(items: &[(String, Expr)], keys: &[Vec<Expr>], scope: &Scope) -> Result<Vec<Selected>> {
     let is_selected = |key: &&Expr| items.iter().any(|(_, expr)| scope.same(expr, key));
     let chosen = Vec::from_iter(keys.iter().map(|key| key.iter().find(is_selected)));

@@ -1,6 +1,7 @@
 //! What the steps of a plan do with one row. Scans and topologies share it.
 //!
-//! As in ksqlDB, an expression that fails for a row gives NULL, and a filter that fails drops the row.
+//! As in ksqlDB, an expression that fails for a row gives NULL, and a filter that fails drops the
+//! row.
 
 use milena_sql_core::{BoundExpr, Env, Value};
 

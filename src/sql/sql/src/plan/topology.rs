@@ -23,7 +23,8 @@ use crate::source::KeyWindow;
 /// Without `GRACE PERIOD`, a window accepts records until a day after its start.
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// Rows in stores and internal topics. A row that was stored before its source got more columns is padded.
+/// Rows in stores and internal topics. A row that was stored before its source got more columns is
+/// padded.
 struct Rows(usize);
 
 impl Format<Row> for Rows {
@@ -48,7 +49,8 @@ fn millis(span: i64) -> Duration {
     Duration::from_millis(span.max(0).unsigned_abs())
 }
 
-/// The topology that writes the results of `plan` to `target`. `known` has the schemas that records probably have.
+/// The topology that writes the results of `plan` to `target`. `known` has the schemas that records
+/// probably have.
 pub fn topology(
     application_id: &str,
     plan: &Arc<Plan>,
@@ -107,7 +109,8 @@ pub fn topology(
         .map_err(|error| Error::new(format!("The query cannot run: {error}.")))
 }
 
-/// The record that has led to a row of a repartition topic. For a joined row, it is that of the first input.
+/// The record that has led to a row of a repartition topic. For a joined row, it is that of the
+/// first input.
 fn trace(plan: &Plan, topic: &str, row: &Row) -> Option<Origin> {
     // the repartition topic of one input has only the columns of that
     let own_topic = topic
@@ -169,7 +172,8 @@ impl Parts {
             });
         }
 
-        // windowed keys cannot be repartitioned, and a table that is not joined stays in its partitions
+        // windowed keys cannot be repartitioned, and a table that is not joined stays in its
+        // partitions
         let is_stored =
             rekey.is_none() && (source.kind == SourceKind::Table || source.window.is_some());
         if is_stored

@@ -1,4 +1,5 @@
-//! Finds the fields of a topic's values in a sample: those of all its schemas, and those of its JSON objects.
+//! Finds the fields of a topic's values in a sample: those of all its schemas, and those of its
+//! JSON objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -110,7 +111,8 @@ struct Columns {
 }
 
 impl Columns {
-    /// Adds the fields of values that were written with `schema`. Returns how many of the values have fields.
+    /// Adds the fields of values that were written with `schema`. Returns how many of the values
+    /// have fields.
     fn add_records(&mut self, schema: &Schema, payloads: &[impl AsRef<[u8]>]) -> usize {
         // A Protobuf schema has several messages, and each value says which of them it is.
         let mut by_message = BTreeMap::<Option<String>, Vec<&[u8]>>::new();
@@ -135,7 +137,8 @@ impl Columns {
                 continue;
             }
 
-            // A recursive schema, or a union of record types, gives no columns. Its values show their fields.
+            // A recursive schema, or a union of record types, gives no columns. Its values show
+            // their fields.
             for payload in payloads {
                 let Ok(json) = schema.decode(payload) else {
                     continue;
@@ -162,7 +165,8 @@ impl Columns {
         parsed.is_ok()
     }
 
-    /// Adds the fields of one record. Names that differ in case are one column, unless a record has both.
+    /// Adds the fields of one record. Names that differ in case are one column, unless a record has
+    /// both.
     fn add(&mut self, fields: impl Iterator<Item = (String, SqlType)>) {
         let mut in_record = BTreeSet::new();
         for (name, ty) in fields {

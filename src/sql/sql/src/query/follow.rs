@@ -19,7 +19,8 @@ use crate::services::learn_schema;
 use crate::settings::{OFFSET_RESET, Properties};
 use crate::source::Source;
 
-/// As in ksqlDB: unless `auto.offset.reset` is set, tables are read from their start and streams from their end.
+/// As in ksqlDB: unless `auto.offset.reset` is set, tables are read from their start and streams
+/// from their end.
 pub fn starts_at_end(source: &Source, properties: &Properties) -> bool {
     properties
         .get(OFFSET_RESET)
@@ -107,8 +108,9 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// One timestamp column far in the future would close all windows. A persistent query skips such a record, because
-    /// its internal topics refuse it. A push query has none, so it goes by the limit of the source topic.
+    /// One timestamp column far in the future would close all windows. A persistent query skips
+    /// such a record, because its internal topics refuse it. A push query has none, so it goes by
+    /// the limit of the source topic.
     async fn time_limits(&self, plan: &Plan) -> TopicLimits {
         let mut limits = TopicLimits::default();
         let has_windows = plan

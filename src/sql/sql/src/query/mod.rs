@@ -1,5 +1,5 @@
-//! The statements whose results a client waits for: queries that end, push queries and `PRINT`. They only read, so
-//! dropping their future cancels them.
+//! The statements whose results a client waits for: queries that end, push queries and `PRINT`.
+//! They only read, so dropping their future cancels them.
 
 mod bounds;
 mod fields;
@@ -58,7 +58,8 @@ async fn next_turn() {
 pub struct ResultColumn {
     /// Its name, without quotes.
     pub name: String,
-    /// Its type. `Any` for a JSON field of a topic without a definition, and if a server runs the statement.
+    /// Its type. `Any` for a JSON field of a topic without a definition, and if a server runs the
+    /// statement.
     pub ty: SqlType,
     /// Whether a pull query shows it as part of the key.
     pub is_key: bool,

@@ -1,4 +1,5 @@
-//! Reads what a topic has now into a [`Scanner`]. Another task fetches ahead, by at most two responses.
+//! Reads what a topic has now into a [`Scanner`]. Another task fetches ahead, by at most two
+//! responses.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

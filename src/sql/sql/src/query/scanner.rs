@@ -1,6 +1,7 @@
 //! Computes the result of a query from the records of one topic, partition after partition. Pure.
 //!
-//! It holds one row for each group, the rows that wait to be sorted, and for a table the matching rows of one partition.
+//! It holds one row for each group, the rows that wait to be sorted, and for a table the matching
+//! rows of one partition.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -19,7 +20,8 @@ use crate::settings::Limits;
 
 /// What an entry of a map or list needs besides its values.
 const ENTRY_BYTES: usize = 128;
-/// Aggregates grow, so the groups are measured again after this much input, or after a quarter of their size.
+/// Aggregates grow, so the groups are measured again after this much input, or after a quarter of
+/// their size.
 const MEASURE_AFTER_BYTES: usize = 1 << 20;
 
 struct Group {
@@ -46,7 +48,8 @@ pub struct Scanner {
     table_key: Option<Vec<usize>>,
     latest: BTreeMap<Vec<u8>, Row>,
     groups: BTreeMap<Vec<u8>, Group>,
-    /// If the order of rows matters: the groups of earlier partitions, with which `groups` merge by time.
+    /// If the order of rows matters: the groups of earlier partitions, with which `groups` merge by
+    /// time.
     earlier: BTreeMap<Vec<u8>, Group>,
     /// The values to sort by, then the selected ones.
     unsorted: Vec<Row>,
@@ -66,8 +69,9 @@ impl Scanner {
             Vec::from_iter((3..source.first_slot()).chain(source.slots(ColumnRole::Key)));
         let table_key = Some(table_key).filter(|_| source.kind == SourceKind::Table);
 
-        // Which records give a row must not depend on the columns that a query names. Those of a topic always do. A
-        // stream or table skips a record if any of its columns does not parse, as in a persistent query.
+        // Which records give a row must not depend on the columns that a query names. Those of a
+        // topic always do. A stream or table skips a record if any of its columns does not parse,
+        // as in a persistent query.
         let wanted = source.is_topic.then(|| plan.wanted());
         if let Some(window) = plan.grouping.as_ref().and_then(|grouping| grouping.window)
             && let WindowKind::Hopping {

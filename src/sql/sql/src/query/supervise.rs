@@ -1,8 +1,9 @@
 //! Runs a query on other threads, and watches its time limit from here.
 //!
-//! An expression does not wait, so a task that evaluates one sees neither a timer nor a request to end, and
-//! holds up the other tasks of its thread. Here the caller's task only passes events on. When it gives up, it
-//! tells the expressions to fail, and nothing that the query makes after that reaches the client.
+//! An expression does not wait, so a task that evaluates one sees neither a timer nor a request to
+//! end, and holds up the other tasks of its thread. Here the caller's task only passes events on.
+//! When it gives up, it tells the expressions to fail, and nothing that the query makes after that
+//! reaches the client.
 
 use futures_util::future::join;
 use milena_runtime::sync::mpsc;
@@ -21,7 +22,8 @@ impl Drop for StopOnDrop {
 }
 
 impl Run<'_> {
-    /// Returns when the result is complete. The first event is [`Event::Columns`](super::Event::Columns).
+    /// Returns when the result is complete. The first event is
+    /// [`Event::Columns`](super::Event::Columns).
     pub async fn execute(&self, statement: &Statement) -> Result<()> {
         if !matches!(statement, Statement::Query(query) if query.emit.is_none()) {
             return self.supervise(statement).await;

@@ -1,4 +1,5 @@
-//! A server's copies of the last record of each key of tables, so that a pull query fetches only what is new.
+//! A server's copies of the last record of each key of tables, so that a pull query fetches only
+//! what is new.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,7 +15,8 @@ use milena_types::{Instant, TopicId};
 use super::read::fetch_kept;
 use crate::error::Result;
 
-/// A copy is dropped after this time without use, long before compaction removes a tombstone that it has not seen.
+/// A copy is dropped after this time without use, long before compaction removes a tombstone that
+/// it has not seen.
 const IDLE_MAX: Duration = Duration::from_secs(600);
 const ENTRY_BYTES: usize = 256;
 
@@ -83,8 +85,8 @@ impl Tables {
         }
     }
 
-    /// The last record of each key that starts with `prefix`, if its offset is at least the start of `offsets`. `None` if
-    /// the partition does not fit in memory. The future may be dropped.
+    /// The last record of each key that starts with `prefix`, if its offset is at least the start
+    /// of `offsets`. `None` if the partition does not fit in memory. The future may be dropped.
     pub async fn latest(
         &self,
         client: &Client,

@@ -132,7 +132,8 @@ impl Tail {
         Ok(first.and_then(|(at, position)| Some((at.clone(), position.records.pop_front()?.1))))
     }
 
-    /// Fetches for the partitions that have nothing left. It waits briefly if no partition has records.
+    /// Fetches for the partitions that have nothing left. It waits briefly if no partition has
+    /// records.
     pub async fn fetch(&mut self) -> Result<()> {
         let empty = self
             .positions

@@ -1,5 +1,5 @@
-//! Runs all tasks of a topology in memory, for a push query or the sandbox. It needs no group and no internal topics, and leaves nothing
-//! behind.
+//! Runs all tasks of a topology in memory, for a push query or the sandbox. It needs no group and
+//! no internal topics, and leaves nothing behind.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -79,7 +79,8 @@ impl Store for Measured {
 pub struct Tasks {
     runtime: Runtime,
     topology: Topology,
-    /// For each source topic: its subtopology, its position among the sources of that, and its partitions.
+    /// For each source topic: its subtopology, its position among the sources of that, and its
+    /// partitions.
     routes: BTreeMap<TopicName, (usize, usize, i32)>,
     tasks: BTreeMap<(usize, i32), Task>,
     bytes: Shared<usize>,
@@ -153,7 +154,8 @@ impl Tasks {
                 })
             })
         };
-        // a processor fails only if the registry does not answer, and that is no fault of the record
+        // a processor fails only if the registry does not answer, and that is no fault of the
+        // record
         let on_error = ErrorPolicy {
             processing: OnError::Fail,
             ..ErrorPolicy::always(OnError::Continue)
@@ -170,8 +172,8 @@ impl Tasks {
         task
     }
 
-    /// Processes a record and all that it causes, up to `most` results. Each result says whether its row is deleted.
-    /// Returns the size of what it has caused.
+    /// Processes a record and all that it causes, up to `most` results. Each result says whether
+    /// its row is deleted. Returns the size of what it has caused.
     pub async fn process(
         &mut self,
         at: TopicPartition,
@@ -192,8 +194,9 @@ impl Tasks {
         self.run(at, record, wall_clock, limits, collect).await
     }
 
-    /// Processes a record and all that it causes at the time `wall_clock`. `emit` gets the records for the sink, and
-    /// returns whether it wants more. Returns the size of what the record has caused.
+    /// Processes a record and all that it causes at the time `wall_clock`. `emit` gets the records
+    /// for the sink, and returns whether it wants more. Returns the size of what the record has
+    /// caused.
     pub async fn run(
         &mut self,
         at: TopicPartition,

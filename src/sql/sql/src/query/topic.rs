@@ -95,7 +95,8 @@ fn names_in(query: &Query) -> Vec<&Name> {
     names.into_iter().map(|(_, name)| name).collect()
 }
 
-/// The topic as a stream, and the slots of the fields that the query names although the sample lacks them.
+/// The topic as a stream, and the slots of the fields that the query names although the sample
+/// lacks them.
 pub async fn define(
     services: &dyn Services,
     topic: TopicName,

@@ -34,8 +34,9 @@ pub(crate) fn now<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
         .unwrap_or_else(|| Err(Error::new("A statement waits for a cluster.")))
 }
 
-/// Streams, tables and queries in memory. It runs the test files of ksqlDB, with their `ASSERT` statements, and gives the
-/// results of a server whose queries have caught up before each statement.
+/// Streams, tables and queries in memory. It runs the test files of ksqlDB, with their `ASSERT`
+/// statements, and gives the results of a server whose queries have caught up before each
+/// statement.
 pub struct Sandbox {
     /// What `SET` and `DEFINE` change.
     pub session: Session,
@@ -58,7 +59,8 @@ pub struct Sandbox {
 }
 
 impl Sandbox {
-    /// An empty sandbox. Its clock starts at `now_ms`, in milliseconds since 1970, and each `INSERT` moves it by one.
+    /// An empty sandbox. Its clock starts at `now_ms`, in milliseconds since 1970, and each
+    /// `INSERT` moves it by one.
     pub fn new(runtime: &Runtime, now_ms: i64) -> Sandbox {
         let memory = Arc::new(memory::Memory::new(runtime, now_ms));
         Sandbox {
@@ -88,13 +90,14 @@ impl Sandbox {
         self.script_reader = Some(Box::new(read));
     }
 
-    /// Runs a script up to its first error, which for an assertion names its line. Returns the rows of its queries, with
-    /// each value as JSON.
+    /// Runs a script up to its first error, which for an assertion names its line. Returns the rows
+    /// of its queries, with each value as JSON.
     pub fn run(&mut self, script: &str) -> Result<Vec<Vec<String>>, Error> {
         self.run_script(script, 0)
     }
 
-    /// How many records the queries have skipped and how many expressions have failed, and the first of these problems.
+    /// How many records the queries have skipped and how many expressions have failed, and the
+    /// first of these problems.
     pub fn problems(&self) -> Option<(u64, String)> {
         self.around.problems.summary()
     }

@@ -1,5 +1,5 @@
-//! Runs the persistent queries of a sandbox as a server would: from the same offsets, in the same order, with a task for
-//! each partition.
+//! Runs the persistent queries of a sandbox as a server would: from the same offsets, in the same
+//! order, with a task for each partition.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

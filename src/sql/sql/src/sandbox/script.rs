@@ -1,5 +1,5 @@
-//! Runs the scripts of a sandbox statement by statement, and deals with the statements of a deployed script that
-//! change no stream or table.
+//! Runs the scripts of a sandbox statement by statement, and deals with the statements of a
+//! deployed script that change no stream or table.
 
 use std::sync::Arc;
 
@@ -22,7 +22,8 @@ impl Sandbox {
     /// `depth` counts the scripts that have led to this one.
     pub(super) fn run_script(&mut self, script: &str, depth: usize) -> Result<Vec<Vec<String>>> {
         let mut rows = Vec::new();
-        // each statement is parsed in its turn, since another script may define its variables and types
+        // each statement is parsed in its turn, since another script may define its variables and
+        // types
         for (line, text) in statements(script)? {
             let outcome = self.run_statement(text, depth);
             rows.extend(outcome.map_err(|error| placed(error, script, line, text))?);
@@ -59,8 +60,8 @@ impl Sandbox {
             })
     }
 
-    /// A statement that shows something, asserts something about the cluster, or concerns a connector. It fails where
-    /// the server would, as far as that can be known here.
+    /// A statement that shows something, asserts something about the cluster, or concerns a
+    /// connector. It fails where the server would, as far as that can be known here.
     pub(super) fn check(&mut self, parsed: &Parsed) -> Result<()> {
         match &parsed.statement {
             Statement::Query(query) => self.check_query(query)?,

@@ -40,8 +40,9 @@ pub(super) struct WaitingRequests(VecDeque<oneshot::Receiver<()>>);
 pub(super) struct Place(oneshot::Sender<()>);
 
 impl WaitingRequests {
-    /// If all places are taken, the oldest request loses its own. Over HTTP/1.1 the server does not see that a client
-    /// has gone, so refusing the new request would let abandoned ones block all others for hours.
+    /// If all places are taken, the oldest request loses its own. Over HTTP/1.1 the server does not
+    /// see that a client has gone, so refusing the new request would let abandoned ones block all
+    /// others for hours.
     pub fn admit(&mut self) -> Place {
         self.0
             .retain_mut(|request| request.try_recv() == Err(TryRecvError::Empty));
@@ -56,8 +57,8 @@ impl WaitingRequests {
 }
 
 impl Place {
-    /// Runs the `execution` of `statement`, unless the place is lost. Only a wait is interrupted: a statement that
-    /// changes something runs to its end.
+    /// Runs the `execution` of `statement`, unless the place is lost. Only a wait is interrupted: a
+    /// statement that changes something runs to its end.
     pub async fn run<T>(
         &mut self,
         statement: &Statement,

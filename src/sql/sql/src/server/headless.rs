@@ -1,7 +1,8 @@
 //! Headless mode: the statements come from a file, and clients can send none.
 //!
-//! The file is applied at every start, through the command topic like other statements. So a query keeps its id, its
-//! offsets and its state, and an edit of the file meets the same checks as `CREATE OR REPLACE`.
+//! The file is applied at every start, through the command topic like other statements. So a query
+//! keeps its id, its offsets and its state, and an edit of the file meets the same checks as
+//! `CREATE OR REPLACE`.
 
 use std::collections::BTreeSet;
 
@@ -105,7 +106,8 @@ impl Server {
         };
 
         if let Err(error) = self.execute(&missing, session, &Caller::default()).await {
-            // Servers that start together all try the statement, and it fails for those that come second.
+            // Servers that start together all try the statement, and it fails for those that come
+            // second.
             let is_change = crate::catalogue::command_id(&parsed.statement).is_some();
             let now = self.log.catch_up().await?;
             if !is_change || self.missing_change(parsed, &now, session).await?.is_some() {
@@ -115,7 +117,8 @@ impl Server {
         Ok(query_of(parsed, &self.log.catalogue()))
     }
 
-    /// What must be executed so that `catalogue` has what `parsed` says. `None` if it has that already.
+    /// What must be executed so that `catalogue` has what `parsed` says. `None` if it has that
+    /// already.
     async fn missing_change(
         &self,
         parsed: &Parsed,
@@ -175,8 +178,8 @@ impl Server {
         .await?;
         let new = after.source(&create.name)?;
 
-        // A newer schema in the registry may have dropped or moved a field. The stored rows of queries have the old
-        // columns, and an unchanged file must still start.
+        // A newer schema in the registry may have dropped or moved a field. The stored rows of
+        // queries have the old columns, and an unchanged file must still start.
         let is_from_registry = new.columns.len() > create.columns.len();
         let can_add_columns = new.columns.starts_with(&old.columns) && !old.is_read_only;
         let keeps_columns = new.columns == old.columns || (is_from_registry && !can_add_columns);

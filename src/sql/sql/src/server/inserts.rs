@@ -1,4 +1,5 @@
-//! `/inserts-stream`: a line that names a stream, then a row on each line. The first bad row ends the insert.
+//! `/inserts-stream`: a line that names a stream, then a row on each line. The first bad row ends
+//! the insert.
 
 use std::sync::Arc;
 

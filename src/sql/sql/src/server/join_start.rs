@@ -1,8 +1,9 @@
 //! Starts a join of a stream so that it gives the same rows for a backlog every time.
 //!
-//! What such a join gives depends on the order of its records. Streams keeps the order of time within one thread. This
-//! file deals with the two things that are left: other queries that have yet to fill the inputs, and several threads or
-//! servers, whose records would overtake each other in a repartition topic.
+//! What such a join gives depends on the order of its records. Streams keeps the order of time
+//! within one thread. This file deals with the two things that are left: other queries that have
+//! yet to fill the inputs, and several threads or servers, whose records would overtake each other
+//! in a repartition topic.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +39,8 @@ fn needs_single_thread(query: &Persistent, topology: &Topology, config: &Streams
     is_repartitioned && depends_on_order(query, config)
 }
 
-/// The queries whose results reach `query`, upstream first. Only older ones count, so none can wait for itself.
+/// The queries whose results reach `query`, upstream first. Only older ones count, so none can wait
+/// for itself.
 fn feeding(query: &Persistent, catalogue: &Catalogue) -> Vec<Arc<Persistent>> {
     let mut found = BTreeMap::new();
     let mut readers = vec![query];
@@ -96,7 +98,8 @@ impl Server {
             }
         }
 
-        // The server that has accepted the statement goes through the backlog, and the others join it afterwards.
+        // The server that has accepted the statement goes through the backlog, and the others join
+        // it afterwards.
         if needs_single_thread(query, own, config) {
             select! {
                 unattended = self.until_unattended(query, own.application_id()) => unattended?,
@@ -106,7 +109,8 @@ impl Server {
         Ok(())
     }
 
-    /// Whether `query` should have one thread, and not all that `config` gives it, until it has caught up.
+    /// Whether `query` should have one thread, and not all that `config` gives it, until it has
+    /// caught up.
     pub(super) async fn starts_with_one_thread(
         &self,
         query: &Persistent,
@@ -117,8 +121,9 @@ impl Server {
             return Ok(false);
         }
 
-        // After a crash, the group still has a member for each thread, and only the thread with the same number takes
-        // its place. With one thread, the tasks of the others would lie idle until their sessions time out.
+        // After a crash, the group still has a member for each thread, and only the thread with the
+        // same number takes its place. With one thread, the tasks of the others would lie idle
+        // until their sessions time out.
         Ok(self.member_count(own.application_id()).await? <= 1)
     }
 
@@ -135,7 +140,8 @@ impl Server {
         }
     }
 
-    /// Returns when `query` is paused, terminated or has failed. `waiter` is the id of the join that waits for it.
+    /// Returns when `query` is paused, terminated or has failed. `waiter` is the id of the join
+    /// that waits for it.
     async fn until_halted(&self, query: &Persistent, application: &str, waiter: &str) {
         let mut warn_at = Some(self.runtime.clock.now().after(LONG_WAIT));
         loop {

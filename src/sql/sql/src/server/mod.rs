@@ -62,7 +62,8 @@ enum Phase {
 }
 
 impl Server {
-    /// A server for `cluster`: its addresses, or a login. It refuses statements until [`Server::load`] has returned.
+    /// A server for `cluster`: its addresses, or a login. It refuses statements until
+    /// [`Server::load`] has returned.
     pub fn new(
         runtime: &Runtime,
         cluster: impl Into<ClusterLogin>,
@@ -86,8 +87,9 @@ impl Server {
         }))
     }
 
-    /// Creates or reads the command topic, and starts the queries. It waits for the brokers as long as it takes, and fails
-    /// if the topic has wrong settings or has lost entries, or if a statement of the queries file fails.
+    /// Creates or reads the command topic, and starts the queries. It waits for the brokers as long
+    /// as it takes, and fails if the topic has wrong settings or has lost entries, or if a
+    /// statement of the queries file fails.
     pub fn load(self: &Arc<Self>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(self.load_and_follow())
     }
@@ -130,8 +132,8 @@ impl Server {
         }
     }
 
-    /// Ends the queries of clients. The persistent queries commit and leave their groups, so that other servers continue
-    /// them at once.
+    /// Ends the queries of clients. The persistent queries commit and leave their groups, so that
+    /// other servers continue them at once.
     pub async fn stop(&self) {
         self.phase.with_now(|phase| *phase = Phase::Stopping);
         self.transient.with_now(BTreeMap::clear);

@@ -1,5 +1,5 @@
-//! Keeps the persistent queries of the catalogue running on this server. Each is a Streams application, whose tasks all
-//! servers of the service share.
+//! Keeps the persistent queries of the catalogue running on this server. Each is a Streams
+//! application, whose tasks all servers of the service share.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,8 @@ use crate::prepare::persistent_topology;
 
 const BACKOFF_MIN: Duration = Duration::from_secs(1);
 const BACKOFF_MAX: Duration = Duration::from_secs(60);
-/// How often the group of a terminated query is deleted in vain, a second apart, while other servers leave it.
+/// How often the group of a terminated query is deleted in vain, a second apart, while other
+/// servers leave it.
 const DELETE_ATTEMPTS: usize = 10;
 
 /// A query on this server.
@@ -47,7 +48,8 @@ impl Report {
 }
 
 impl Server {
-    /// The id of its group, as in ksqlDB. An id that the user chose can occur twice, so it gets a suffix.
+    /// The id of its group, as in ksqlDB. An id that the user chose can occur twice, so it gets a
+    /// suffix.
     pub(super) fn application_id(&self, query: &Persistent) -> String {
         let is_chosen = query.is_insert && query.id != format!("INSERTQUERY_{}", query.sequence);
         let suffix = if is_chosen && query.command.foreign_query_id.is_none() {
@@ -158,8 +160,8 @@ impl Server {
         }
     }
 
-    /// As [`Server::run_query`], but it fails when the query's creator lacks a permission. The server's own login does
-    /// the work, so the brokers would not stop it.
+    /// As [`Server::run_query`], but it fails when the query's creator lacks a permission. The
+    /// server's own login does the work, so the brokers would not stop it.
     async fn run_while_allowed(
         &self,
         query: &Persistent,
@@ -273,7 +275,8 @@ impl Server {
         closed.map_err(failed)
     }
 
-    /// Gives the group the offsets that the topics had at the time of the statement, unless it has some.
+    /// Gives the group the offsets that the topics had at the time of the statement, unless it has
+    /// some.
     async fn commit_start(&self, query: &Persistent, application: &str) -> Result<()> {
         let client = &self.cluster.client;
         let mut offsets = CommittedOffsets::new();

@@ -130,7 +130,8 @@ impl Server {
             }
         }
 
-        // Clients expect one entity for each statement, so the first carries the warnings of the request's properties.
+        // Clients expect one entity for each statement, so the first carries the warnings of the
+        // request's properties.
         if let Some(warnings) = entities
             .first_mut()
             .and_then(|entity| entity["warnings"].as_array_mut())
@@ -283,7 +284,8 @@ impl Service for Server {
 
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
-            // Planning and `INSERT … VALUES` evaluate expressions, which must not hold up other requests.
+            // Planning and `INSERT … VALUES` evaluate expressions, which must not hold up other
+            // requests.
             let answer = match self
                 .this
                 .upgrade()

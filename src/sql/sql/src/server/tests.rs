@@ -1,4 +1,5 @@
-//! The answers that a server gives without its brokers: `EXPLAIN`, `SHOW`, and the routes that describe it.
+//! The answers that a server gives without its brokers: `EXPLAIN`, `SHOW`, and the routes that
+//! describe it.
 
 use std::sync::Arc;
 

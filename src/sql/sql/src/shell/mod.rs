@@ -25,7 +25,8 @@ use crate::settings::{Limits, Session, Settings};
 pub const SCRIPT_DEPTH_MAX: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The statements of a script, each with the line on which it starts. Fails if a quote or comment is not closed.
+/// The statements of a script, each with the line on which it starts. Fails if a quote or comment
+/// is not closed.
 pub fn statements(script: &str) -> Result<Vec<(usize, &str)>, Error> {
     let mut line = 1;
     let mut counted = 0;
@@ -50,8 +51,8 @@ pub struct Shell {
 }
 
 impl Shell {
-    /// With `brokers`, it runs `SELECT` and `PRINT` itself, and knows the streams and tables of the service in
-    /// `settings`. All else goes to `server`. It connects on first use.
+    /// With `brokers`, it runs `SELECT` and `PRINT` itself, and knows the streams and tables of the
+    /// service in `settings`. All else goes to `server`. It connects on first use.
     pub fn new(
         runtime: &Runtime,
         brokers: Option<ClusterLogin>,
@@ -95,7 +96,8 @@ impl Shell {
         .await;
     }
 
-    /// Runs one statement, and sends its answer to `events`. For `RUN SCRIPT` it returns the path, for the caller to read.
+    /// Runs one statement, and sends its answer to `events`. For `RUN SCRIPT` it returns the path,
+    /// for the caller to read.
     ///
     /// Dropping the future cancels a query. Another statement may still take effect.
     pub fn run<'a>(

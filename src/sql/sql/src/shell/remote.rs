@@ -143,7 +143,8 @@ pub async fn query(
     session: &Session,
     events: &mpsc::Sender<Event>,
 ) -> Result<()> {
-    // the server limits the rows of a query that ends, and a push query comes at the pace of its topics
+    // the server limits the rows of a query that ends, and a push query comes at the pace of its
+    // topics
     let (sender, mut lines) = mpsc::unbounded_channel();
     let request = async move {
         let mut rest = Vec::new();

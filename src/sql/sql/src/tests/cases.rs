@@ -1,4 +1,5 @@
-//! Runs the cases in `src/sql/sql/cases`, whose README describes them, and compares the table in `docs/sql-coverage.md`.
+//! Runs the cases in `src/sql/sql/cases`, whose README describes them, and compares the table in
+//! `docs/sql-coverage.md`.
 
 use std::path::{Path, PathBuf};
 
@@ -343,7 +344,8 @@ fn run(runtime: &milena_runtime::Runtime, steps: &[String]) -> Outcome {
     }
 }
 
-/// The names and steps of the cases in a file. What stands before the first case starts each of them.
+/// The names and steps of the cases in a file. What stands before the first case starts each of
+/// them.
 fn cases(file: &str) -> Vec<(String, Vec<String>)> {
     let mut all = vec![(String::new(), Vec::<String>::new())];
     for line in file

@@ -1,4 +1,5 @@
-//! What the cases cannot show about persistent queries: their internal topics, and the problems that they report.
+//! What the cases cannot show about persistent queries: their internal topics, and the problems
+//! that they report.
 
 use std::sync::Arc;
 

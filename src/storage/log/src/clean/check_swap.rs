@@ -1,6 +1,7 @@
-//! Checks whether a cleaning of the neighbouring segments made a `.swap` file. A cleaning never replaces the
-//! active segment, never adds a batch, and leaves at least one batch. Finishing a swap deletes segments, so a
-//! file must not be trusted for its name alone. This module changes no files.
+//! Checks whether a cleaning of the neighbouring segments made a `.swap` file. A cleaning never
+//! replaces the active segment, never adds a batch, and leaves at least one batch. Finishing a swap
+//! deletes segments, so a file must not be trusted for its name alone. This module changes no
+//! files.
 
 use std::sync::Arc;
 
@@ -23,7 +24,8 @@ pub(super) struct SwapDirectory<'a> {
     pub names: &'a [String],
     /// The base offsets of the `.swap` files, ascending.
     pub swaps: &'a [Offset],
-    /// Whether the log is compacted, or was before. This is recorded before the first `.swap` is written.
+    /// Whether the log is compacted, or was before. This is recorded before the first `.swap` is
+    /// written.
     pub compacted: bool,
 }
 
@@ -61,8 +63,8 @@ impl Headers {
 }
 
 impl SwapDirectory<'_> {
-    /// The end offset of the segment in the `.swap` file at `base`, or the reason why no cleaning can have
-    /// made it.
+    /// The end offset of the segment in the `.swap` file at `base`, or the reason why no cleaning
+    /// can have made it.
     pub async fn check(&self, base: Offset) -> io::Result<Result<Offset, String>> {
         let path = format!("{}{SWAP}", self.path(base));
         let mut swap = Headers::open(self.disk, &path, base).await?;
@@ -112,7 +114,8 @@ impl SwapDirectory<'_> {
                 .any(|known| known.strip_suffix(DELETED_SUFFIX).unwrap_or(known) == name)
         };
 
-        // Kafka splits a segment whose offsets overflow; then several `.swap` files replace one segment
+        // Kafka splits a segment whose offsets overflow; then several `.swap` files replace one
+        // segment
         if !exists(&base) && self.swaps.first().is_none_or(|first| *first == base) {
             return Some(format!(
                 "there is no segment at {base} that it could replace"
@@ -130,8 +133,8 @@ impl SwapDirectory<'_> {
         })
     }
 
-    /// Compares the batches in the `.swap` file with those of the segments that still exist. A damaged
-    /// segment is compared up to the damage.
+    /// Compares the batches in the `.swap` file with those of the segments that still exist. A
+    /// damaged segment is compared up to the damage.
     async fn reject_by_batches(
         &self,
         base: Offset,

@@ -1,11 +1,12 @@
-//! One cleaning of one log. It reads an immutable view, and writes new files that are not part of the log
-//! yet:
+//! One cleaning of one log. It reads an immutable view, and writes new files that are not part of
+//! the log yet:
 //!
 //! 1. Find out which transactions have ended.
 //! 2. Map the keys of the dirty section.
 //! 3. For each group of segments: filter, write, sync.
 //! 4. Pass each group to the log's writer, which swaps it in (`swap.rs`).
-//! 5. After the last group, the caller writes to the checkpoint up to which offset the log is clean.
+//! 5. After the last group, the caller writes to the checkpoint up to which offset the log is
+//!    clean.
 //!
 //! It never changes a file of the log. It can be stopped between two reads.
 
@@ -105,7 +106,8 @@ impl Log {
         )
     }
 
-    /// Starts to clean the section `dirt`. For `stable` see [`super::measure`]. Does not read anything yet.
+    /// Starts to clean the section `dirt`. For `stable` see [`super::measure`]. Does not read
+    /// anything yet.
     pub fn begin_cleaning(
         &self,
         dirt: DirtySection,
@@ -141,8 +143,9 @@ impl Log {
 }
 
 impl Cleaning {
-    /// Reads the dirty section once, for transactions and keys. Returns up to which offset the log will be
-    /// clean once every group is swapped in. That is less than requested if not all keys fit into memory.
+    /// Reads the dirty section once, for transactions and keys. Returns up to which offset the log
+    /// will be clean once every group is swapped in. That is less than requested if not all keys
+    /// fit into memory.
     pub async fn prepare(
         &mut self,
         context: &TaskContext<'_>,
@@ -199,8 +202,8 @@ impl Cleaning {
         Ok(mapped_to)
     }
 
-    /// Cleans the next group of segments into new, synced files. Returns `None` when all groups are done.
-    /// Skips segments from which nothing is removed.
+    /// Cleans the next group of segments into new, synced files. Returns `None` when all groups are
+    /// done. Skips segments from which nothing is removed.
     pub async fn next_group(
         &mut self,
         context: &TaskContext<'_>,
@@ -290,7 +293,8 @@ impl Cleaning {
         Ok(survey)
     }
 
-    /// Maps each dirty key to its newest offset. Returns the map and the offset up to which it is complete.
+    /// Maps each dirty key to its newest offset. Returns the map and the offset up to which it is
+    /// complete.
     async fn map_keys(
         &self,
         context: &TaskContext<'_>,
@@ -419,7 +423,8 @@ struct Mapper {
 }
 
 impl Mapper {
-    /// Adds the keys of the next batch. If the map is full, returns the first offset that did not fit.
+    /// Adds the keys of the next batch. If the map is full, returns the first offset that did not
+    /// fit.
     fn batch(&mut self, batch: &Batch) -> Result<Option<Offset>, CleanError> {
         let header = &batch.header;
         let wrong = |error: BatchError| damaged(header.base_offset, &error);
@@ -497,7 +502,8 @@ async fn write(new: &mut NewSegment, batches: &[Batch]) -> Result<u64, CleanErro
 /// The batches of a segment in chunks.
 struct Batches {
     scan: Scan,
-    /// Detects a corrupted base offset, which no checksum covers, before it is written to a new segment.
+    /// Detects a corrupted base offset, which no checksum covers, before it is written to a new
+    /// segment.
     chain: Chain,
     size: u64,
 }

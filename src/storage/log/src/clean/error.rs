@@ -37,8 +37,8 @@ pub enum CleanError {
 }
 
 impl CleanError {
-    /// Converts a write or sync error. A full disk is harmless, because the files written so far are not
-    /// used.
+    /// Converts a write or sync error. A full disk is harmless, because the files written so far
+    /// are not used.
     pub fn of_write(error: io::Error) -> CleanError {
         if crate::is_no_space(&error) {
             CleanError::NoSpace

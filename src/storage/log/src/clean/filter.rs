@@ -1,12 +1,14 @@
 //! Decides which records of a batch stay, by Kafka's rules. Pure.
 //!
-//! - A record stays if it is the newest of its key, or newer than the end of the key map. Records without a
-//!   key, and records of aborted transactions, are removed.
-//! - A tombstone stays until the delete horizon of its batch has passed. The first cleaning that reads the
-//!   batch sets the horizon (KIP-534, KAFKA-4545, KAFKA-8522); the age of the file does not count.
-//! - A transaction marker stays as long as any batch of its transaction, and then until its own horizon.
-//! - A batch stays, even if empty, if it is the only source of a producer's last sequence, or the last batch
-//!   of a segment.
+//! - A record stays if it is the newest of its key, or newer than the end of the key map. Records
+//!   without a key, and records of aborted transactions, are removed.
+//! - A tombstone stays until the delete horizon of its batch has passed. The first cleaning that
+//!   reads the batch sets the horizon (KIP-534, KAFKA-4545, KAFKA-8522); the age of the file does
+//!   not count.
+//! - A transaction marker stays as long as any batch of its transaction, and then until its own
+//!   horizon.
+//! - A batch stays, even if empty, if it is the only source of a producer's last sequence, or the
+//!   last batch of a segment.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,15 +28,15 @@ pub struct LastBatches(BTreeMap<ProducerId, Last>);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Last {
-    /// The last offset of the newest batch, and of the newest batch below the bound. Empty if only a marker
-    /// is left.
+    /// The last offset of the newest batch, and of the newest batch below the bound. Empty if only
+    /// a marker is left.
     offsets: Vec<Offset>,
     epoch: ProducerEpoch,
 }
 
 impl LastBatches {
-    /// The last batch of every producer, as in Kafka, and also its last batch below `bound`: a crash may lose
-    /// the batches above, and then the one below identifies a retry.
+    /// The last batch of every producer, as in Kafka, and also its last batch below `bound`: a
+    /// crash may lose the batches above, and then the one below identifies a retry.
     pub fn of(producers: &Producers, bound: Offset) -> LastBatches {
         let last = |entry: &crate::producers::ProducerEntry| {
             let newest = entry.batches().last().map(|batch| batch.last_offset);
@@ -100,8 +102,8 @@ pub struct Filter {
     pub codecs: Codecs,
     /// The statistics so far.
     pub cleaned: Cleaned,
-    /// The transaction index of the new segment. An entry stays exactly as long as its marker: without the
-    /// marker, it would hide what its producer committed later.
+    /// The transaction index of the new segment. An entry stays exactly as long as its marker:
+    /// without the marker, it would hide what its producer committed later.
     pub aborted: Vec<AbortedTxn>,
     /// Whether any batch has changed since this was last set to false.
     pub is_changed: bool,

@@ -1,6 +1,6 @@
-//! Decides which neighbouring segments are merged, so that a log does not end up as thousands of tiny
-//! segments. A merged segment respects `segment.bytes`, `segment.index.bytes` and the offset range of an
-//! index entry. Pure.
+//! Decides which neighbouring segments are merged, so that a log does not end up as thousands of
+//! tiny segments. A merged segment respects `segment.bytes`, `segment.index.bytes` and the offset
+//! range of an index entry. Pure.
 
 use milena_probe::always;
 use milena_types::Offset;
@@ -29,8 +29,9 @@ pub struct GroupLimits {
     pub index_bytes: u64,
 }
 
-/// The number of segments in each group. A segment that is already too large is a group of its own. As in
-/// Kafka, the sizes before the cleaning count: the result is smaller, and the next cleaning may merge more.
+/// The number of segments in each group. A segment that is already too large is a group of its own.
+/// As in Kafka, the sizes before the cleaning count: the result is smaller, and the next cleaning
+/// may merge more.
 pub fn groups(segments: &[SegmentSize], limits: GroupLimits) -> Vec<usize> {
     let mut groups = Vec::new();
     let mut rest = segments;

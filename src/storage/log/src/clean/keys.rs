@@ -1,9 +1,10 @@
 //! Maps each key to its newest offset, in bounded memory. Pure.
 //!
-//! A key is represented by a 128-bit SipHash with a secret key. If two keys had the same digest, the older
-//! one would lose its value; with 2³² keys in the map the probability of that is 2⁻⁶⁵. The secret is drawn by
-//! each process, so clients cannot construct a collision, which they can for the MD5 that Kafka uses. Storing
-//! the keys themselves would let one client decide how much memory a cleaning takes.
+//! A key is represented by a 128-bit SipHash with a secret key. If two keys had the same digest,
+//! the older one would lose its value; with 2³² keys in the map the probability of that is 2⁻⁶⁵.
+//! The secret is drawn by each process, so clients cannot construct a collision, which they can for
+//! the MD5 that Kafka uses. Storing the keys themselves would let one client decide how much memory
+//! a cleaning takes.
 
 use std::hash::Hasher;
 
@@ -40,8 +41,8 @@ const FREE: Slot = Slot {
 
 impl KeyOffsets {
     /// A map with at most `bytes` of memory, but room for at least one key, that is filled up to
-    /// `load_factor` (0 to 1): `log.cleaner.dedupe.buffer.size`, `log.cleaner.io.buffer.load.factor`. It
-    /// allocates no more than `keys` keys need.
+    /// `load_factor` (0 to 1): `log.cleaner.dedupe.buffer.size`,
+    /// `log.cleaner.io.buffer.load.factor`. It allocates no more than `keys` keys need.
     pub fn new(bytes: usize, load_factor: f64, keys: usize, secret: KeySecret) -> KeyOffsets {
         let load_factor = load_factor.clamp(0.01, 0.95);
         let fits = ((bytes / ENTRY_LEN) as f64 * load_factor) as usize;
@@ -64,8 +65,8 @@ impl KeyOffsets {
         }
     }
 
-    /// Sets the offset of `key`, unless a larger one is known. Returns false if the key is new and the map is
-    /// full; then nothing changes.
+    /// Sets the offset of `key`, unless a larger one is known. Returns false if the key is new and
+    /// the map is full; then nothing changes.
     #[must_use]
     pub fn put(&mut self, key: &[u8], offset: Offset) -> bool {
         always!(offset >= Offset::ZERO);

@@ -1,5 +1,5 @@
-//! Decides which section of a log may be cleaned, how dirty it is, and which log is cleaned first, by Kafka's
-//! rules. Pure.
+//! Decides which section of a log may be cleaned, how dirty it is, and which log is cleaned first,
+//! by Kafka's rules. Pure.
 
 use milena_probe::always;
 use milena_types::{Offset, Timestamp};
@@ -7,15 +7,17 @@ use milena_types::{Offset, Timestamp};
 /// The topic's settings for compaction.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct CleanRules {
-    /// A log is cleaned when more than this part of it is dirty: `min.cleanable.dirty.ratio`, 0 to 1.
+    /// A log is cleaned when more than this part of it is dirty: `min.cleanable.dirty.ratio`, 0 to
+    /// 1.
     pub min_dirty_ratio: f64,
-    /// The minimum age of a record before it can be removed, in milliseconds: `min.compaction.lag.ms`.
+    /// The minimum age of a record before it can be removed, in milliseconds:
+    /// `min.compaction.lag.ms`.
     pub min_lag_ms: i64,
     /// A log with a dirty record older than this is cleaned whatever its ratio, in milliseconds:
     /// `max.compaction.lag.ms`.
     pub max_lag_ms: i64,
-    /// How long tombstones and transaction markers stay after the first cleaning that reads them, in
-    /// milliseconds: `delete.retention.ms` (KIP-534).
+    /// How long tombstones and transaction markers stay after the first cleaning that reads them,
+    /// in milliseconds: `delete.retention.ms` (KIP-534).
     pub delete_retention_ms: i64,
 }
 
@@ -49,12 +51,12 @@ pub struct DirtySection {
     pub is_overdue: bool,
 }
 
-/// Finds the dirty section of a log with the rolled segments `rolled`. `cleaned_to`: the offset in the
-/// cleaner checkpoint. `stable`: records from this offset on must not be touched. It is the high watermark
-/// (KAFKA-13194), or the first offset of a transaction that is still open there.
+/// Finds the dirty section of a log with the rolled segments `rolled`. `cleaned_to`: the offset in
+/// the cleaner checkpoint. `stable`: records from this offset on must not be touched. It is the
+/// high watermark (KAFKA-13194), or the first offset of a transaction that is still open there.
 ///
-/// The active segment is never cleaned. A segment with a record younger than the minimum lag is not cleaned
-/// either, nor is any segment after it. A segment without timestamps counts as young.
+/// The active segment is never cleaned. A segment with a record younger than the minimum lag is not
+/// cleaned either, nor is any segment after it. A segment without timestamps counts as young.
 pub fn measure(
     rolled: &[SegmentFacts],
     log_start: Offset,
@@ -68,7 +70,8 @@ pub fn measure(
         always!(pair[0].end == pair[1].base, "segments are contiguous");
     }
 
-    // ignore a checkpoint outside the log: the log was truncated below it, or retention deleted beyond it
+    // ignore a checkpoint outside the log: the log was truncated below it, or retention deleted
+    // beyond it
     let first_dirty = cleaned_to
         .filter(|to| (log_start..=active).contains(to))
         .unwrap_or(log_start);
@@ -141,7 +144,8 @@ impl DirtySection {
     }
 }
 
-/// The log with the highest dirty ratio among those that should be cleaned; the first of several equal ones.
+/// The log with the highest dirty ratio among those that should be cleaned; the first of several
+/// equal ones.
 pub fn dirtiest<'a, L>(
     logs: impl IntoIterator<Item = (L, &'a DirtySection, &'a CleanRules)>,
 ) -> Option<L> {

@@ -1,7 +1,7 @@
-//! Handles the files that a crash left from a cleaning, when a log is opened. `.cleaned` files are removed.
-//! The swap of a `.swap` file with batches is finished, because the old segments may be partly deleted
-//! (Kafka's rule), after `check_swap` has checked it. This must run before the segments are listed, and it
-//! changes nothing when it fails.
+//! Handles the files that a crash left from a cleaning, when a log is opened. `.cleaned` files are
+//! removed. The swap of a `.swap` file with batches is finished, because the old segments may be
+//! partly deleted (Kafka's rule), after `check_swap` has checked it. This must run before the
+//! segments are listed, and it changes nothing when it fails.
 
 use std::sync::Arc;
 
@@ -49,8 +49,8 @@ fn plan(names: &[String]) -> Plan {
     plan
 }
 
-/// Removes the files of an unfinished cleaning, or finishes its swap. Returns whether there was anything to
-/// do. `compacted`: whether the topic is compacted, or was before.
+/// Removes the files of an unfinished cleaning, or finishes its swap. Returns whether there was
+/// anything to do. `compacted`: whether the topic is compacted, or was before.
 pub(crate) async fn resume(
     disk: &Arc<dyn Disk>,
     dir: &str,

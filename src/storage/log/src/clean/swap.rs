@@ -1,17 +1,17 @@
 //! Replaces segments by their cleaned version, with Kafka's steps and file names.
 //!
 //! 1. The `.cleaned` files are written and synced.
-//! 2. They are renamed to `.swap`, the batches last. From then on the swap counts: if there is a crash, the
-//!    next opening of the log finishes it (`resume`).
-//! 3. The other segments of the group are removed, then the `.swap` files are renamed over the files of the
-//!    first segment, the batches last.
+//! 2. They are renamed to `.swap`, the batches last. From then on the swap counts: if there is a
+//!    crash, the next opening of the log finishes it (`resume`).
+//! 3. The other segments of the group are removed, then the `.swap` files are renamed over the
+//!    files of the first segment, the batches last.
 //!
-//! The directory is synced before and after each renaming of the batches, because a file system without a
-//! journal may persist names in any order. The `.swap` file with the batches must exist from when all other
-//! files have been renamed until the swap is complete.
+//! The directory is synced before and after each renaming of the batches, because a file system
+//! without a journal may persist names in any order. The `.swap` file with the batches must exist
+//! from when all other files have been renamed until the swap is complete.
 //!
-//! Readers continue to use the files that they have open. The old and the new segments must never both be
-//! part of the log.
+//! Readers continue to use the files that they have open. The old and the new segments must never
+//! both be part of the log.
 
 use std::sync::Arc;
 
@@ -31,8 +31,8 @@ use crate::segment::{Segment, SegmentIndex};
 pub const CLEANED: &str = ".cleaned";
 /// The suffix of a file that replaces old segments.
 pub const SWAP: &str = ".swap";
-/// The files of a swap, in the order of renaming. The transaction index exists only if it has entries, or
-/// replaces an old one.
+/// The files of a swap, in the order of renaming. The transaction index exists only if it has
+/// entries, or replaces an old one.
 pub(super) const KINDS: [SegmentFile; 4] = [
     SegmentFile::Index,
     SegmentFile::TimeIndex,
@@ -71,9 +71,9 @@ impl NewSegment {
         files.extend(index.handles());
         self.segment.index = SegmentIndex::Files(index);
 
-        // without a new file, the first segment's transaction index would stay. An empty file replaces it,
-        // because if it were deleted, a later attempt to finish the swap could not tell whether the file had
-        // been renamed already
+        // without a new file, the first segment's transaction index would stay. An empty file
+        // replaces it, because if it were deleted, a later attempt to finish the swap could not
+        // tell whether the file had been renamed already
         if !aborted.is_empty() || self.old[0].aborted.is_some() {
             let range = self.segment.base..self.segment.end;
             always!(aborted.iter().all(|txn| range.contains(&txn.last_offset)));
@@ -118,9 +118,9 @@ impl NewSegment {
 }
 
 impl Log {
-    /// Replaces the old segments by `new`. If they are not in the log any more (it was truncated, or its
-    /// oldest segments were deleted), `new` is discarded and the log is unchanged. A disk error fences the
-    /// log; when it is opened again it has either the old segments or the new one.
+    /// Replaces the old segments by `new`. If they are not in the log any more (it was truncated,
+    /// or its oldest segments were deleted), `new` is discarded and the log is unchanged. A disk
+    /// error fences the log; when it is opened again it has either the old segments or the new one.
     pub async fn swap_in(&mut self, new: NewSegment) -> Result<(), CleanError> {
         let at = self
             .rolled
@@ -131,8 +131,8 @@ impl Log {
             new.old.len() <= now.len() && now.zip(&new.old).all(|(now, old)| Arc::ptr_eq(now, old))
         };
 
-        // a truncation may have removed the newer value because of which an older one was dropped; then the
-        // key would be lost
+        // a truncation may have removed the newer value because of which an older one was dropped;
+        // then the key would be lost
         let is_as_read = self.fenced.is_none() && self.cuts == new.cuts;
         let Some(at) = at.filter(|at| is_as_read && is_there(*at)) else {
             new.discard().await;
@@ -159,8 +159,8 @@ impl Log {
         Ok(())
     }
 
-    /// Sets the log's offset in the cleaner checkpoint to `to`; the caller flushes the checkpoint. Returns
-    /// false and does nothing if the log was truncated below `to`.
+    /// Sets the log's offset in the cleaner checkpoint to `to`; the caller flushes the checkpoint.
+    /// Returns false and does nothing if the log was truncated below `to`.
     pub fn note_cleaned(&self, to: Offset) -> bool {
         // only rolled segments are cleaned
         let is_there = to <= self.active.base;
@@ -170,8 +170,8 @@ impl Log {
         is_there
     }
 
-    /// Records durably, before offsets are removed, that some may be missing. Otherwise they would count as
-    /// damage when the log is opened after its topic is no longer compacted.
+    /// Records durably, before offsets are removed, that some may be missing. Otherwise they would
+    /// count as damage when the log is opened after its topic is no longer compacted.
     pub(crate) async fn expect_holes(&self) -> io::Result<()> {
         let cleaned = self.writer.points().cleaned();
         if cleaned.get(&self.dir).is_none() {
@@ -187,8 +187,8 @@ impl Log {
     }
 }
 
-/// The last step: removes the segments at `others`, which the segment at `base` replaces, and renames the
-/// `.swap` files. It can be repeated after a crash.
+/// The last step: removes the segments at `others`, which the segment at `base` replaces, and
+/// renames the `.swap` files. It can be repeated after a crash.
 pub(super) async fn finish(
     disk: &Arc<dyn Disk>,
     dir: &str,

@@ -1,4 +1,5 @@
-//! Limits the bytes per second of background reads and writes, so that clients get enough of the disk.
+//! Limits the bytes per second of background reads and writes, so that clients get enough of the
+//! disk.
 
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 pub struct Throttle(Shared<Budget>);
 
 impl Throttle {
-    /// `bytes_per_second`: `log.cleaner.io.max.bytes.per.second`. Infinity, zero or less means no limit.
+    /// `bytes_per_second`: `log.cleaner.io.max.bytes.per.second`. Infinity, zero or less means no
+    /// limit.
     pub fn new(runtime: &Runtime, bytes_per_second: f64) -> Throttle {
         let rate = if bytes_per_second > 0.0 {
             bytes_per_second

@@ -1,8 +1,10 @@
-//! The transactions that a cleaning reads: which were aborted, and when their markers can be removed. Pure.
+//! The transactions that a cleaning reads: which were aborted, and when their markers can be
+//! removed. Pure.
 //!
-//! The records of aborted transactions are removed. A marker stays as long as any batch of its transaction,
-//! even an empty one. Without the marker, the batches would become part of the producer's next transaction,
-//! or of one that never ends (KAFKA-14055: a marker is not a keyed record).
+//! The records of aborted transactions are removed. A marker stays as long as any batch of its
+//! transaction, even an empty one. Without the marker, the batches would become part of the
+//! producer's next transaction, or of one that never ends (KAFKA-14055: a marker is not a keyed
+//! record).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,8 +42,8 @@ impl Marker {
     }
 }
 
-/// Finds the aborted and the open transactions from all batch headers of a log, in order. It uses what
-/// earlier cleanings left, so a transaction may begin later here than in a transaction index.
+/// Finds the aborted and the open transactions from all batch headers of a log, in order. It uses
+/// what earlier cleanings left, so a transaction may begin later here than in a transaction index.
 #[derive(Default, Debug)]
 pub struct Survey {
     open: BTreeMap<ProducerId, Offset>,
@@ -103,8 +105,8 @@ pub struct Transactions {
 }
 
 impl Transactions {
-    /// Adds the next data batch. Returns whether it belongs to an aborted transaction, so that its records
-    /// are removed.
+    /// Adds the next data batch. Returns whether it belongs to an aborted transaction, so that its
+    /// records are removed.
     pub fn data(&mut self, header: &BatchHeader) -> bool {
         self.begin_up_to(header);
         if !header.attributes.is_transactional() {
@@ -123,9 +125,9 @@ impl Transactions {
         }
     }
 
-    /// Adds the next control batch. Returns whether no batch of its transaction was read, so that the marker
-    /// can be removed after its delete horizon, and the aborted transaction that it ends if readers still
-    /// need to know about it.
+    /// Adds the next control batch. Returns whether no batch of its transaction was read, so that
+    /// the marker can be removed after its delete horizon, and the aborted transaction that it ends
+    /// if readers still need to know about it.
     pub fn control(&mut self, header: &BatchHeader, marker: Marker) -> (bool, Option<AbortedTxn>) {
         self.begin_up_to(header);
         match marker {
@@ -139,8 +141,8 @@ impl Transactions {
         }
     }
 
-    /// Begins the aborted transactions that start at or before this batch. A pass may start anywhere in the
-    /// log, so transactions that ended before this batch are skipped.
+    /// Begins the aborted transactions that start at or before this batch. A pass may start
+    /// anywhere in the log, so transactions that ended before this batch are skipped.
     fn begin_up_to(&mut self, header: &BatchHeader) {
         let has_begun = |next: &&AbortedTxn| next.first_offset <= header.last_offset();
         while let Some(aborted) = self.aborted.get(self.next).filter(has_begun) {

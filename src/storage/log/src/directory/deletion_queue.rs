@@ -1,6 +1,6 @@
-//! Deletes files and directories after `file.delete.delay.ms`. They have been renamed to Kafka's `.deleted`
-//! and `-delete` names before. The queue is in memory only: the next start finds the remaining ones by their
-//! names. Anything without such a name is never removed.
+//! Deletes files and directories after `file.delete.delay.ms`. They have been renamed to Kafka's
+//! `.deleted` and `-delete` names before. The queue is in memory only: the next start finds the
+//! remaining ones by their names. Anything without such a name is never removed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -102,8 +102,8 @@ impl DeletionQueue {
         }
     }
 
-    /// Removes everything that is due, and returns how many files and directories were removed. After an
-    /// error, the file stays until the next start, with a warning.
+    /// Removes everything that is due, and returns how many files and directories were removed.
+    /// After an error, the file stays until the next start, with a warning.
     pub async fn remove_due(&self) -> usize {
         let mut removed = 0;
         while let Some(what) = self.pop_due() {
@@ -150,8 +150,8 @@ async fn remove(disk: &Arc<dyn Disk>, what: &Deletion) -> io::Result<()> {
     }
 }
 
-/// Removes a directory with files. It fails if the directory contains another one, because logs do not have
-/// subdirectories.
+/// Removes a directory with files. It fails if the directory contains another one, because logs do
+/// not have subdirectories.
 async fn remove_tree(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
     for entry in disk.list(path).await? {
         if entry.kind != EntryKind::Directory {

@@ -1,4 +1,5 @@
-//! What all logs of one log directory share: its checkpoints, its reserved space and its queue of deletions.
+//! What all logs of one log directory share: its checkpoints, its reserved space and its queue of
+//! deletions.
 
 pub(crate) mod deletion_queue;
 pub(crate) mod offset_checkpoint;

@@ -1,6 +1,6 @@
 //! A checkpoint file with one offset per log of a directory, in Kafka's format:
-//! `log-start-offset-checkpoint`, `replication-offset-checkpoint` and `cleaner-offset-checkpoint`. The file
-//! is never written while the offsets are locked, and an unreadable file is never deleted.
+//! `log-start-offset-checkpoint`, `replication-offset-checkpoint` and `cleaner-offset-checkpoint`.
+//! The file is never written while the offsets are locked, and an unreadable file is never deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -46,9 +46,9 @@ impl fmt::Debug for OffsetCheckpoint {
 }
 
 impl OffsetCheckpoint {
-    /// Reads the file `name` at the root of `disk`. A missing file counts as empty. An unreadable file is
-    /// renamed with a warning that contains `otherwise`: the consequence of the missing offsets. Fails if the
-    /// disk does.
+    /// Reads the file `name` at the root of `disk`. A missing file counts as empty. An unreadable
+    /// file is renamed with a warning that contains `otherwise`: the consequence of the missing
+    /// offsets. Fails if the disk does.
     pub async fn load(
         rt: &Runtime,
         disk: &Arc<dyn Disk>,
@@ -175,8 +175,8 @@ impl OffsetCheckpoint {
         })
     }
 
-    /// Makes all earlier changes durable, with one write for concurrent callers. If it fails, the file has
-    /// either the old or the new content, and a later flush retries.
+    /// Makes all earlier changes durable, with one write for concurrent callers. If it fails, the
+    /// file has either the old or the new content, and a later flush retries.
     pub async fn flush(&self) -> io::Result<()> {
         let asked = self.state.with_now(|state| state.changes);
         let _writing = self.writing.lock().await;

@@ -1,9 +1,10 @@
-//! The recovery points: the offset up to which each log of a directory was synced. The values in memory
-//! follow every commit; the file is written by `flush`. The file may have a lower value than the truth, never
-//! a higher one.
+//! The recovery points: the offset up to which each log of a directory was synced. The values in
+//! memory follow every commit; the file is written by `flush`. The file may have a lower value than
+//! the truth, never a higher one.
 //!
-//! There are two locks. The lock on the map is never held across an await, so a commit never waits for the
-//! disk. The file is written under a second lock, from a copy. Only `lower` and `flush` wait for it.
+//! There are two locks. The lock on the map is never held across an await, so a commit never waits
+//! for the disk. The file is written under a second lock, from a copy. Only `lower` and `flush`
+//! wait for it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -44,7 +45,8 @@ pub(crate) struct State {
     /// The pending syncs of the writers of open logs.
     pub(crate) writers: BTreeMap<String, PendingSyncs>,
     pub(crate) writers_ever: u64,
-    /// Whether a write of the file did not succeed, so that the file may have lower values than `written`.
+    /// Whether a write of the file did not succeed, so that the file may have lower values than
+    /// `written`.
     is_in_doubt: bool,
     /// The reason why the directory is fenced, if it is.
     fenced: Option<String>,
@@ -57,8 +59,8 @@ pub(crate) struct State {
 #[derive(Debug)]
 pub(crate) struct PendingSyncs {
     pub(crate) writer: u64,
-    /// The submissions that have not ended, oldest first: their number, and their end offset if they are
-    /// already synced.
+    /// The submissions that have not ended, oldest first: their number, and their end offset if
+    /// they are already synced.
     pub(crate) taken: VecDeque<(u64, Option<Offset>)>,
     pub(crate) taken_ever: u64,
     /// The reason why a submission is not known to be synced.
@@ -72,8 +74,8 @@ impl fmt::Debug for RecoveryPoints {
 }
 
 impl RecoveryPoints {
-    /// Reads `recovery-point-offset-checkpoint`. If the file is missing or invalid, all recovery points are
-    /// 0, as in Kafka. Fails if the disk does.
+    /// Reads `recovery-point-offset-checkpoint`. If the file is missing or invalid, all recovery
+    /// points are 0, as in Kafka. Fails if the disk does.
     pub async fn load(rt: &Runtime, disk: &Arc<dyn Disk>) -> Result<RecoveryPoints, LogError> {
         let text = match read_text(disk, RECOVERY_POINTS).await {
             Err(error) if error.kind() != io::ErrorKind::InvalidData => {
@@ -149,15 +151,15 @@ impl RecoveryPoints {
         &self.trash
     }
 
-    /// Call this if the previous process shut down cleanly: it wrote its marker after it had closed the last
-    /// log, and the marker has been removed durably. Then each log that is opened for the first time ends at
-    /// its recovery point, and its derived files are complete.
+    /// Call this if the previous process shut down cleanly: it wrote its marker after it had closed
+    /// the last log, and the marker has been removed durably. Then each log that is opened for the
+    /// first time ends at its recovery point, and its derived files are complete.
     pub fn trust_clean_shutdown(&self) {
         self.enter(|state| state.was_clean = true);
     }
 
-    /// Whether the log in `dir` was closed cleanly and has not been opened since. True only once, because a
-    /// crash may follow.
+    /// Whether the log in `dir` was closed cleanly and has not been opened since. True only once,
+    /// because a crash may follow.
     pub(crate) fn was_closed_cleanly(&self, dir: &str) -> bool {
         self.enter(|state| state.was_clean && state.opened.insert(dir.to_owned()))
     }
@@ -167,8 +169,9 @@ impl RecoveryPoints {
         self.enter(|state| state.get(dir))
     }
 
-    /// Lowers the recovery point of the log in `dir` before it is truncated to `offset` (0 if it was deleted
-    /// or is new). When this returns, the file has no higher value. The log must not have pending syncs.
+    /// Lowers the recovery point of the log in `dir` before it is truncated to `offset` (0 if it
+    /// was deleted or is new). When this returns, the file has no higher value. The log must not
+    /// have pending syncs.
     pub async fn lower(&self, dir: &str, offset: Offset) -> io::Result<()> {
         self.enter(|state| {
             state.check_not_fenced()?;
@@ -204,8 +207,8 @@ impl RecoveryPoints {
         Ok(())
     }
 
-    /// Removes all logs except those in `dirs`, and returns them. None of them may be open. Durable after the
-    /// next [`RecoveryPoints::flush`].
+    /// Removes all logs except those in `dirs`, and returns them. None of them may be open. Durable
+    /// after the next [`RecoveryPoints::flush`].
     pub fn retain_only(&self, dirs: &BTreeSet<String>) -> Vec<String> {
         self.enter(|state| {
             let known = state.written.keys().chain(state.points.keys()).cloned();
@@ -218,8 +221,8 @@ impl RecoveryPoints {
     }
 
     /// Writes the recovery points durably. Call this after start-up, every
-    /// `log.flush.offset.checkpoint.interval.ms`, and at shutdown. A failure because of a full disk is
-    /// harmless, because lower values in the file are safe.
+    /// `log.flush.offset.checkpoint.interval.ms`, and at shutdown. A failure because of a full disk
+    /// is harmless, because lower values in the file are safe.
     pub async fn flush(&self) -> io::Result<()> {
         let _writing = self.writing.lock().await;
         let is_told = |state: &mut State| {
@@ -237,7 +240,8 @@ impl RecoveryPoints {
         self.write().await
     }
 
-    /// Fences the directory after a failed sync. From now on, recovery points are neither raised nor written.
+    /// Fences the directory after a failed sync. From now on, recovery points are neither raised
+    /// nor written.
     pub(crate) fn fence(&self, cause: &str) {
         self.enter(|state| {
             state.fenced.get_or_insert_with(|| cause.to_owned());

@@ -1,7 +1,7 @@
-//! Reserved disk space: a file at the root of a log directory. It is deleted when the disk is full, so that
-//! the metadata log can continue, and created again when there is space. In between, the topics in the
-//! directory are read-only; otherwise they would use up the released space. The reserve must not be released
-//! for anything else.
+//! Reserved disk space: a file at the root of a log directory. It is deleted when the disk is full,
+//! so that the metadata log can continue, and created again when there is space. In between, the
+//! topics in the directory are read-only; otherwise they would use up the released space. The
+//! reserve must not be released for anything else.
 
 use std::fmt;
 use std::sync::Arc;
@@ -51,8 +51,8 @@ impl fmt::Debug for Reserve {
 }
 
 impl Reserve {
-    /// The reserve of a directory before [`Reserve::fill`] is called: nothing is read-only, and there is
-    /// nothing to release.
+    /// The reserve of a directory before [`Reserve::fill`] is called: nothing is read-only, and
+    /// there is nothing to release.
     pub fn new(rt: &Runtime, disk: &Arc<dyn Disk>) -> Reserve {
         Reserve {
             disk: disk.clone(),
@@ -61,14 +61,14 @@ impl Reserve {
         }
     }
 
-    /// Whether the disk was full and may still be. Then only data that the cluster cannot work without may be
-    /// written.
+    /// Whether the disk was full and may still be. Then only data that the cluster cannot work
+    /// without may be written.
     pub fn is_released(&self) -> bool {
         self.state.with_now(|state| *state == State::Released)
     }
 
-    /// Creates the file if it is missing and the disk has at least twice its size free. Returns whether the
-    /// file exists. Fails if the disk does.
+    /// Creates the file if it is missing and the disk has at least twice its size free. Returns
+    /// whether the file exists. Fails if the disk does.
     pub async fn fill(&self) -> io::Result<bool> {
         let _changing = self.changing.lock().await;
         if self.state.with_now(|state| *state == State::Held) {
@@ -119,7 +119,8 @@ impl Reserve {
         }
     }
 
-    /// Releases the reserve if `done` failed because of a full disk. Returns whether a retry is useful.
+    /// Releases the reserve if `done` failed because of a full disk. Returns whether a retry is
+    /// useful.
     pub async fn release_if_full<T: Sync>(&self, done: &io::Result<T>) -> bool {
         done.as_ref().is_err_and(is_no_space) && self.release().await
     }

@@ -1,7 +1,7 @@
-//! The pending syncs of a log, from [`crate::Log::take_unsynced`] to the end of their commit. They ensure
-//! that a recovery point is never raised above unsynced data: a submission counts as synced only if the
-//! committer reports success, a dropped submission counts as lost, and after a loss the recovery point of the
-//! log never rises again.
+//! The pending syncs of a log, from [`crate::Log::take_unsynced`] to the end of their commit. They
+//! ensure that a recovery point is never raised above unsynced data: a submission counts as synced
+//! only if the committer reports success, a dropped submission counts as lost, and after a loss the
+//! recovery point of the log never rises again.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -30,7 +30,8 @@ pub(crate) struct Submission {
 }
 
 impl Writer {
-    /// Registers a new writer of the log in `dir`. Pending syncs of an earlier writer no longer count.
+    /// Registers a new writer of the log in `dir`. Pending syncs of an earlier writer no longer
+    /// count.
     pub(crate) fn new(points: RecoveryPoints, dir: &str) -> Writer {
         let id = points.enter(|state| {
             state.writers_ever += 1;
@@ -94,8 +95,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Raises the recovery point to `end`, because the writer has synced the log and nothing is pending. Has
-    /// no effect if a failed sync of another log has fenced the directory.
+    /// Raises the recovery point to `end`, because the writer has synced the log and nothing is
+    /// pending. Has no effect if a failed sync of another log has fenced the directory.
     pub(crate) fn raise(&self, end: Offset) {
         let is_settled = self
             .enter(|syncs| syncs.taken.is_empty() && syncs.lost.is_none())
@@ -129,8 +130,8 @@ impl Drop for Writer {
 }
 
 impl Submission {
-    /// Reports that the files and directories were synced. The log is durable up to `end`, unless an earlier
-    /// submission is still pending.
+    /// Reports that the files and directories were synced. The log is durable up to `end`, unless
+    /// an earlier submission is still pending.
     pub(crate) fn committed(mut self, end: Offset) {
         self.is_settled = true;
         self.points.enter(|state| {

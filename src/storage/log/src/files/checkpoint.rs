@@ -1,6 +1,6 @@
-//! Small files that are replaced atomically: write a temporary file, sync it, rename it, sync the directory.
-//! All four steps are needed (KAFKA-16541). Also the line format of Kafka's offset checkpoints: version,
-//! count, one entry per line.
+//! Small files that are replaced atomically: write a temporary file, sync it, rename it, sync the
+//! directory. All four steps are needed (KAFKA-16541). Also the line format of Kafka's offset
+//! checkpoints: version, count, one entry per line.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,9 +44,10 @@ pub fn lines_of(text: &str) -> Result<Vec<&str>, BadText> {
     Ok(entries)
 }
 
-/// The text of an offset checkpoint (`recovery-point-offset-checkpoint`, `replication-offset-checkpoint`, …).
-/// `offsets` is keyed by the log's directory name, such as `orders-0`. Directories of future replicas are
-/// left out: readers of the file cannot parse such a name, and the next start deletes them.
+/// The text of an offset checkpoint (`recovery-point-offset-checkpoint`,
+/// `replication-offset-checkpoint`, …). `offsets` is keyed by the log's directory name, such as
+/// `orders-0`. Directories of future replicas are left out: readers of the file cannot parse such a
+/// name, and the next start deletes them.
 pub fn encode_offsets(offsets: &BTreeMap<String, Offset>) -> String {
     let entries: Vec<String> = offsets
         .iter()
@@ -83,8 +84,8 @@ pub fn decode_offsets(text: &str) -> Result<BTreeMap<String, Offset>, BadText> {
     Ok(offsets)
 }
 
-/// Replaces the file at `path` with `content`, durably. After an error or a crash the file has either the old
-/// or the new content.
+/// Replaces the file at `path` with `content`, durably. After an error or a crash the file has
+/// either the old or the new content.
 pub async fn replace(disk: &Arc<dyn Disk>, path: &str, content: Vec<u8>) -> io::Result<()> {
     let temporary = format!("{path}.tmp");
     let file = disk.open(&temporary, Open::Write).await?;

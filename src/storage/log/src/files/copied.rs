@@ -1,6 +1,6 @@
-//! The marker file of a log that was copied from another log directory of the same node (KIP-113). After a
-//! crash, both copies may exist. The marked one is the current log, because nothing was appended to the other
-//! one since. The marker must be removed before either log is copied again.
+//! The marker file of a log that was copied from another log directory of the same node (KIP-113).
+//! After a crash, both copies may exist. The marked one is the current log, because nothing was
+//! appended to the other one since. The marker must be removed before either log is copied again.
 
 use std::sync::Arc;
 

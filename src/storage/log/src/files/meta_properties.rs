@@ -1,5 +1,5 @@
-//! `meta.properties`: the cluster, the node and the id of a log directory (KIP-858). Kafka's format, version
-//! 1.
+//! `meta.properties`: the cluster, the node and the id of a log directory (KIP-858). Kafka's
+//! format, version 1.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! `partition.metadata`: the topic id of a log (KIP-516). When this file exists, the log was completely
-//! created.
+//! `partition.metadata`: the topic id of a log (KIP-516). When this file exists, the log was
+//! completely created.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Closes a log cleanly: syncs everything, including the index files, and raises the recovery point to the
-//! log end offset.
+//! Closes a log cleanly: syncs everything, including the index files, and raises the recovery point
+//! to the log end offset.
 
 use milena_runtime::{File, io};
 use milena_types::LogEndOffset;
@@ -8,12 +8,12 @@ use std::sync::Arc;
 use crate::{Log, LogError};
 
 impl Log {
-    /// Syncs everything and closes the log. The recovery point is raised to the log end offset. Flush
-    /// [`crate::RecoveryPoints`] after the last log of the directory is closed.
+    /// Syncs everything and closes the log. The recovery point is raised to the log end offset.
+    /// Flush [`crate::RecoveryPoints`] after the last log of the directory is closed.
     ///
-    /// Fails without raising the recovery point if a commit is still pending ([`LogError::SyncPending`]), or
-    /// if one failed or was dropped ([`LogError::Fenced`]). A new sync must not replace a failed one: it may
-    /// succeed although the data was lost.
+    /// Fails without raising the recovery point if a commit is still pending
+    /// ([`LogError::SyncPending`]), or if one failed or was dropped ([`LogError::Fenced`]). A new
+    /// sync must not replace a failed one: it may succeed although the data was lost.
     pub async fn close(mut self) -> Result<LogEndOffset, LogError> {
         self.check_no_pending_syncs()?;
         match self.sync_all().await {

@@ -1,5 +1,5 @@
-//! Creates a log. Every file name is durable before the log is returned. A creation that a crash interrupted
-//! is completed.
+//! Creates a log. Every file name is durable before the log is returned. A creation that a crash
+//! interrupted is completed.
 
 use std::sync::Arc;
 
@@ -15,9 +15,9 @@ use crate::write::append::preallocate;
 use crate::{Log, LogConfig, LogError, RecoveryPoints};
 
 impl Log {
-    /// Creates a log in `dir`, which must not contain one. The new log is durable when this returns. `points`
-    /// are the recovery points of the log directory, shared by all its logs. If the log already exists,
-    /// nothing is changed.
+    /// Creates a log in `dir`, which must not contain one. The new log is durable when this
+    /// returns. `points` are the recovery points of the log directory, shared by all its logs. If
+    /// the log already exists, nothing is changed.
     pub async fn create_with(
         disk: &Arc<dyn Disk>,
         points: &RecoveryPoints,
@@ -72,7 +72,8 @@ impl Log {
             start: Offset::ZERO,
             rolled: Arc::default(),
             active: Segment::empty(Offset::ZERO, file, config.index_interval_bytes),
-            // there is no clock here; without timestamps, only the size limit rolls the first segment
+            // there is no clock here; without timestamps, only the size limit rolls the first
+            // segment
             active_created: Timestamp(i64::MAX),
             epochs: Arc::default(),
             producers: Default::default(),
@@ -88,8 +89,8 @@ impl Log {
     }
 }
 
-/// Removes the recovery point of a deleted log with the same name. This happens before the directory is
-/// created, so that a directory never has the recovery point of another log.
+/// Removes the recovery point of a deleted log with the same name. This happens before the
+/// directory is created, so that a directory never has the recovery point of another log.
 async fn forget(points: &RecoveryPoints, dir: &str) -> Result<(), LogError> {
     let recovery_point = points.get(dir);
     if recovery_point > Offset::ZERO {

@@ -1,10 +1,10 @@
-//! Deletes a log: renames its directory, durably, and removes the log from all checkpoints of the log
-//! directory, so that a later log with the same name does not inherit anything (KIP-516). The files are
-//! removed after `file.delete.delay.ms`; open readers can continue.
+//! Deletes a log: renames its directory, durably, and removes the log from all checkpoints of the
+//! log directory, so that a later log with the same name does not inherit anything (KIP-516). The
+//! files are removed after `file.delete.delay.ms`; open readers can continue.
 //!
-//! Both steps are durable, in this order: 1. rename; 2. remove from the checkpoints. After a crash between
-//! them, the checkpoints still have the deleted log. Creating a log with the same name removes it from them
-//! first.
+//! Both steps are durable, in this order: 1. rename; 2. remove from the checkpoints. After a crash
+//! between them, the checkpoints still have the deleted log. Creating a log with the same name
+//! removes it from them first.
 
 use std::sync::Arc;
 
@@ -61,8 +61,8 @@ pub enum RootEntry {
 }
 
 impl Log {
-    /// Deletes the log; `unique` makes its new directory name unique. Its pending syncs must have ended. When
-    /// this returns, the old directory name can be used again.
+    /// Deletes the log; `unique` makes its new directory name unique. Its pending syncs must have
+    /// ended. When this returns, the old directory name can be used again.
     pub async fn delete(self, unique: Uuid) -> Result<(), LogError> {
         always!(
             self.pending_syncs() == 0,
@@ -96,8 +96,8 @@ pub async fn delete_dir(
     Ok(())
 }
 
-/// Renames the log in `dir`, which no topic of this cluster has, to a name that is not served. Returns the
-/// new name. Only an operator removes it.
+/// Renames the log in `dir`, which no topic of this cluster has, to a name that is not served.
+/// Returns the new name. Only an operator removes it.
 pub async fn set_aside(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
@@ -136,9 +136,9 @@ async fn take_away(
     }
 }
 
-/// Prepares to rename the closed log in `from` to `dir`: gives its checkpoint entries to the new name, and
-/// removes those of an earlier log there. `cleaned`: the log's offset in the cleaner checkpoint. Returns the
-/// offset up to which the log is synced.
+/// Prepares to rename the closed log in `from` to `dir`: gives its checkpoint entries to the new
+/// name, and removes those of an earlier log there. `cleaned`: the log's offset in the cleaner
+/// checkpoint. Returns the offset up to which the log is synced.
 pub async fn prepare_rename(
     points: &RecoveryPoints,
     from: &str,
@@ -180,8 +180,8 @@ pub async fn rename_log(
     Ok(())
 }
 
-/// Lists the directories at the root of a log directory with their kinds, and the files that do not belong
-/// there.
+/// Lists the directories at the root of a log directory with their kinds, and the files that do not
+/// belong there.
 pub async fn survey(disk: &Arc<dyn Disk>) -> Result<Vec<(String, RootEntry)>, LogError> {
     let entries = disk
         .list("")
@@ -192,7 +192,8 @@ pub async fn survey(disk: &Arc<dyn Disk>) -> Result<Vec<(String, RootEntry)>, Lo
     for Entry { name, kind } in entries {
         if kind == EntryKind::Directory {
             let what = what_is(disk, &name).await.unwrap_or_else(|error| {
-                // one bad file, or a directory without read permission, does not mean that the disk is bad
+                // one bad file, or a directory without read permission, does not mean that the disk
+                // is bad
                 reachable!("log: an entry of a log directory could not be looked at");
                 tracing::warn!(%error, "`{name}` cannot be read and is ignored");
                 RootEntry::Unreadable

@@ -1,6 +1,6 @@
-//! Adopts segments that were completely synced before the log was opened: it checks the shape of their index
-//! files and reads the last batch headers. The rest is not read. Damage there is found by readers and by the
-//! scrubber. An inner `Err` is the reason why a segment must be read instead.
+//! Adopts segments that were completely synced before the log was opened: it checks the shape of
+//! their index files and reads the last batch headers. The rest is not read. Damage there is found
+//! by readers and by the scrubber. An inner `Err` is the reason why a segment must be read instead.
 
 use std::sync::Arc;
 
@@ -18,9 +18,9 @@ use crate::segment::index::{Entries, Entry, IndexBuilder, IndexFiles, OffsetEntr
 use crate::segment::txn_index::TxnIndex;
 use crate::segment::{Segment, SegmentIndex};
 
-/// The index of a segment counts as incomplete if more than this many bytes, and one batch, have no entry. A
-/// larger `index.interval.bytes` replaces this limit. A smaller one does not, because it may have been
-/// different when the index was written.
+/// The index of a segment counts as incomplete if more than this many bytes, and one batch, have no
+/// entry. A larger `index.interval.bytes` replaces this limit. A smaller one does not, because it
+/// may have been different when the index was written.
 const UNINDEXED_MAX: u64 = 64 << 10;
 
 /// The result of adopting something, or the reason why that is not possible.
@@ -37,8 +37,9 @@ macro_rules! adopted {
 }
 
 impl Opener<'_> {
-    /// Adopts the segment at `base`, which was synced completely and ends at `next`. `epochs` comes from the
-    /// checkpoint, which has no checksum, so it is compared with the batches that are read.
+    /// Adopts the segment at `base`, which was synced completely and ends at `next`. `epochs` comes
+    /// from the checkpoint, which has no checksum, so it is compared with the batches that are
+    /// read.
     pub async fn adopt(
         &self,
         base: Offset,
@@ -115,8 +116,8 @@ impl Opener<'_> {
         Ok(Ok(segment))
     }
 
-    /// Like `adopt`, for the active segment of a cleanly closed log that ended at `end`. The segment can be
-    /// appended to.
+    /// Like `adopt`, for the active segment of a cleanly closed log that ended at `end`. The
+    /// segment can be appended to.
     pub async fn adopt_active(
         &self,
         base: Offset,
@@ -156,7 +157,8 @@ impl Opener<'_> {
         Ok(Ok(Entries::new(file, (len / T::LEN as u64) as u32)))
     }
 
-    /// The end offset of the batches, found by reading their headers from the last indexed batch on.
+    /// The end offset of the batches, found by reading their headers from the last indexed batch
+    /// on.
     async fn end_of(
         &self,
         segment: &Segment,

@@ -1,4 +1,5 @@
-//! The segments below the log start offset that a crash or a disk error left, when the log is opened.
+//! The segments below the log start offset that a crash or a disk error left, when the log is
+//! opened.
 
 use milena_probe::{always, reachable};
 use milena_runtime::io;
@@ -11,9 +12,10 @@ use crate::write::log_start::below_start;
 use crate::write::snapshots;
 
 impl Opener<'_> {
-    /// Examines the segments at `bases` of a log whose durable start offset is `start`. Segments completely
-    /// below it may remain after a crash or a disk error. They are read only if no snapshot has their
-    /// producers, and damage in them is ignored. Also returns the segments that are not needed.
+    /// Examines the segments at `bases` of a log whose durable start offset is `start`. Segments
+    /// completely below it may remain after a crash or a disk error. They are read only if no
+    /// snapshot has their producers, and damage in them is ignored. Also returns the segments that
+    /// are not needed.
     pub async fn find_served(
         &self,
         bases: &[Offset],
@@ -46,8 +48,8 @@ impl Opener<'_> {
         Ok((self.find(served, is_clean).await?, below.to_vec()))
     }
 
-    /// Removes the segments at `gone`, which are completely below the log start offset. `first` is the first
-    /// segment that stays.
+    /// Removes the segments at `gone`, which are completely below the log start offset. `first` is
+    /// the first segment that stays.
     pub async fn remove_below(&self, gone: &[Offset], first: Offset) -> io::Result<()> {
         if gone.is_empty() {
             return Ok(());
@@ -59,8 +61,8 @@ impl Opener<'_> {
         );
         reachable!("log: segments below the log start were removed at open");
 
-        // only this snapshot still has the producers of the removed records, so sync it again whatever
-        // happened before
+        // only this snapshot still has the producers of the removed records, so sync it again
+        // whatever happened before
         snapshots::secure(self.disk, self.dir, first, self.now).await?;
         tracing::info!(log = self.dir, segments = gone.len(), %first, "removing segments below the log start offset");
         remove_segments(self.disk, self.dir, gone).await

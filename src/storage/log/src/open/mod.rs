@@ -1,6 +1,7 @@
 //! Opens a log. The steps, in this order:
 //!
-//! 1. Finish an interrupted cleaning. Read what is needed, and change nothing else except broken snapshots.
+//! 1. Finish an interrupted cleaning. Read what is needed, and change nothing else except broken
+//!    snapshots.
 //! 2. Let `recovery::plan` decide what stays.
 //! 3. Remove deleted segments, and those below the log start offset.
 //! 4. Remove the segments after the truncation point, last one first, then truncate.
@@ -54,8 +55,8 @@ pub struct RecoveryReport {
     pub bytes_cut: u64,
     /// The reason for the truncation.
     pub cut_reason: Option<String>,
-    /// The number of intact batches after the first bad one, which were truncated too. None of them was
-    /// synced, unless synced data above the recovery point was corrupted.
+    /// The number of intact batches after the first bad one, which were truncated too. None of them
+    /// was synced, unless synced data above the recovery point was corrupted.
     pub intact_beyond_cut: u64,
     /// The bytes that were written again because they are above the recovery point.
     pub bytes_rewritten: u64,
@@ -83,9 +84,9 @@ impl RecoveryReport {
 }
 
 impl Log {
-    /// Opens the log in `dir` and recovers it after a crash, by the rules in the crate documentation.
-    /// Everything in the returned log is durable. `points` are the recovery points of the log directory,
-    /// shared by all its logs.
+    /// Opens the log in `dir` and recovers it after a crash, by the rules in the crate
+    /// documentation. Everything in the returned log is durable. `points` are the recovery points
+    /// of the log directory, shared by all its logs.
     pub async fn open_with(
         disk: &Arc<dyn Disk>,
         points: &RecoveryPoints,
@@ -105,8 +106,8 @@ impl Log {
         Err(failed(dir, "making its tail durable failed")(error))
     }
 
-    /// Like `open_with`. `None` if the disk lost data between two reads, because it was only in the cache
-    /// after a failed sync.
+    /// Like `open_with`. `None` if the disk lost data between two reads, because it was only in the
+    /// cache after a failed sync.
     async fn open_once(
         disk: &Arc<dyn Disk>,
         points: &RecoveryPoints,
@@ -129,7 +130,8 @@ impl Log {
         let topic_id = partition_metadata::read(disk, dir).await?;
         let is_clean = topic_id.is_some() && points.was_closed_cleanly(dir);
 
-        // no recovery point is known for a log that was copied here by hand, or whose checkpoint was deleted
+        // no recovery point is known for a log that was copied here by hand, or whose checkpoint
+        // was deleted
         let is_known = recovery_point > Offset::ZERO;
         let cleaned_to = points.cleaned().get(dir).unwrap_or(Offset::ZERO);
         let no_loss_below = if is_known || !is_clean {
@@ -203,8 +205,9 @@ impl Log {
         Ok(Some((with_damage(log, &found.damaged), report)))
     }
 
-    /// Reads the log in `dir` up to the first fault without changing anything, for callers that need data
-    /// before the log is opened. The data may not be durable. `None` if there is no segment.
+    /// Reads the log in `dir` up to the first fault without changing anything, for callers that
+    /// need data before the log is opened. The data may not be durable. `None` if there is no
+    /// segment.
     pub async fn inspect(
         disk: &Arc<dyn Disk>,
         dir: &str,
@@ -253,8 +256,9 @@ impl Log {
         }))
     }
 
-    /// Resets the cleaner checkpoint to the log start offset, as in Kafka, if the log ends below it. Then the
-    /// log has lost its tail or the checkpoint is corrupted, and later records were never cleaned.
+    /// Resets the cleaner checkpoint to the log start offset, as in Kafka, if the log ends below
+    /// it. Then the log has lost its tail or the checkpoint is corrupted, and later records were
+    /// never cleaned.
     async fn bound_cleaned(&self, points: &RecoveryPoints) -> io::Result<()> {
         let cleaned = points.cleaned();
         let Some(known) = cleaned
@@ -304,7 +308,8 @@ pub(crate) struct Opener<'a> {
     pub now: Timestamp,
     pub how: Open,
     pub recovery_point: Offset,
-    /// Missing offsets between segments below this offset were removed by the cleaner, not lost in a crash.
+    /// Missing offsets between segments below this offset were removed by the cleaner, not lost in
+    /// a crash.
     pub no_loss_below: Offset,
     /// The cleaner checkpoint; 0 if the log has none.
     pub cleaned_to: Offset,
@@ -363,8 +368,8 @@ impl Opener<'_> {
         Ok(plan)
     }
 
-    /// Applies the plan to the log's files, durably. Returns the number of bytes that were written again, or
-    /// `None` if the log must be read again.
+    /// Applies the plan to the log's files, durably. Returns the number of bytes that were written
+    /// again, or `None` if the log must be read again.
     async fn apply_plan(
         &self,
         found: &mut Findings,
@@ -444,9 +449,9 @@ impl Opener<'_> {
         }
     }
 
-    /// Sets the log start offset to `start`, which is durable, or to the first segment's base offset if that
-    /// is larger. A log that ends below `start` restarts there. Its batches and the segments `below` are set
-    /// aside, because only that one number says that they were deleted.
+    /// Sets the log start offset to `start`, which is durable, or to the first segment's base
+    /// offset if that is larger. A log that ends below `start` restarts there. Its batches and the
+    /// segments `below` are set aside, because only that one number says that they were deleted.
     async fn begin_at(
         &self,
         log: &mut Log,

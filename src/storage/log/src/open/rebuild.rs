@@ -1,6 +1,6 @@
-//! Examines the segments of a log when it is opened, and rebuilds all files that are derived from batches.
-//! Segments below the recovery point are adopted (`adopt`); all segments from the first one that cannot be
-//! adopted are read.
+//! Examines the segments of a log when it is opened, and rebuilds all files that are derived from
+//! batches. Segments below the recovery point are adopted (`adopt`); all segments from the first
+//! one that cannot be adopted are read.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -48,7 +48,8 @@ pub(crate) struct Findings {
     states: Vec<(Offset, Producers)>,
     /// The aborted transactions of each segment that was read.
     aborted: Vec<Vec<AbortedTxn>>,
-    /// The position and offset of the first batch above the recovery point, in each segment that was read.
+    /// The position and offset of the first batch above the recovery point, in each segment that
+    /// was read.
     first_unsynced: Vec<(u64, Offset)>,
     /// The indexes of the segments that were read, as far as they are kept in memory.
     indexes: Kept,
@@ -114,8 +115,8 @@ impl Opener<'_> {
             .filter(|next| **next >= self.recovery_point)
             && self.is_misnamed(*next).await?
         {
-            // the next segment is a misnamed copy, so the last adopted segment is the end of the log and must
-            // be read
+            // the next segment is a misnamed copy, so the last adopted segment is the end of the
+            // log and must be read
             found.segments.pop();
         }
 
@@ -149,9 +150,10 @@ impl Opener<'_> {
         self.scan_all(&bases[found.adopted..], found).await
     }
 
-    /// Restores the producers of deleted records before the first segment. Only the snapshot at that segment
-    /// has them, whatever the recovery point is. It was synced before the records were deleted. A snapshot of
-    /// records that a crash took is removed when the log is opened after the crash.
+    /// Restores the producers of deleted records before the first segment. Only the snapshot at
+    /// that segment has them, whatever the recovery point is. It was synced before the records were
+    /// deleted. A snapshot of records that a crash took is removed when the log is opened after the
+    /// crash.
     async fn restore_deleted_producers(
         &self,
         bases: &[Offset],
@@ -195,7 +197,8 @@ impl Opener<'_> {
             .await
     }
 
-    /// Adopts the active segment of a cleanly closed log. Returns false if the segment must be read.
+    /// Adopts the active segment of a cleanly closed log. Returns false if the segment must be
+    /// read.
     async fn adopt_tail(&self, bases: &[Offset], found: &mut Findings) -> io::Result<bool> {
         let end = self.recovery_point;
         let Some(base) = bases.last().copied() else {
@@ -326,7 +329,8 @@ impl Opener<'_> {
                 .last()
                 .is_none_or(|last| last.fault.is_none() && last.end == *base);
 
-            // the first segment is always read, because after adopted segments it may contain synced data
+            // the first segment is always read, because after adopted segments it may contain
+            // synced data
             if !follows || !found.scanned.is_empty() && self.is_misnamed(*base).await? {
                 self.examine_rest(&bases[number..], &mut found).await?;
                 break;
@@ -394,8 +398,8 @@ impl Opener<'_> {
         Ok(())
     }
 
-    /// Extends the last segment to `next` if only the cleaner can have removed the offsets between: Kafka's
-    /// cleaner removes offsets at the end of a segment (KAFKA-17076).
+    /// Extends the last segment to `next` if only the cleaner can have removed the offsets between:
+    /// Kafka's cleaner removes offsets at the end of a segment (KAFKA-17076).
     fn extend_over_hole(&self, found: &mut Findings, next: Offset) {
         let (Some(scanned), Some(segment)) = (found.scanned.last_mut(), found.segments.last_mut())
         else {
@@ -515,8 +519,8 @@ impl Opener<'_> {
         Ok(())
     }
 
-    /// Removes the segments after the truncation point, last one first, then truncates. Durable when it
-    /// returns.
+    /// Removes the segments after the truncation point, last one first, then truncates. Durable
+    /// when it returns.
     pub async fn cut(&self, found: &Findings, cut: &Cut) -> io::Result<()> {
         let last = found.segments.last().expect("a cut leaves a segment");
         tracing::warn!(log = self.dir, end = %last.end, bytes = found.bytes_beyond,
@@ -539,7 +543,8 @@ impl Opener<'_> {
         self.disk.sync(&last.file).await
     }
 
-    /// Renames the batches of a segment so that they are no longer part of the log, and logs a warning.
+    /// Renames the batches of a segment so that they are no longer part of the log, and logs a
+    /// warning.
     pub async fn set_aside(&self, base: Offset, why: &str) -> io::Result<()> {
         if let Some(name) = set_aside(self.disk, self.dir, base).await? {
             tracing::warn!(
@@ -565,9 +570,10 @@ impl Opener<'_> {
         ))
     }
 
-    /// Writes the batches of a segment again, in place, from the first one above the recovery point on. Then
-    /// a sync writes them to the disk, whatever happened to earlier syncs. The cache may drop data of a
-    /// failed sync at any time, so only batches that can be read again are written. `None` if some cannot.
+    /// Writes the batches of a segment again, in place, from the first one above the recovery point
+    /// on. Then a sync writes them to the disk, whatever happened to earlier syncs. The cache may
+    /// drop data of a failed sync at any time, so only batches that can be read again are written.
+    /// `None` if some cannot.
     async fn rewrite(
         &self,
         segment: &Segment,
@@ -613,9 +619,9 @@ impl Opener<'_> {
         Ok(Some(to - from))
     }
 
-    /// Makes the data above the recovery point and all file names durable. Returns the number of bytes that
-    /// were written again, or `None` if the disk has lost some of the data, so that the log must be read
-    /// again.
+    /// Makes the data above the recovery point and all file names durable. Returns the number of
+    /// bytes that were written again, or `None` if the disk has lost some of the data, so that the
+    /// log must be read again.
     pub async fn sync_kept(&self, found: &mut Findings) -> io::Result<Option<u64>> {
         if found.is_adopted_whole() {
             return Ok(Some(0));
@@ -646,7 +652,8 @@ impl Opener<'_> {
             files.push(segment.file.clone());
         }
 
-        // also set the length, because a truncation whose sync failed would be undone by the next power loss
+        // also set the length, because a truncation whose sync failed would be undone by the next
+        // power loss
         let last = found.segments.last().expect("at least one segment");
         last.file.set_len(u64::from(last.size)).await?;
         for result in self.disk.sync_many(&files).await {
@@ -655,16 +662,17 @@ impl Opener<'_> {
 
         self.disk.sync_dir(self.dir).await?;
         if self.recovery_point == Offset::ZERO {
-            // after an interrupted creation, the name of the log's directory may not be durable yet. If there
-            // is a recovery point, it is, because the checkpoint is synced with the same parent directory
+            // after an interrupted creation, the name of the log's directory may not be durable
+            // yet. If there is a recovery point, it is, because the checkpoint is synced with the
+            // same parent directory
             self.disk.sync_dir(parent(self.dir)).await?;
         }
 
         Ok(Some(rewritten))
     }
 
-    /// Rebuilds the derived files of each segment that was read, durably, because they are trusted from now
-    /// on.
+    /// Rebuilds the derived files of each segment that was read, durably, because they are trusted
+    /// from now on.
     pub async fn rebuild_files(&self, found: &mut Findings) -> io::Result<()> {
         let bases: Vec<Offset> = found.segments.iter().map(|segment| segment.base).collect();
         let end = found
@@ -673,8 +681,8 @@ impl Opener<'_> {
             .map_or(Offset::ZERO, |active| active.end);
         let in_doubt = std::mem::take(&mut found.snapshots_in_doubt);
 
-        // the snapshot at the end of the log is written again, like those at the start of segments, because a
-        // readable file may not be on the disk
+        // the snapshot at the end of the log is written again, like those at the start of segments,
+        // because a readable file may not be on the disk
         if in_doubt.contains(&end) && !bases.contains(&end) {
             found.states.push((end, found.producers.clone()));
         }
@@ -689,7 +697,8 @@ impl Opener<'_> {
             found.snapshots.remove(&offset);
         }
 
-        // the removal of their snapshots is durable: `sync_kept` synced the names, or the clean shutdown did
+        // the removal of their snapshots is durable: `sync_kept` synced the names, or the clean
+        // shutdown did
         for offset in std::mem::take(&mut found.batches_alone) {
             snapshots::remove_batches(self.disk, self.dir, offset).await?;
         }
@@ -739,7 +748,8 @@ impl Opener<'_> {
         self.disk.sync_dir(self.dir).await
     }
 
-    /// Whether the derived files of a rolled segment match its batches. If so, the segment uses them.
+    /// Whether the derived files of a rolled segment match its batches. If so, the segment uses
+    /// them.
     async fn matches(&self, segment: &mut Segment, aborted: &[AbortedTxn]) -> io::Result<bool> {
         let index = segment.growing().clone();
         let base = segment.base;

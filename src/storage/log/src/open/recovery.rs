@@ -1,5 +1,5 @@
-//! Decides what recovery keeps, from the results of reading the segments. The rules are explained in the
-//! crate documentation. Pure.
+//! Decides what recovery keeps, from the results of reading the segments. The rules are explained
+//! in the crate documentation. Pure.
 
 use milena_probe::always;
 use milena_types::Offset;
@@ -30,8 +30,8 @@ pub struct UnscannedSegment {
     pub intact: u64,
     /// Whether it starts with a batch of an unknown version.
     pub is_unknown: bool,
-    /// Whether it starts with a complete batch that belongs before the segment's base offset, so it is a copy
-    /// of another segment.
+    /// Whether it starts with a complete batch that belongs before the segment's base offset, so it
+    /// is a copy of another segment.
     pub is_misnamed: bool,
 }
 
@@ -51,8 +51,8 @@ pub struct Plan {
 pub struct Cut {
     /// The new length of the last segment's file.
     pub len: u64,
-    /// The segments to remove, ascending. They are removed before the file is truncated, last one first, so
-    /// that the log can be recovered again after another crash.
+    /// The segments to remove, ascending. They are removed before the file is truncated, last one
+    /// first, so that the log can be recovered again after another crash.
     pub remove: Vec<Offset>,
     /// Those that a crash does not explain. Their data is set aside.
     pub aside: Vec<Offset>,
@@ -69,19 +69,19 @@ pub struct Damage {
     pub reason: String,
 }
 
-/// The number of segments at `bases` that were synced completely together with their derived files. These
-/// files are synced with the next records, so something after the segment must have been synced too, unless
-/// the log was closed cleanly. The last segment is never included, because only its batches show where it
-/// ends.
+/// The number of segments at `bases` that were synced completely together with their derived files.
+/// These files are synced with the next records, so something after the segment must have been
+/// synced too, unless the log was closed cleanly. The last segment is never included, because only
+/// its batches show where it ends.
 pub fn trusted_segments(bases: &[Offset], recovery_point: Offset, is_clean: bool) -> usize {
     let is_vouched =
         |next: &&Offset| **next < recovery_point || is_clean && **next == recovery_point;
     bases.iter().skip(1).take_while(is_vouched).count()
 }
 
-/// Plans the recovery of a log that was synced up to `recovery_point`. `unscanned`: the segments after the
-/// `scanned` ones, ascending; there are some only after a fault or a gap. `is_torn`: the log was not closed
-/// cleanly, so a crash may have left it incomplete.
+/// Plans the recovery of a log that was synced up to `recovery_point`. `unscanned`: the segments
+/// after the `scanned` ones, ascending; there are some only after a fault or a gap. `is_torn`: the
+/// log was not closed cleanly, so a crash may have left it incomplete.
 pub fn plan(
     scanned: &[ScannedSegment],
     unscanned: &[UnscannedSegment],
@@ -153,10 +153,10 @@ pub fn plan(
     })
 }
 
-/// Whether a crash cannot have left this segment after the end of the log. Complete batches after an
-/// incomplete one are normal, because unsynced data reaches the disk in any order. But batches below the end
-/// of the log, below the segment's base offset or of an unknown version are not, and a cleanly closed log has
-/// no incomplete end.
+/// Whether a crash cannot have left this segment after the end of the log. Complete batches after
+/// an incomplete one are normal, because unsynced data reaches the disk in any order. But batches
+/// below the end of the log, below the segment's base offset or of an unknown version are not, and
+/// a cleanly closed log has no incomplete end.
 fn is_unexplained(segment: &UnscannedSegment, end: Offset, is_torn: bool) -> bool {
     segment.is_unknown
         || segment.is_misnamed

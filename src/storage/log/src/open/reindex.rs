@@ -1,6 +1,6 @@
-//! Limits the memory for indexes of segments that are read when a log is opened. Indexes above the limit are
-//! dropped, and built again from the batch headers when their files are written. This works only for segments
-//! that were read completely.
+//! Limits the memory for indexes of segments that are read when a log is opened. Indexes above the
+//! limit are dropped, and built again from the batch headers when their files are written. This
+//! works only for segments that were read completely.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +14,8 @@ use crate::read::walk::Walk;
 use crate::segment::index::{BatchShape, Entry, IndexBuilder, OffsetEntry, TimeEntry};
 use crate::segment::{Segment, SegmentIndex};
 
-/// Bytes of index entries that are kept, besides those of the segment that is being read. With default
-/// settings this is enough for about 800 MB of log.
+/// Bytes of index entries that are kept, besides those of the segment that is being read. With
+/// default settings this is enough for about 800 MB of log.
 const INDEX_MEMORY_MAX: usize = 4 << 20;
 
 /// The indexes that are kept in memory.
@@ -27,8 +27,8 @@ pub(crate) struct Kept {
 }
 
 impl Opener<'_> {
-    /// Drops the index of a segment that was read completely if the limit is reached. A read-only opener
-    /// keeps all indexes, because reads need them.
+    /// Drops the index of a segment that was read completely if the limit is reached. A read-only
+    /// opener keeps all indexes, because reads need them.
     pub fn keep_or_drop(&self, segment: &mut Segment, kept: &mut Kept) {
         let (offsets, times) = segment.entries();
         let bytes = offsets * OffsetEntry::LEN + times * TimeEntry::LEN;

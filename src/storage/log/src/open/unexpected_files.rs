@@ -1,5 +1,5 @@
-//! Unexpected files in a log's directory. When a log is opened, a segment that no crash explains is kept
-//! under another name, and unknown files are reported once. No batch is ever deleted here.
+//! Unexpected files in a log's directory. When a log is opened, a segment that no crash explains is
+//! kept under another name, and unknown files are reported once. No batch is ever deleted here.
 
 use std::sync::Arc;
 
@@ -14,14 +14,14 @@ use crate::names::{
 };
 use crate::segment::remove::remove_segment;
 
-/// The maximum number of set-aside segments with the same base offset. A directory with more needs an
-/// operator.
+/// The maximum number of set-aside segments with the same base offset. A directory with more needs
+/// an operator.
 const ASIDE_MAX: usize = 100;
 /// The maximum number of file names in the warning about unknown files.
 const NAMES_MAX: usize = 10;
 
-/// Removes the segment at `base` from the log, but keeps its batches in a file with another name, which is
-/// returned. A segment without bytes is deleted. Durable with the directory's next sync.
+/// Removes the segment at `base` from the log, but keeps its batches in a file with another name,
+/// which is returned. A segment without bytes is deleted. Durable with the directory's next sync.
 pub(crate) async fn set_aside(
     disk: &Arc<dyn Disk>,
     dir: &str,

@@ -1,4 +1,5 @@
-//! The state of one producer in one partition: its epoch, its last batches and its open transaction.
+//! The state of one producer in one partition: its epoch, its last batches and its open
+//! transaction.
 
 use std::collections::VecDeque;
 
@@ -8,8 +9,8 @@ use milena_types::{Offset, ProducerEpoch, Sequence, Timestamp};
 use super::ProducerBatch;
 use crate::AppendError;
 
-/// The number of batches per producer that are kept to recognise retries: the maximum that a client may have
-/// in flight.
+/// The number of batches per producer that are kept to recognise retries: the maximum that a client
+/// may have in flight.
 pub const BATCHES_RETAINED: usize = 5;
 
 /// The coordinator epoch of a producer without a completed transaction.
@@ -168,8 +169,8 @@ impl ProducerEntry {
         }
     }
 
-    /// Updates the state with a batch at `base`. Returns the first offset of the transaction that it ends, if
-    /// any.
+    /// Updates the state with a batch at `base`. Returns the first offset of the transaction that
+    /// it ends, if any.
     pub(super) fn learn(
         &mut self,
         batch: &ProducerBatch,
@@ -240,7 +241,8 @@ impl ProducerEntry {
         }
     }
 
-    /// Adds the older batches from the `.batches` file, if the last of them is the batch in the snapshot.
+    /// Adds the older batches from the `.batches` file, if the last of them is the batch in the
+    /// snapshot.
     pub(super) fn remember(&mut self, batches: VecDeque<BatchMetadata>) {
         let is_same = |one: &BatchMetadata, other: &BatchMetadata| {
             (one.last_sequence, one.last_offset) == (other.last_sequence, other.last_offset)

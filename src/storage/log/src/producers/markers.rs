@@ -1,5 +1,5 @@
-//! Whether a leader writes the marker of a transaction. A coordinator sends a marker again until it knows that it is
-//! committed, so markers come late and more than once. Pure.
+//! Whether a leader writes the marker of a transaction. A coordinator sends a marker again until it
+//! knows that it is committed, so markers come late and more than once. Pure.
 
 use milena_batch::EndMarker;
 use milena_probe::sometimes;
@@ -17,8 +17,8 @@ pub struct NewMarker {
     pub epoch: ProducerEpoch,
     /// The end of the transaction.
     pub marker: EndMarker,
-    /// Whether the end of a transaction raises the epoch (KIP-890), so that the transaction has an older epoch than
-    /// its marker.
+    /// Whether the end of a transaction raises the epoch (KIP-890), so that the transaction has an
+    /// older epoch than its marker.
     pub raises_epoch: bool,
 }
 
@@ -32,8 +32,8 @@ pub enum MarkerVerdict {
 }
 
 impl Producers {
-    /// Decides about a marker. A late one must not end a later transaction (KIP-1228): with `raises_epoch`, a
-    /// transaction that is open in the epoch of the marker is a later one.
+    /// Decides about a marker. A late one must not end a later transaction (KIP-1228): with
+    /// `raises_epoch`, a transaction that is open in the epoch of the marker is a later one.
     pub fn judge_marker(&self, new: &NewMarker) -> Result<MarkerVerdict, AppendError> {
         let Some(entry) = self.get(new.producer_id) else {
             return Ok(MarkerVerdict::Append);

@@ -1,9 +1,9 @@
-//! The state of idempotent and transactional producers in a log: Kafka's producer state (KIP-98, KIP-360).
-//! Pure.
+//! The state of idempotent and transactional producers in a log: Kafka's producer state (KIP-98,
+//! KIP-360). Pure.
 //!
-//! A leader checks each client batch against it: it fences old producer epochs, recognises retries and
-//! rejects gaps. Followers and recovery only update it (`learn`). The state is derived from the batches.
-//! Snapshots are written from time to time, so that only later batches must be read again.
+//! A leader checks each client batch against it: it fences old producer epochs, recognises retries
+//! and rejects gaps. Followers and recovery only update it (`learn`). The state is derived from the
+//! batches. Snapshots are written from time to time, so that only later batches must be read again.
 
 mod entry;
 mod markers;
@@ -101,8 +101,8 @@ pub struct Producers {
     transactions: Arc<Transactions>,
 }
 
-/// Two states are equal if they are derived from the same batches. What followers have replicated is not
-/// derived from batches.
+/// Two states are equal if they are derived from the same batches. What followers have replicated
+/// is not derived from batches.
 impl PartialEq for Producers {
     fn eq(&self, other: &Producers) -> bool {
         self.entries == other.entries && self.transactions.open() == other.transactions.open()
@@ -125,8 +125,8 @@ impl Producers {
         self.check_invariants();
     }
 
-    /// Updates the state with a batch at `base` that is already in the log. `now` is this node's wall clock,
-    /// not the batch's timestamp. Returns the transaction that the batch ends, if any.
+    /// Updates the state with a batch at `base` that is already in the log. `now` is this node's
+    /// wall clock, not the batch's timestamp. Returns the transaction that the batch ends, if any.
     pub fn learn(
         &mut self,
         batch: &ProducerBatch,
@@ -140,8 +140,8 @@ impl Producers {
         ended
     }
 
-    /// Restores the age of producers whose state was rebuilt from a part of the log, and removes those that
-    /// `before` does not have because they had expired.
+    /// Restores the age of producers whose state was rebuilt from a part of the log, and removes
+    /// those that `before` does not have because they had expired.
     pub(crate) fn restore_age(&mut self, before: &Producers) {
         self.entries.retain(|id, entry| {
             let known = before.entries.get(id);
@@ -163,8 +163,8 @@ impl Producers {
 
     /// Removes producers without an open transaction that have not appended for `expiration_ms`.
     ///
-    /// This uses the node's clock. Kafka uses the timestamp of the newest batch, so it removes a producer of
-    /// old data at once, and at every restart, and then appends its retries twice.
+    /// This uses the node's clock. Kafka uses the timestamp of the newest batch, so it removes a
+    /// producer of old data at once, and at every restart, and then appends its retries twice.
     pub fn expire(&mut self, now: Timestamp, expiration_ms: i64) {
         self.entries
             .retain(|_, entry| !entry.is_expired(now, expiration_ms));

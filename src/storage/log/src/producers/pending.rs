@@ -1,5 +1,5 @@
-//! The producer state that a log will have after the current append. An append checks and updates this copy,
-//! and the log applies it only after the bytes are written.
+//! The producer state that a log will have after the current append. An append checks and updates
+//! this copy, and the log applies it only after the bytes are written.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,14 +26,15 @@ impl PendingProducers {
         }
     }
 
-    /// Checks a client's batch against the state after the earlier batches of the append. Changes nothing.
+    /// Checks a client's batch against the state after the earlier batches of the append. Changes
+    /// nothing.
     pub fn check(&self, known: &Producers, batch: &ProducerBatch) -> Result<Verdict, AppendError> {
         if !batch.producer_id.is_idempotent() {
             return Ok(Verdict::Append);
         }
 
-        // a producer without state (new, expired, or with deleted records) may start with any epoch and
-        // sequence (KIP-360)
+        // a producer without state (new, expired, or with deleted records) may start with any epoch
+        // and sequence (KIP-360)
         let entry = self
             .touched
             .get(&batch.producer_id)

@@ -1,7 +1,8 @@
-//! The format of a `.batches` file, which supplements a `.snapshot`. Kafka's snapshot format has only the
-//! last batch of each producer, but a client may have five in flight. Without the others, a retry after a
-//! restart would be rejected as out of order, and the client would start a new epoch and append twice. The
-//! file contains the checksum of its snapshot. If it is missing or broken, the behaviour is Kafka's. Pure.
+//! The format of a `.batches` file, which supplements a `.snapshot`. Kafka's snapshot format has
+//! only the last batch of each producer, but a client may have five in flight. Without the others,
+//! a retry after a restart would be rejected as out of order, and the client would start a new
+//! epoch and append twice. The file contains the checksum of its snapshot. If it is missing or
+//! broken, the behaviour is Kafka's. Pure.
 
 use std::collections::VecDeque;
 
@@ -59,8 +60,8 @@ impl Producers {
         Some(bytes.into())
     }
 
-    /// Adds the content of the file to the producers that were read from `snapshot`. If the file cannot be
-    /// used, returns the reason.
+    /// Adds the content of the file to the producers that were read from `snapshot`. If the file
+    /// cannot be used, returns the reason.
     pub fn decode_retained(&mut self, snapshot: &[u8], bytes: &Bytes) -> Result<(), &'static str> {
         let mut rest = bytes.clone();
         if rest.len() < HEAD || rest.get_i16() != VERSION {

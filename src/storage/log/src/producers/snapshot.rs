@@ -1,5 +1,5 @@
-//! The format of a `.snapshot` file: a version, then Kafka's `ProducerSnapshot` with a CRC-32C of the
-//! entries. It has only the last batch of each producer; `retained` has the others. Pure.
+//! The format of a `.snapshot` file: a version, then Kafka's `ProducerSnapshot` with a CRC-32C of
+//! the entries. It has only the last batch of each producer; `retained` has the others. Pure.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -61,8 +61,8 @@ impl Producers {
         bytes.into()
     }
 
-    /// Decodes the snapshot at `offset`. `now` is this node's wall clock, from which the age of the producers
-    /// counts.
+    /// Decodes the snapshot at `offset`. `now` is this node's wall clock, from which the age of the
+    /// producers counts.
     pub fn decode_snapshot(
         bytes: &Bytes,
         offset: Offset,

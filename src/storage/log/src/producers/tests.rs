@@ -274,8 +274,8 @@ fn any_sink(steps: &[(i64, u8, i32)]) -> Sink {
 }
 
 proptest! {
-    /// A snapshot with its `.batches` file restores the state, and every corrupted byte in either is
-    /// detected.
+    /// A snapshot with its `.batches` file restores the state, and every corrupted byte in either
+    /// is detected.
     #[test]
     fn a_snapshot_restores_the_state_or_is_rejected(
         steps in prop::collection::vec((0..4i64, 0..5u8, 1..9i32), 0..60),
@@ -304,7 +304,8 @@ proptest! {
         }
     }
 
-    /// A client with up to five batches in flight can retry in any order without gaps or duplicates.
+    /// A client with up to five batches in flight can retry in any order without gaps or
+    /// duplicates.
     #[test]
     fn retries_with_five_batches_in_flight_append_each_batch_once(
         sizes in prop::collection::vec(1..9i32, 1..40),

@@ -1,5 +1,6 @@
-//! The transactions that hold back the last stable offset: those that are open, and those whose end may not
-//! be replicated yet. The last stable offset is the start of the first of them, or the high watermark. Pure.
+//! The transactions that hold back the last stable offset: those that are open, and those whose end
+//! may not be replicated yet. The last stable offset is the start of the first of them, or the high
+//! watermark. Pure.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ use crate::segment::txn_index::AbortedTxn;
 pub struct Transactions {
     /// The producers with open transactions, by first offset.
     open: BTreeMap<Offset, ProducerId>,
-    /// Ended transactions whose marker may not be replicated yet: first offset → offset of the marker.
+    /// Ended transactions whose marker may not be replicated yet: first offset → offset of the
+    /// marker.
     unreplicated: BTreeMap<Offset, Offset>,
 }
 
@@ -55,8 +57,8 @@ impl Transactions {
         self.open.first_key_value().map(|(first, _)| *first)
     }
 
-    /// The last stable offset for this high watermark: the limit for read_committed consumers. A transaction
-    /// whose marker is at or above the high watermark counts as open.
+    /// The last stable offset for this high watermark: the limit for read_committed consumers. A
+    /// transaction whose marker is at or above the high watermark counts as open.
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let unreplicated = self
             .unreplicated

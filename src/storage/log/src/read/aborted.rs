@@ -1,4 +1,5 @@
-//! Finds the aborted transactions of a range of offsets, in the transaction indexes of the segments.
+//! Finds the aborted transactions of a range of offsets, in the transaction indexes of the
+//! segments.
 
 use milena_types::Offset;
 
@@ -6,8 +7,8 @@ use crate::segment::txn_index::AbortedTxn;
 use crate::{LogView, ReadError};
 
 impl LogView {
-    /// The aborted transactions with records in `from..upto`, in the order of their markers, which a
-    /// read_committed consumer must skip. As in Kafka, the result may include others.
+    /// The aborted transactions with records in `from..upto`, in the order of their markers, which
+    /// a read_committed consumer must skip. As in Kafka, the result may include others.
     pub async fn aborted_transactions(
         &self,
         from: Offset,

@@ -1,6 +1,6 @@
-//! Finds complete batches. The index gives a start position; from there, batch headers are read forward in a
-//! few reads of limited size, and each is compared with the previous one. Records are read only if something
-//! does not fit.
+//! Finds complete batches. The index gives a start position; from there, batch headers are read
+//! forward in a few reads of limited size, and each is compared with the previous one. Records are
+//! read only if something does not fit.
 
 use bytes::BytesMut;
 use milena_batch::{BatchHeader, HEADER_LEN, MAGIC, StoredBatch};
@@ -13,15 +13,15 @@ use crate::{FileSlice, LogView, ReadError};
 
 /// Bytes that one read loads: headers, and short batches between them.
 const WINDOW: usize = 64 << 10;
-/// Batches before damage are checked by their checksum up to this size. Requests of the usual maximum size
-/// cannot contain larger ones.
+/// Batches before damage are checked by their checksum up to this size. Requests of the usual
+/// maximum size cannot contain larger ones.
 const CHECKED_MAX: usize = 100 << 20;
 
 impl LogView {
-    /// Complete batches of one segment, starting with the one that contains `from`: at most `max_bytes`, but
-    /// the first batch may be larger with `at_least_one`. All of them end below `below` (the high watermark
-    /// or the log end offset). The result is empty if there are none. If compaction removed the record at
-    /// `from`, the result starts after it.
+    /// Complete batches of one segment, starting with the one that contains `from`: at most
+    /// `max_bytes`, but the first batch may be larger with `at_least_one`. All of them end below
+    /// `below` (the high watermark or the log end offset). The result is empty if there are none.
+    /// If compaction removed the record at `from`, the result starts after it.
     pub async fn read(
         &self,
         from: Offset,
@@ -93,8 +93,9 @@ impl LogView {
         })
     }
 
-    /// The first batch that ends at or after `from`, with its segment, its position, and a walk positioned
-    /// after it. `from` is below the log end offset. `None` if there are only missing offsets after it.
+    /// The first batch that ends at or after `from`, with its segment, its position, and a walk
+    /// positioned after it. `from` is below the log end offset. `None` if there are only missing
+    /// offsets after it.
     async fn first_batch(&self, from: Offset) -> Result<Option<First<'_>>, ReadError> {
         let mut segment = self.segment_of(from)?;
         loop {
@@ -110,8 +111,8 @@ impl LogView {
             let hole = segment.has_holes || from < segment.base;
 
             match found {
-                // no checksum covers a base offset, so it may be corrupted. The header of a wrapper of format
-                // v0 or v1 has only the last offset, so it cannot be checked
+                // no checksum covers a base offset, so it may be corrupted. The header of a wrapper
+                // of format v0 or v1 has only the last offset, so it cannot be checked
                 Some((_, first)) if first.base_offset > from && !hole && first.magic == MAGIC => {
                     let reason = format!(
                         "the batch at offset {} does not follow the previous one",
@@ -133,7 +134,8 @@ impl LogView {
     }
 }
 
-/// The first batch of a read: its segment, the walk positioned after it, its position, and its header.
+/// The first batch of a read: its segment, the walk positioned after it, its position, and its
+/// header.
 type First<'a> = (&'a Segment, Walk, u64, BatchHeader);
 
 /// The end of a slice.
@@ -146,9 +148,9 @@ struct End {
     more: bool,
 }
 
-/// The end of the last batch that respects both bounds. The first batch, `first`, is always included. Each
-/// batch is followed by a header that fits, or passes its checksum, so readers never get a batch with a
-/// corrupted base offset, length or leader epoch.
+/// The end of the last batch that respects both bounds. The first batch, `first`, is always
+/// included. Each batch is followed by a header that fits, or passes its checksum, so readers never
+/// get a batch with a corrupted base offset, length or leader epoch.
 async fn end_of_read(
     segment: &Segment,
     walk: &mut Walk,
@@ -209,8 +211,8 @@ async fn end_of_read(
     }
 }
 
-/// Whether the batch at `position` passes its checksum. The next header does not fit, and either of them may
-/// be corrupted.
+/// Whether the batch at `position` passes its checksum. The next header does not fit, and either of
+/// them may be corrupted.
 async fn is_intact(
     segment: &Segment,
     position: u64,

@@ -1,7 +1,9 @@
-//! Checks that batch headers form a chain. No checksum covers the first bytes of a batch (base offset,
-//! length, leader epoch), so they are trusted only if they fit the neighbouring batches. Pure.
+//! Checks that batch headers form a chain. No checksum covers the first bytes of a batch (base
+//! offset, length, leader epoch), so they are trusted only if they fit the neighbouring batches.
+//! Pure.
 //!
-//! One case cannot be detected: a base offset that changed to another one within a hole left by compaction.
+//! One case cannot be detected: a base offset that changed to another one within a hole left by
+//! compaction.
 
 use std::sync::Arc;
 
@@ -18,8 +20,8 @@ use crate::segment::Segment;
 pub(crate) enum Link {
     /// It starts at this offset, or later where offsets may be missing.
     From(Offset),
-    /// It ends at or before this offset, according to an index. Kafka's index names the last of several
-    /// batches that were appended at once.
+    /// It ends at or before this offset, according to an index. Kafka's index names the last of
+    /// several batches that were appended at once.
     EndsBy(Offset),
 }
 
@@ -67,7 +69,8 @@ impl Chain {
         self.next == Link::From(self.end) || self.has_holes
     }
 
-    /// Moves past the batch with this header. If the batch does not belong here, returns the reason.
+    /// Moves past the batch with this header. If the batch does not belong here, returns the
+    /// reason.
     pub fn follow(&mut self, header: &BatchHeader) -> Result<(), String> {
         let base = header.base_offset;
         let epoch = header.partition_leader_epoch;
@@ -190,8 +193,9 @@ mod tests {
     }
 
     proptest! {
-        /// In a segment without holes, every bit flip in the bytes without a checksum is detected: the header
-        /// does not parse or does not fit, or the length differs, which a reader needs to check the rest.
+        /// In a segment without holes, every bit flip in the bytes without a checksum is detected:
+        /// the header does not parse or does not fit, or the length differs, which a reader needs
+        /// to check the rest.
         #[test]
         fn a_bit_flip_before_the_checksum_is_detected(bit in 0usize..(17 * 8), count in 1i64..9) {
             let original = header(20, count, 5);

@@ -1,6 +1,6 @@
-//! ListOffsets by timestamp: finds the segment by its largest timestamp, the batch by the time index, and the
-//! record by decoding that batch. Compressed batches are decoded off the lane, because a small request can
-//! cause as much work as the largest batch.
+//! ListOffsets by timestamp: finds the segment by its largest timestamp, the batch by the time
+//! index, and the record by decoding that batch. Compressed batches are decoded off the lane,
+//! because a small request can cause as much work as the largest batch.
 
 use std::cell::Cell;
 
@@ -13,7 +13,8 @@ use crate::segment::Segment;
 use crate::{FileSlice, LogView, ReadError};
 
 impl LogView {
-    /// The first record below `below` with at least this timestamp: its timestamp, offset and leader epoch.
+    /// The first record below `below` with at least this timestamp: its timestamp, offset and
+    /// leader epoch.
     pub async fn offset_for_timestamp(
         &self,
         off_lane: &OffLane,
@@ -95,8 +96,8 @@ impl LogView {
     }
 }
 
-/// The largest timestamp of a segment's batches that end below `below`, and the last offset of the first
-/// batch that has it.
+/// The largest timestamp of a segment's batches that end below `below`, and the last offset of the
+/// first batch that has it.
 async fn newest_below(
     segment: &Segment,
     below: Offset,
@@ -119,9 +120,9 @@ async fn newest_below(
     Ok(newest)
 }
 
-/// Like `newest_below`, but only for offsets from `from` on. It is for the segment that contains the log
-/// start offset, whose indexes include deleted records. In the batch that contains the log start offset, the
-/// records are checked one by one.
+/// Like `newest_below`, but only for offsets from `from` on. It is for the segment that contains
+/// the log start offset, whose indexes include deleted records. In the batch that contains the log
+/// start offset, the records are checked one by one.
 async fn newest_between(
     off_lane: &OffLane,
     view: &LogView,
@@ -154,8 +155,8 @@ async fn newest_between(
     Ok(newest)
 }
 
-/// The timestamp and offset of the first record with the largest timestamp, among a batch's records from
-/// `from` on.
+/// The timestamp and offset of the first record with the largest timestamp, among a batch's records
+/// from `from` on.
 async fn newest_record(
     off_lane: &OffLane,
     segment: &Segment,

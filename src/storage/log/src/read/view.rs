@@ -1,4 +1,5 @@
-//! An immutable view of a log for readers. Reading it takes no lock and does not wait for the writer.
+//! An immutable view of a log for readers. Reading it takes no lock and does not wait for the
+//! writer.
 
 use std::sync::Arc;
 
@@ -16,7 +17,8 @@ use crate::producers::Transactions;
 use crate::segment::Segment;
 
 /// The state of a log when [`crate::Log::view`] was called. Later appends are not visible. After a
-/// truncation, drop old views: reads of removed offsets fail, or return the records that replaced them.
+/// truncation, drop old views: reads of removed offsets fail, or return the records that replaced
+/// them.
 #[derive(Clone, Debug)]
 pub struct LogView {
     pub(crate) rolled: Arc<Vec<Arc<Segment>>>,
@@ -39,13 +41,14 @@ pub struct FileSlice {
     pub position: u64,
     /// The size in bytes; 0 if there is nothing to read.
     pub len: usize,
-    /// The offset of the first record: the requested one or an earlier one, or a later one if compaction
-    /// removed the requested record. In an empty slice, the requested offset.
+    /// The offset of the first record: the requested one or an earlier one, or a later one if
+    /// compaction removed the requested record. In an empty slice, the requested offset.
     pub base_offset: Offset,
-    /// The offset where the next read continues. In an empty slice, the requested offset. If the slice ends
-    /// before a damaged batch, it may contain less than that.
+    /// The offset where the next read continues. In an empty slice, the requested offset. If the
+    /// slice ends before a damaged batch, it may contain less than that.
     pub next_offset: Offset,
-    /// Whether there are more records below the bound, in a later segment or because of the size limit.
+    /// Whether there are more records below the bound, in a later segment or because of the size
+    /// limit.
     pub more: bool,
 }
 
@@ -64,7 +67,8 @@ impl FileSlice {
 }
 
 impl LogView {
-    /// Whether some of the offsets that should be served are known to be damaged. Reads of them fail.
+    /// Whether some of the offsets that should be served are known to be damaged. Reads of them
+    /// fail.
     pub fn is_damaged(&self) -> bool {
         self.damaged
             .ranges()
@@ -77,16 +81,17 @@ impl LogView {
         self.epochs.epoch_at(offset)
     }
 
-    /// The largest known epoch up to `epoch`, and its end offset: the answer to OffsetsForLeaderEpoch.
+    /// The largest known epoch up to `epoch`, and its end offset: the answer to
+    /// OffsetsForLeaderEpoch.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         self.epochs
             .end_offset_for(epoch, self.log_end_offset.offset())
     }
 
-    /// Like [`LogView::end_offset_for_epoch`], but for a follower, whose log must become identical. If
-    /// compaction removed all records of an epoch and of those after it, the end of that epoch is unknown,
-    /// and the follower may have uncommitted records after it. Then the result makes the follower restart at
-    /// the log start offset.
+    /// Like [`LogView::end_offset_for_epoch`], but for a follower, whose log must become identical.
+    /// If compaction removed all records of an epoch and of those after it, the end of that epoch
+    /// is unknown, and the follower may have uncommitted records after it. Then the result makes
+    /// the follower restart at the log start offset.
     pub fn end_offset_for_follower(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         let start = self.log_start_offset.offset();
         let is_lost =
@@ -110,8 +115,9 @@ impl LogView {
         self.epochs.latest()
     }
 
-    /// The last stable offset for this high watermark: the limit for read_committed consumers. No record
-    /// below it belongs to a transaction that is open or whose end is not replicated (KIP-98).
+    /// The last stable offset for this high watermark: the limit for read_committed consumers. No
+    /// record below it belongs to a transaction that is open or whose end is not replicated
+    /// (KIP-98).
     pub fn last_stable_offset(&self, high_watermark: HighWatermark) -> LastStableOffset {
         // DeleteRecords may have deleted the first records of an open transaction
         let stable = self

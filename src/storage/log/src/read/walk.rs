@@ -11,11 +11,11 @@ use super::chain::{Chain, Link};
 use crate::segment::Segment;
 use crate::{LogView, ReadError};
 
-/// Bytes per read by default. This covers the headers of many small batches, or of a single large one, at low
-/// cost.
+/// Bytes per read by default. This covers the headers of many small batches, or of a single large
+/// one, at low cost.
 const CHUNK: usize = 4096;
-/// If batches are at least this long, each header is read alone, because a larger read would copy useless
-/// data (`docs/decisions/0010-readers-check-the-chain-of-headers.md`).
+/// If batches are at least this long, each header is read alone, because a larger read would copy
+/// useless data (`docs/decisions/0010-readers-check-the-chain-of-headers.md`).
 const LONG_BATCH: usize = 4096;
 /// How many index entries are tried before the walk starts at the beginning of the segment.
 const HINTS_MAX: usize = 3;
@@ -50,8 +50,8 @@ impl Walk {
         }
     }
 
-    /// A walk from `position`, where a batch starts about which `next` is known. [`Walk::next`] fails if a
-    /// header does not fit.
+    /// A walk from `position`, where a batch starts about which `next` is known. [`Walk::next`]
+    /// fails if a header does not fit.
     fn chained(view: &LogView, segment: &Segment, position: u32, next: Link) -> Walk {
         Walk {
             chain: Some(Chain::within(view, segment, next)),
@@ -64,8 +64,8 @@ impl Walk {
         Walk::chained(view, segment, 0, Link::From(segment.base))
     }
 
-    /// A walk with checked headers that starts near `offset`: at an index entry, or at a known batch after
-    /// damage. Both are verified, so a corrupted index only makes the walk longer.
+    /// A walk with checked headers that starts near `offset`: at an index entry, or at a known
+    /// batch after damage. Both are verified, so a corrupted index only makes the walk longer.
     pub async fn towards(
         view: &LogView,
         segment: &Segment,
@@ -132,8 +132,8 @@ impl Walk {
         self.is_at_end() && self.chain.as_ref().is_none_or(Chain::may_end)
     }
 
-    /// The position and header of the first batch for which `wanted` is true. The walk continues after it.
-    /// `for_offset` is used in the error if there is no such batch.
+    /// The position and header of the first batch for which `wanted` is true. The walk continues
+    /// after it. `for_offset` is used in the error if there is no such batch.
     pub async fn find(
         &mut self,
         for_offset: Offset,
@@ -159,8 +159,8 @@ impl Walk {
         Ok(None)
     }
 
-    /// Reads the next header, which must fit, and returns it with its position. After an error, the walk does
-    /// not move.
+    /// Reads the next header, which must fit, and returns it with its position. After an error, the
+    /// walk does not move.
     pub async fn next(&mut self, for_offset: Offset) -> Result<(u64, BatchHeader), ReadError> {
         let header = self.header(for_offset).await?;
         if let Some(chain) = &mut self.chain {
@@ -177,8 +177,8 @@ impl Walk {
         Ok((position, header))
     }
 
-    /// The header at the current position, which must be in the segment. For a wrapper of format v0 or v1,
-    /// the base offset is the last offset.
+    /// The header at the current position, which must be in the segment. For a wrapper of format v0
+    /// or v1, the base offset is the last offset.
     pub async fn header(&mut self, for_offset: Offset) -> Result<BatchHeader, ReadError> {
         let corrupt = |reason: String| ReadError::Corrupt {
             offset: for_offset,

@@ -1,7 +1,8 @@
 //! Checks batch by batch whether the entries of a segment's index files are correct. Pure.
 //!
-//! The check accepts everything that Kafka writes: after an append of several batches, Kafka's entry has the
-//! position of the first batch and the last offset of the last one, and the distances between entries vary.
+//! The check accepts everything that Kafka writes: after an append of several batches, Kafka's
+//! entry has the position of the first batch and the last offset of the last one, and the distances
+//! between entries vary.
 
 use std::collections::VecDeque;
 
@@ -111,8 +112,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        /// Entries that were built from batches are correct. If any bit that readers rely on changes, they
-        /// are not.
+        /// Entries that were built from batches are correct. If any bit that readers rely on
+        /// changes, they are not.
         #[test]
         fn corrupted_entries_are_detected(
             batches in prop::collection::vec((50u32..400, 1i64..9, 0i64..99), 1..60),

@@ -1,9 +1,10 @@
-//! Scrubbing: segments are read again slowly from time to time, to find corrupted data before the other
-//! replicas are lost too. Normal reads do not find it, because sendfile does not check checksums.
+//! Scrubbing: segments are read again slowly from time to time, to find corrupted data before the
+//! other replicas are lost too. Normal reads do not find it, because sendfile does not check
+//! checksums.
 //!
-//! The order of segments (`rounds`) and the check of index entries (`entries`) are pure. `segment` reads one
-//! segment without blocking the log's writer. The writer marks the damage ([`Log::apply_scrub`]). Files are
-//! never changed.
+//! The order of segments (`rounds`) and the check of index entries (`entries`) are pure. `segment`
+//! reads one segment without blocking the log's writer. The writer marks the damage
+//! ([`Log::apply_scrub`]). Files are never changed.
 
 mod entries;
 mod rounds;
@@ -27,8 +28,8 @@ impl Log {
         self.rolled.iter().map(|segment| segment.base).chain(active)
     }
 
-    /// Prepares a scrub of the segment at `base`. Of the active segment, the current data is scrubbed. `None`
-    /// if the segment no longer exists.
+    /// Prepares a scrub of the segment at `base`. Of the active segment, the current data is
+    /// scrubbed. `None` if the segment no longer exists.
     pub fn begin_scrub(&self, base: Offset) -> Option<Scrub> {
         let segment = match self.closed_at(base) {
             Some(at) => self.rolled[at].clone(),
@@ -40,10 +41,10 @@ impl Log {
         Some(Scrub::new(self, segment))
     }
 
-    /// Applies the results of a scrub: damaged offsets are no longer served, and a wrong index is replaced by
-    /// a correct one in memory. Each problem is logged once. Returns the number of new damaged ranges. The
-    /// results are ignored if the segment was replaced or deleted, or the log was truncated, in the meantime,
-    /// because the file may have other data now.
+    /// Applies the results of a scrub: damaged offsets are no longer served, and a wrong index is
+    /// replaced by a correct one in memory. Each problem is logged once. Returns the number of new
+    /// damaged ranges. The results are ignored if the segment was replaced or deleted, or the log
+    /// was truncated, in the meantime, because the file may have other data now.
     pub fn apply_scrub(&mut self, scrubbed: Scrubbed) -> usize {
         let at = self.closed_at(scrubbed.base);
         let segment = at.map_or(&self.active, |at| &*self.rolled[at]);

@@ -1,5 +1,5 @@
-//! Decides which segment is scrubbed next. Each round covers every segment once, and rounds have a minimum
-//! interval. Pure.
+//! Decides which segment is scrubbed next. Each round covers every segment once, and rounds have a
+//! minimum interval. Pure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -27,8 +27,8 @@ pub enum Next {
     Wait(Duration),
 }
 
-/// The scrub rounds of one node. A round begins when the previous one has ended, and at least `interval`
-/// after that one began.
+/// The scrub rounds of one node. A round begins when the previous one has ended, and at least
+/// `interval` after that one began.
 #[derive(Debug)]
 pub struct Rounds {
     interval: Duration,
@@ -38,7 +38,8 @@ pub struct Rounds {
 }
 
 impl Rounds {
-    /// The first round may begin at once, because it is unknown when the segments were last scrubbed.
+    /// The first round may begin at once, because it is unknown when the segments were last
+    /// scrubbed.
     pub fn new(interval: Duration, now: Instant) -> Rounds {
         Rounds {
             interval,

@@ -1,8 +1,10 @@
-//! Scrubs one segment: checks all checksums, the chain of headers and the entries of the index files. It
-//! reads an immutable view in large reads, without blocking the log's writer, as fast as the throttle allows.
+//! Scrubs one segment: checks all checksums, the chain of headers and the entries of the index
+//! files. It reads an immutable view in large reads, without blocking the log's writer, as fast as
+//! the throttle allows.
 //!
-//! After damage, it continues at the next batch that can be identified: where the damaged batch ends
-//! according to its header, or where an index entry points. Everything before that is marked as damaged.
+//! After damage, it continues at the next batch that can be identified: where the damaged batch
+//! ends according to its header, or where an index entry points. Everything before that is marked
+//! as damaged.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -20,8 +22,8 @@ use crate::segment::scan::{Scan, Step};
 use crate::segment::{Segment, SegmentIndex};
 use crate::{Log, LogView};
 
-/// How many positions are tried to find a batch after damage. Each costs a read. If none is a batch, the rest
-/// of the segment counts as damaged.
+/// How many positions are tried to find a batch after damage. Each costs a read. If none is a
+/// batch, the rest of the segment counts as damaged.
 const PLACES_MAX: usize = 256;
 
 /// A prepared scrub.
@@ -160,7 +162,8 @@ impl Scrub {
         }))
     }
 
-    /// The entries of the index files; `None` if they are in memory, or if the files have become shorter.
+    /// The entries of the index files; `None` if they are in memory, or if the files have become
+    /// shorter.
     async fn index_files(&self) -> io::Result<Option<(Vec<OffsetEntry>, Vec<TimeEntry>)>> {
         let SegmentIndex::Files(files) = &self.segment.index else {
             return Ok(None);
@@ -197,8 +200,8 @@ impl Scrub {
             .map_or_else(Judged::Wrong, |()| Judged::Fits(header)))
     }
 
-    /// The offset and position of the first identifiable batch after damage at `position`, where `expected`
-    /// was the next offset. The file has `in_file` bytes.
+    /// The offset and position of the first identifiable batch after damage at `position`, where
+    /// `expected` was the next offset. The file has `in_file` bytes.
     async fn behind(
         &self,
         (position, in_file): (u64, u64),

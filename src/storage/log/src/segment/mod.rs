@@ -1,5 +1,5 @@
-//! A segment as readers see it: a file, and the indexes of its first `size` bytes. It is immutable. The
-//! writer makes a new value for each append, which only costs a few reference counts.
+//! A segment as readers see it: a file, and the indexes of its first `size` bytes. It is immutable.
+//! The writer makes a new value for each append, which only costs a few reference counts.
 
 pub(crate) mod fault;
 pub mod index;
@@ -31,10 +31,11 @@ pub(crate) struct Segment {
     pub index: SegmentIndex,
     /// The aborted transactions whose marker is in this segment; none if there is no such file.
     pub aborted: Option<TxnIndex>,
-    /// Whether offsets may be missing between its batches or after the last one, because compaction removed
-    /// them.
+    /// Whether offsets may be missing between its batches or after the last one, because compaction
+    /// removed them.
     pub has_holes: bool,
-    /// When this process last appended to the segment, or opened it. Used only if no record has a timestamp.
+    /// When this process last appended to the segment, or opened it. Used only if no record has a
+    /// timestamp.
     pub touched: Timestamp,
 }
 
@@ -126,8 +127,8 @@ impl Segment {
                 Ok(index::entry_for(index.offsets(), self.base, offset))
             }
             SegmentIndex::Files(files) => {
-                // an entry has the last offset of its batch, so a batch with an entry up to `offset` starts
-                // no later
+                // an entry has the last offset of its batch, so a batch with an entry up to
+                // `offset` starts no later
                 let holds = |entry: OffsetEntry| self.at(entry.relative_offset) <= offset;
                 hint(files.offsets().last_where(holds).await)
             }

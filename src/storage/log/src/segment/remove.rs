@@ -7,7 +7,8 @@ use milena_types::Offset;
 
 use crate::names::{SegmentFile, join, segment_file};
 
-/// Removes a segment's files, the batches last, so that there are never index files without batches.
+/// Removes a segment's files, the batches last, so that there are never index files without
+/// batches.
 pub(crate) async fn remove_segment(
     disk: &Arc<dyn Disk>,
     dir: &str,

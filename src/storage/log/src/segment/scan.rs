@@ -1,6 +1,6 @@
-//! Reads a segment's file batch by batch, in a few large reads, and checks everything that can be checked. It
-//! distinguishes a bad batch (a result) from a disk error: a bad batch may be the incomplete end of the log,
-//! but after a disk error nothing may be truncated.
+//! Reads a segment's file batch by batch, in a few large reads, and checks everything that can be
+//! checked. It distinguishes a bad batch (a result) from a disk error: a bad batch may be the
+//! incomplete end of the log, but after a disk error nothing may be truncated.
 
 use std::sync::Arc;
 
@@ -40,8 +40,8 @@ pub(crate) enum Step {
         /// The batch. Its CRC is correct.
         batch: Batch,
     },
-    /// A message of format v0 or v1, or a wrapper with such messages, with the next offset and the correct
-    /// CRC. It has no producer, no transaction and no leader epoch.
+    /// A message of format v0 or v1, or a wrapper with such messages, with the next offset and the
+    /// correct CRC. It has no producer, no transaction and no leader epoch.
     Legacy {
         /// The position of the message.
         position: u64,
@@ -57,8 +57,8 @@ pub(crate) enum Step {
 }
 
 impl Scan {
-    /// Scans the first `len` bytes of `file`. The first batch must have the offset `next`, and a leader epoch
-    /// of at least `epoch`.
+    /// Scans the first `len` bytes of `file`. The first batch must have the offset `next`, and a
+    /// leader epoch of at least `epoch`.
     pub fn new(file: Arc<dyn File>, len: u64, next: Offset, epoch: Option<LeaderEpoch>) -> Scan {
         let position = 0;
         let buffer = Bytes::new();
@@ -160,8 +160,8 @@ impl Scan {
             }));
         }
 
-        // the CRC does not cover the leader epoch, so the only possible check is that it does not decrease
-        // (KIP-101). Formats before v2 have no epoch
+        // the CRC does not cover the leader epoch, so the only possible check is that it does not
+        // decrease (KIP-101). Formats before v2 have no epoch
         let is_older =
             |epoch: &LeaderEpoch| header.magic == MAGIC && header.partition_leader_epoch < *epoch;
         if let Some(epoch) = self.epoch.filter(is_older) {
@@ -191,9 +191,10 @@ impl Scan {
         })
     }
 
-    /// Skips a batch whose records are corrupted, in a log that was synced up to `vouched`. The header must
-    /// fit, and the following batch must be right after it, or, at the end of the file, the segment at
-    /// `next_base`. Returns its header, or `None` without moving if this is not certain.
+    /// Skips a batch whose records are corrupted, in a log that was synced up to `vouched`. The
+    /// header must fit, and the following batch must be right after it, or, at the end of the file,
+    /// the segment at `next_base`. Returns its header, or `None` without moving if this is not
+    /// certain.
     pub async fn step_over(
         &mut self,
         vouched: Offset,
@@ -236,8 +237,8 @@ impl Scan {
         Ok(Some((position, header)))
     }
 
-    /// Counts the intact batches after a fault, whatever their offsets, for the report. It skips the bad
-    /// batch if its length is plausible.
+    /// Counts the intact batches after a fault, whatever their offsets, for the report. It skips
+    /// the bad batch if its length is plausible.
     pub async fn count_intact_behind(&mut self) -> io::Result<u64> {
         let mut intact = 0;
         while self.position < self.len {
@@ -251,9 +252,9 @@ impl Scan {
         Ok(intact)
     }
 
-    /// If the batch at this position, whose header is invalid, has an unknown format, returns a description.
-    /// Its offset must be the next one. Where offsets may be missing, a later offset is possible too if the
-    /// file has the complete batch.
+    /// If the batch at this position, whose header is invalid, has an unknown format, returns a
+    /// description. Its offset must be the next one. Where offsets may be missing, a later offset
+    /// is possible too if the file has the complete batch.
     fn unknown_here(&self) -> Option<String> {
         let mut head = self.buffer.get(..STORED_LEN_MIN)?;
         let offset = Offset(head.get_i64());
@@ -302,7 +303,8 @@ impl Scan {
         })
     }
 
-    /// Loads at least `need` bytes from the current position into the buffer. The file must have them.
+    /// Loads at least `need` bytes from the current position into the buffer. The file must have
+    /// them.
     async fn fill(&mut self, need: usize) -> io::Result<()> {
         if self.buffer.len() >= need {
             return Ok(());
@@ -321,8 +323,8 @@ impl Scan {
     }
 }
 
-/// Returns the header of a batch if its CRC is correct. The header of a wrapper has only the last offset; its
-/// first offset comes from the messages in it.
+/// Returns the header of a batch if its CRC is correct. The header of a wrapper has only the last
+/// offset; its first offset comes from the messages in it.
 fn checked(mut header: BatchHeader, batch: &StoredBatch) -> Result<BatchHeader, BatchError> {
     batch.check_crc()?;
     if header.magic == MAGIC {

@@ -1,6 +1,6 @@
-//! The transaction index, `.txnindex`: the aborted transactions whose marker is in a segment, in the order of
-//! the markers. Consumers with read_committed use it to skip records. The format is Kafka's. Each abort
-//! marker adds an entry. The index is derived from the batches.
+//! The transaction index, `.txnindex`: the aborted transactions whose marker is in a segment, in
+//! the order of the markers. Consumers with read_committed use it to skip records. The format is
+//! Kafka's. Each abort marker adds an entry. The index is derived from the batches.
 
 use std::sync::Arc;
 
@@ -28,7 +28,8 @@ pub struct AbortedTxn {
     pub first_offset: Offset,
     /// The offset of its marker.
     pub last_offset: Offset,
-    /// The last stable offset after it ended. No transaction that ends later starts before this offset.
+    /// The last stable offset after it ended. No transaction that ends later starts before this
+    /// offset.
     pub last_stable_offset: Offset,
 }
 
@@ -115,8 +116,8 @@ impl TxnIndex {
         }
     }
 
-    /// Uses the existing file of the segment from `base` to `end`; `None` if there is none. The inner error
-    /// is the reason why the file is invalid.
+    /// Uses the existing file of the segment from `base` to `end`; `None` if there is none. The
+    /// inner error is the reason why the file is invalid.
     pub async fn adopt(
         disk: &Arc<dyn Disk>,
         dir: &str,
@@ -150,8 +151,8 @@ impl TxnIndex {
                         && last.is_none_or(|last| last < entry.last_offset)
                         && entry.producer_id.get() >= 0
                         && (Offset::ZERO..=entry.last_offset).contains(&entry.first_offset)
-                        // a reader stops at the first entry whose last stable offset is high enough, so a
-                        // value that is too high would hide later entries
+                        // a reader stops at the first entry whose last stable offset is high
+                        // enough, so a value that is too high would hide later entries
                         && (Offset::ZERO..=entry.last_offset.next()).contains(&entry.last_stable_offset)
                 };
 
@@ -233,7 +234,8 @@ impl TxnIndex {
         Ok(bytes)
     }
 
-    /// The number of entries whose marker is below `offset`. The entries are in the order of their markers.
+    /// The number of entries whose marker is below `offset`. The entries are in the order of their
+    /// markers.
     async fn below(&self, offset: Offset) -> io::Result<u32> {
         let mut low = 0;
         let mut high = self.len;
@@ -248,8 +250,8 @@ impl TxnIndex {
         Ok(low)
     }
 
-    /// Adds the transactions that overlap `from..upto` to `found`. Returns true if later segments cannot have
-    /// any.
+    /// Adds the transactions that overlap `from..upto` to `found`. Returns true if later segments
+    /// cannot have any.
     pub(crate) async fn collect(
         &self,
         from: Offset,

@@ -1,7 +1,7 @@
-//! Appends batches: check them, assign offsets, roll the segment if due, write everything in one call, then
-//! update the state derived from the batches. Records are never copied. A failed write fences the log; a
-//! rejected append leaves it unchanged. If the disk is full, the partly written bytes are cut off again,
-//! durably, so that no crash brings a rejected append back.
+//! Appends batches: check them, assign offsets, roll the segment if due, write everything in one
+//! call, then update the state derived from the batches. Records are never copied. A failed write
+//! fences the log; a rejected append leaves it unchanged. If the disk is full, the partly written
+//! bytes are cut off again, durably, so that no crash brings a rejected append back.
 
 use std::sync::Arc;
 
@@ -29,7 +29,8 @@ pub struct Appended {
     pub last_offset: Offset,
     /// The records were already in the log, at these offsets; nothing was appended.
     pub duplicate: bool,
-    /// The LogAppendTime of the records (for a duplicate, of the original), or none with CreateTime.
+    /// The LogAppendTime of the records (for a duplicate, of the original), or none with
+    /// CreateTime.
     pub log_append_time: Timestamp,
 }
 
@@ -49,14 +50,14 @@ pub(crate) struct CheckedBatches {
     pub has_holes: bool,
 }
 
-/// The largest offset accepted from another node. No log grows that far by itself, and a log at that offset
-/// would have no room for its leader's next records.
+/// The largest offset accepted from another node. No log grows that far by itself, and a log at
+/// that offset would have no room for its leader's next records.
 pub const OFFSET_MAX: Offset = Offset(1 << 62);
 
 impl Log {
-    /// Appends all of `batches`, or none, as the leader of `epoch`: checks producer epochs and sequences, and
-    /// assigns offsets. The format, CRC and size of the batches must be validated already. The records are
-    /// durable only when the result of `take_unsynced` is committed.
+    /// Appends all of `batches`, or none, as the leader of `epoch`: checks producer epochs and
+    /// sequences, and assigns offsets. The format, CRC and size of the batches must be validated
+    /// already. The records are durable only when the result of `take_unsynced` is committed.
     pub async fn append(
         &mut self,
         batches: Vec<Batch>,
@@ -69,8 +70,8 @@ impl Log {
         for batch in &batches {
             let producer = ProducerBatch::of(batch);
 
-            // a client sends one batch per partition, so if one of several is a duplicate, the whole append
-            // is a retry
+            // a client sends one batch per partition, so if one of several is a duplicate, the
+            // whole append is a retry
             if let Verdict::Duplicate(known) = pending.check(&self.producers, &producer)? {
                 reachable!("log: a retry was recognised");
                 return Ok(Appended {
@@ -88,8 +89,8 @@ impl Log {
         self.write_batches(batches, pending, epoch, now).await
     }
 
-    /// As [`Log::append`], for the batches of a coordinator. Its transactional batches have no sequences, so that only
-    /// the epochs of producers are checked.
+    /// As [`Log::append`], for the batches of a coordinator. Its transactional batches have no
+    /// sequences, so that only the epochs of producers are checked.
     pub async fn append_as_coordinator(
         &mut self,
         batches: Vec<Batch>,
@@ -137,10 +138,10 @@ impl Log {
         self.write(placed, pending, now).await
     }
 
-    /// Appends batches whose offsets and leader epochs were assigned by the quorum's leader. They must
-    /// directly follow the log, but in a log that may be compacted, offsets may be missing. The CRC is
-    /// checked. The producer state is updated but not checked. `now` is this node's wall clock. For batches
-    /// from a partition's leader, see [`Log::append_as_follower`].
+    /// Appends batches whose offsets and leader epochs were assigned by the quorum's leader. They
+    /// must directly follow the log, but in a log that may be compacted, offsets may be missing.
+    /// The CRC is checked. The producer state is updated but not checked. `now` is this node's wall
+    /// clock. For batches from a partition's leader, see [`Log::append_as_follower`].
     pub async fn append_raw(
         &mut self,
         bytes: Bytes,
@@ -230,7 +231,8 @@ impl Log {
         }
     }
 
-    /// Records durably that offsets may be missing in this log, before a batch with a hole is appended.
+    /// Records durably that offsets may be missing in this log, before a batch with a hole is
+    /// appended.
     pub(crate) async fn note_holes(&mut self) -> Result<(), AppendError> {
         if let Err(error) = self.expect_holes().await {
             return Err(self.append_failed("writing the cleaner checkpoint failed", &error));
@@ -295,8 +297,8 @@ impl Log {
         if (is_due || (self.active.size > 0 && buggify!("log: a roll before it is due")))
             && let Err(error) = self.roll(now).await
         {
-            // the last step of a roll activates the new segment; before that, only files beside the segment
-            // were written
+            // the last step of a roll activates the new segment; before that, only files beside the
+            // segment were written
             return Err(self.append_failed("rolling a segment failed", &error));
         }
 
@@ -349,8 +351,8 @@ impl Log {
         })
     }
 
-    /// Adds `aborted` to the transaction index of the active segment. The new entries count only once the
-    /// batches are written.
+    /// Adds `aborted` to the transaction index of the active segment. The new entries count only
+    /// once the batches are written.
     async fn index_aborted(&self, aborted: &[AbortedTxn]) -> io::Result<Option<TxnIndex>> {
         if aborted.is_empty() {
             return Ok(self.active.aborted.clone());
@@ -365,8 +367,8 @@ impl Log {
         Ok(Some(index.grown(aborted.len())))
     }
 
-    /// Handles an error before any byte of an append was written: without disk space the append is rejected,
-    /// otherwise the log is fenced.
+    /// Handles an error before any byte of an append was written: without disk space the append is
+    /// rejected, otherwise the log is fenced.
     pub(crate) fn append_failed(&mut self, what: &'static str, error: &io::Error) -> AppendError {
         if is_no_space(error) {
             tracing::warn!(log = %self.dir, end = %self.active.end, what, "no space left: an append was rejected");
@@ -464,8 +466,8 @@ impl Log {
         Ok(())
     }
 
-    /// Writes the index files of a segment that is complete. Returns the files to sync before the recovery
-    /// point may pass the segment, because from then on they are trusted.
+    /// Writes the index files of a segment that is complete. Returns the files to sync before the
+    /// recovery point may pass the segment, because from then on they are trusted.
     pub(crate) async fn finish(&self, segment: &mut Segment) -> io::Result<Vec<Arc<dyn File>>> {
         let mut index = segment.growing().clone();
         index.finish();
@@ -486,8 +488,8 @@ impl Log {
     }
 }
 
-/// Gives a new segment its full length (`preallocate`). Zeroes are not a batch, so recovery cuts them off
-/// after a crash. If there is no space, only speed is lost.
+/// Gives a new segment its full length (`preallocate`). Zeroes are not a batch, so recovery cuts
+/// them off after a crash. If there is no space, only speed is lost.
 pub(crate) async fn preallocate(file: &Arc<dyn File>, bytes: u32) -> io::Result<()> {
     match file.set_len(u64::from(bytes)).await {
         Err(error) if !is_no_space(&error) => Err(error),

@@ -1,9 +1,10 @@
-//! Appends batches from the partition's leader in the cases that need more than a plain append: offsets that
-//! compaction removed on the leader; an empty log whose first batch contains its log start offset (KIP-107);
-//! and offsets that are too far away for the current segment (KAFKA-6530).
+//! Appends batches from the partition's leader in the cases that need more than a plain append:
+//! offsets that compaction removed on the leader; an empty log whose first batch contains its log
+//! start offset (KIP-107); and offsets that are too far away for the current segment (KAFKA-6530).
 //!
-//! This must not change the log start offset unless the log is empty. It must not leave a gap between
-//! segments above the recovery point, because recovery would take the gap for the result of a crash.
+//! This must not change the log start offset unless the log is empty. It must not leave a gap
+//! between segments above the recovery point, because recovery would take the gap for the result of
+//! a crash.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,18 +26,18 @@ use crate::segment::remove::remove_segments;
 use crate::{AppendError, Appended, Log, LogError};
 
 impl Log {
-    /// Appends batches from the partition's leader. Unlike [`Log::append_raw`], it accepts missing offsets
-    /// anywhere, and an empty log accepts the batch that contains its log start offset, which does not
-    /// change. Two kinds of batches make the log restart at another offset. They are rejected while syncs are
-    /// pending ([`AppendError::SyncPending`]).
+    /// Appends batches from the partition's leader. Unlike [`Log::append_raw`], it accepts missing
+    /// offsets anywhere, and an empty log accepts the batch that contains its log start offset,
+    /// which does not change. Two kinds of batches make the log restart at another offset. They are
+    /// rejected while syncs are pending ([`AppendError::SyncPending`]).
     pub async fn append_as_follower(
         &mut self,
         bytes: Bytes,
         now: Timestamp,
     ) -> Result<Appended, AppendError> {
-        // While the metadata log is replayed at start, this node may appear as the leader for a moment and
-        // assign an epoch at the log end offset. If a power loss took the records of that epoch, the real
-        // leader sends records of earlier epochs
+        // While the metadata log is replayed at start, this node may appear as the leader for a
+        // moment and assign an epoch at the log end offset. If a power loss took the records of
+        // that epoch, the real leader sends records of earlier epochs
         let begins_later = |entry: &EpochStart| entry.start >= self.active.end;
         if self.epochs.entries().last().is_some_and(begins_later) {
             Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end);
@@ -64,7 +65,8 @@ impl Log {
         }
     }
 
-    /// Whether the log is empty and its start offset lies inside the batch `first`, after its first record.
+    /// Whether the log is empty and its start offset lies inside the batch `first`, after its first
+    /// record.
     fn contains_start(&self, first: &BatchHeader) -> bool {
         self.start == self.active.end
             && first.base_offset < self.start
@@ -89,8 +91,8 @@ impl Log {
         self.write(judged.placed, judged.pending, now).await
     }
 
-    /// The base offset of the batches, if they are too far away for a segment that starts at the log end
-    /// offset.
+    /// The base offset of the batches, if they are too far away for a segment that starts at the
+    /// log end offset.
     fn beyond_segment_range(&self, judged: &CheckedBatches) -> Option<Offset> {
         let headers = &judged.placed.headers;
         let first = headers[0].base_offset;
@@ -98,9 +100,9 @@ impl Log {
         (!reaches(self.active.end, last) && reaches(first, last)).then_some(first)
     }
 
-    /// Makes an empty log start at `base`, before its log start offset, so that the batch that contains the
-    /// start offset can be appended. The old files stay until the batch is written, so after a crash the log
-    /// is unchanged.
+    /// Makes an empty log start at `base`, before its log start offset, so that the batch that
+    /// contains the start offset can be appended. The old files stay until the batch is written, so
+    /// after a crash the log is unchanged.
     async fn restart_before(
         &mut self,
         base: Offset,
@@ -146,7 +148,8 @@ impl Log {
         Ok(Segment::empty(base, file, self.config.index_interval_bytes))
     }
 
-    /// Completes the restart after the first batch was written: removes the files of the old empty segment.
+    /// Completes the restart after the first batch was written: removes the files of the old empty
+    /// segment.
     async fn finish_restart(&mut self, before: &Before) -> Result<(), AppendError> {
         reachable!("log: a log began with the batch that it starts in");
         self.unsynced.remove(&before.active.base);
@@ -160,8 +163,8 @@ impl Log {
         }
     }
 
-    /// Removes the old segment and its snapshots, durably. If they came back after a crash, they would pass
-    /// for the start of the log.
+    /// Removes the old segment and its snapshots, durably. If they came back after a crash, they
+    /// would pass for the start of the log.
     async fn remove_before(&self, before: &Before) -> io::Result<()> {
         for snapshot in before
             .snapshots
@@ -240,8 +243,8 @@ impl Log {
         }
     }
 
-    /// Creates a segment at `to`. Returns it with the files to sync, including those that complete the `full`
-    /// segment.
+    /// Creates a segment at `to`. Returns it with the files to sync, including those that complete
+    /// the `full` segment.
     async fn prepare_jump(
         &mut self,
         full: &mut Segment,
@@ -264,8 +267,9 @@ impl Log {
         ))
     }
 
-    /// Ends the active segment where the `next` one starts. Only the recovery point can tell such a gap from
-    /// a missing segment, so it is raised to the end of the gap, durably, before anything is appended.
+    /// Ends the active segment where the `next` one starts. Only the recovery point can tell such a
+    /// gap from a missing segment, so it is raised to the end of the gap, durably, before anything
+    /// is appended.
     async fn jump(
         &mut self,
         mut full: Segment,

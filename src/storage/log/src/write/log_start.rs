@@ -1,6 +1,6 @@
-//! The log start offset. It may lie inside a segment (DeleteRecords, KIP-107). It never decreases, and it is
-//! durable in `log-start-offset-checkpoint` before readers see it, so that deleted records do not come back
-//! after a crash.
+//! The log start offset. It may lie inside a segment (DeleteRecords, KIP-107). It never decreases,
+//! and it is durable in `log-start-offset-checkpoint` before readers see it, so that deleted
+//! records do not come back after a crash.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,8 +16,8 @@ use crate::segment::Segment;
 use crate::segment::remove::{remove_segment, remove_segments};
 use crate::{Log, LogError};
 
-/// The number of segments at the front that a log starting at `start` does not need. `bases`: the base
-/// offsets of all segments, ascending. The newest segment always stays. Pure.
+/// The number of segments at the front that a log starting at `start` does not need. `bases`: the
+/// base offsets of all segments, ascending. The newest segment always stays. Pure.
 pub fn below_start(bases: &[Offset], start: Offset) -> usize {
     bases
         .partition_point(|base| *base <= start)
@@ -30,9 +30,9 @@ impl Log {
         LogStartOffset(self.start)
     }
 
-    /// Raises the log start offset to `to`, durably, and returns the new one. Does nothing if the log already
-    /// starts there or later. Later, retention deletes the segments below. Fails if `to` is above
-    /// `high_watermark` ([`LogError::StartAboveHighWatermark`]).
+    /// Raises the log start offset to `to`, durably, and returns the new one. Does nothing if the
+    /// log already starts there or later. Later, retention deletes the segments below. Fails if
+    /// `to` is above `high_watermark` ([`LogError::StartAboveHighWatermark`]).
     pub async fn raise_start(
         &mut self,
         to: Offset,
@@ -66,8 +66,8 @@ impl Log {
         }
 
         if let Err(error) = written {
-            // the file may now have either value; the higher one only deletes what the request asked to
-            // delete
+            // the file may now have either value; the higher one only deletes what the request
+            // asked to delete
             let dir = self.dir.clone();
             return Err(LogError::Io {
                 dir,
@@ -81,9 +81,10 @@ impl Log {
         Ok(self.log_start_offset())
     }
 
-    /// Removes all records and continues with an empty log at `at`, which is above the log end offset: the
-    /// leader's log start offset. Durable when it returns. Fails if syncs are pending
-    /// ([`LogError::SyncPending`]) or if the disk is full ([`LogError::NoSpace`]); then the log is unchanged.
+    /// Removes all records and continues with an empty log at `at`, which is above the log end
+    /// offset: the leader's log start offset. Durable when it returns. Fails if syncs are pending
+    /// ([`LogError::SyncPending`]) or if the disk is full ([`LogError::NoSpace`]); then the log is
+    /// unchanged.
     pub async fn restart_at(&mut self, at: Offset) -> Result<(), LogError> {
         self.check_no_pending_syncs()?;
         always!(
@@ -93,8 +94,8 @@ impl Log {
         self.cuts += 1;
         let points = self.writer.points().clone();
 
-        // after a crash from here on, the log ends below its start offset, and the next opening restarts it
-        // there
+        // after a crash from here on, the log ends below its start offset, and the next opening
+        // restarts it there
         points.log_starts().set(&self.dir, at);
         let mut begun = self.start_durably_at(at).await;
         if points.reserve().release_if_full(&begun).await {
@@ -102,8 +103,8 @@ impl Log {
         }
 
         if begun.as_ref().is_err_and(crate::is_no_space) {
-            // if the checkpoint already has `at`, the next opening restarts the log, which is fine because
-            // the leader no longer has its records
+            // if the checkpoint already has `at`, the next opening restarts the log, which is fine
+            // because the leader no longer has its records
             points.log_starts().set(&self.dir, self.start);
 
             // the file must go, because the log may later create a segment with this name
@@ -153,9 +154,9 @@ impl Log {
         self.check_invariants();
     }
 
-    /// Restarts the log at `start` with an empty segment and no producers, because a crash or a truncation
-    /// left it with an end offset below its start offset. Durable when it returns. Returns the old segments,
-    /// which the caller removes.
+    /// Restarts the log at `start` with an empty segment and no producers, because a crash or a
+    /// truncation left it with an end offset below its start offset. Durable when it returns.
+    /// Returns the old segments, which the caller removes.
     pub(crate) async fn restart_empty(&mut self, start: Offset) -> io::Result<Vec<Offset>> {
         always!(
             self.active.end < start,
@@ -167,7 +168,8 @@ impl Log {
         let file = self.disk.open(&path, Open::Write).await?;
         file.set_len(0).await?;
 
-        // with this snapshot, segments that come back below the start are not read for their producers
+        // with this snapshot, segments that come back below the start are not read for their
+        // producers
         let mut files =
             snapshots::write(&self.disk, &self.dir, start, &Producers::default()).await?;
         files.push(file.clone());
@@ -183,7 +185,8 @@ impl Log {
         let active = std::mem::replace(&mut self.active, empty);
         let rolled = std::mem::take(&mut self.rolled);
 
-        // the old segments are now below the start offset, so the next opening removes them after a crash
+        // the old segments are now below the start offset, so the next opening removes them after a
+        // crash
         let gone = rolled
             .iter()
             .map(|segment| segment.base)

@@ -1,4 +1,5 @@
-//! The changes that the writer makes to an open log: appends, truncations, and the deletion of old records.
+//! The changes that the writer makes to an open log: appends, truncations, and the deletion of old
+//! records.
 
 pub(crate) mod append;
 pub(crate) mod compacted_transactions;

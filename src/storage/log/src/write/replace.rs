@@ -1,6 +1,6 @@
-//! Replaces a follower's log by an empty one at offset 0, because its log start offset is above everything
-//! that it has in common with the leader's log. Kafka lowers the log start offset in this case. Here it never
-//! decreases within a log, so a new log is created.
+//! Replaces a follower's log by an empty one at offset 0, because its log start offset is above
+//! everything that it has in common with the leader's log. Kafka lowers the log start offset in
+//! this case. Here it never decreases within a log, so a new log is created.
 
 use milena_probe::reachable;
 use milena_types::Uuid;
@@ -8,8 +8,8 @@ use milena_types::Uuid;
 use crate::{Log, LogError};
 
 impl Log {
-    /// Deletes the log like [`Log::delete`], and creates an empty one at offset 0 with the same name and
-    /// topic. Durable when it returns. After a crash in between, there is no log.
+    /// Deletes the log like [`Log::delete`], and creates an empty one at offset 0 with the same
+    /// name and topic. Durable when it returns. After a crash in between, there is no log.
     pub async fn replace(self, unique: Uuid) -> Result<Log, LogError> {
         reachable!("log: a log was replaced by an empty one");
         let disk = self.disk.clone();

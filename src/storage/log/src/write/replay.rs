@@ -1,8 +1,8 @@
-//! Computes the state of a log after a truncation: its last segment with its indexes in memory, and the
-//! producers. It only reads.
+//! Computes the state of a log after a truncation: its last segment with its indexes in memory, and
+//! the producers. It only reads.
 //!
-//! Damage stays in the log, as when a log is opened, and reading continues at the next batch that can be
-//! identified. A batch counts only if its checksum is right.
+//! Damage stays in the log, as when a log is opened, and reading continues at the next batch that
+//! can be identified. A batch counts only if its checksum is right.
 
 use std::ops::Range;
 
@@ -56,8 +56,8 @@ enum Here {
 }
 
 impl Log {
-    /// The state of the log if it ended at `offset`, which must be in the log. It is computed from the newest
-    /// snapshot at or before the last remaining segment, and the records after it.
+    /// The state of the log if it ended at `offset`, which must be in the log. It is computed from
+    /// the newest snapshot at or before the last remaining segment, and the records after it.
     pub(crate) async fn replay(
         &mut self,
         offset: Offset,
@@ -145,8 +145,8 @@ struct Replay<'a> {
 }
 
 impl Replay<'_> {
-    /// Reads `segment` up to the offset, and returns it in its new state. `is_cut`: it is the last remaining
-    /// segment.
+    /// Reads `segment` up to the offset, and returns it in its new state. `is_cut`: it is the last
+    /// remaining segment.
     async fn segment(
         &mut self,
         segment: &Segment,
@@ -227,7 +227,8 @@ impl Replay<'_> {
         Ok(Ok(last))
     }
 
-    /// Whether the batch has the leader epoch that is known for its offset. No checksum covers the epoch.
+    /// Whether the batch has the leader epoch that is known for its offset. No checksum covers the
+    /// epoch.
     fn has_right_epoch(&self, header: &BatchHeader) -> bool {
         let known = self.log.epochs.epoch_at(header.base_offset);
         known.is_none_or(|epoch| epoch == header.partition_leader_epoch)
@@ -285,8 +286,8 @@ impl Replay<'_> {
         }
     }
 
-    /// The first identifiable batch after damage at `position`, where the record at `from` was expected. It
-    /// looks at the positions known from scrubbing and from the index.
+    /// The first identifiable batch after damage at `position`, where the record at `from` was
+    /// expected. It looks at the positions known from scrubbing and from the index.
     async fn behind(
         &self,
         segment: &Segment,

@@ -1,8 +1,10 @@
-//! Deletes the segments that `retention::plan` selects. The steps, any of which a crash may interrupt:
+//! Deletes the segments that `retention::plan` selects. The steps, any of which a crash may
+//! interrupt:
 //!
 //! 1. Roll the active segment if it is among them, durably.
 //! 2. Sync the snapshot with the producers of the deleted records.
-//! 3. Raise the log start offset, durably. From then on, the old segments are no longer part of the log.
+//! 3. Raise the log start offset, durably. From then on, the old segments are no longer part of the
+//!    log.
 //! 4. Remove them from the view for readers.
 //! 5. Rename their files, and queue them for deletion.
 //!
@@ -30,9 +32,9 @@ pub struct Retained {
 }
 
 impl Log {
-    /// Deletes the segments that the topic's retention settings do not keep, but none above `bound`: the high
-    /// watermark or the last stable offset. If the disk is full, the next run deletes the rest. After a
-    /// deletion, publish a new view to readers.
+    /// Deletes the segments that the topic's retention settings do not keep, but none above
+    /// `bound`: the high watermark or the last stable offset. If the disk is full, the next run
+    /// deletes the rest. After a deletion, publish a new view to readers.
     pub async fn retain(&mut self, bound: Offset, now: Timestamp) -> Result<Retained, LogError> {
         self.check_not_fenced()?;
         always!(
@@ -91,8 +93,8 @@ impl Log {
             .chain([&self.active])
     }
 
-    /// Starts a new segment, durably. If the old segments were deleted without it, the log would lose its
-    /// offsets. Returns false if there was no space.
+    /// Starts a new segment, durably. If the old segments were deleted without it, the log would
+    /// lose its offsets. Returns false if there was no space.
     pub(crate) async fn roll_to_delete(&mut self, now: Timestamp) -> Result<bool, LogError> {
         match self.roll(now).await {
             Ok(()) => {}
@@ -145,8 +147,8 @@ impl Log {
         gone
     }
 
-    /// Queues the files of removed segments for deletion. After an error, the next retention run or the next
-    /// opening of the log retries. Returns whether all files were renamed.
+    /// Queues the files of removed segments for deletion. After an error, the next retention run or
+    /// the next opening of the log retries. Returns whether all files were renamed.
     async fn queue_deletions(&mut self) -> bool {
         if self.gone.is_empty() {
             return true;

@@ -47,9 +47,9 @@ pub enum Roll {
     OffsetRange,
 }
 
-/// How much earlier than `segment.ms` the segment at `base` of the log in `dir` is rolled: less than the
-/// smaller of `segment.jitter.ms` and `segment.ms`. Kafka draws a new value at each start. Here the value of
-/// a segment never changes, but it still differs between partitions.
+/// How much earlier than `segment.ms` the segment at `base` of the log in `dir` is rolled: less
+/// than the smaller of `segment.jitter.ms` and `segment.ms`. Kafka draws a new value at each start.
+/// Here the value of a segment never changes, but it still differs between partitions.
 pub fn jitter_ms(config: &LogConfig, dir: &str, base: Offset) -> i64 {
     let bound = config.segment_jitter_ms.min(config.segment_ms);
     if bound <= 0 {
@@ -68,8 +68,8 @@ pub fn jitter_ms(config: &LogConfig, dir: &str, base: Offset) -> i64 {
     (hash >> 1) as i64 % bound
 }
 
-/// Whether, and why, the active segment is rolled before `incoming` is appended. An empty segment is never
-/// rolled.
+/// Whether, and why, the active segment is rolled before `incoming` is appended. An empty segment
+/// is never rolled.
 pub fn roll_before(
     config: &LogConfig,
     active: &ActiveShape,
@@ -104,8 +104,8 @@ pub fn roll_before(
     None
 }
 
-/// Whether a segment at `base` can contain `offset`: index entries have 31 bits for the relative offset
-/// (KAFKA-5413).
+/// Whether a segment at `base` can contain `offset`: index entries have 31 bits for the relative
+/// offset (KAFKA-5413).
 pub fn reaches(base: Offset, offset: Offset) -> bool {
     offset.since(base) <= i64::from(i32::MAX)
 }

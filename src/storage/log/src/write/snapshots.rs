@@ -1,12 +1,12 @@
-//! The producer snapshots of a log: `.snapshot` files, some with a `.batches` file. They are written at the
-//! start of each segment, and at the log end offset when the log is closed. They are synced before the
-//! recovery point passes them. Opening or truncating a log uses the newest usable one. Broken snapshots are
-//! removed; those of an unknown version are kept.
+//! The producer snapshots of a log: `.snapshot` files, some with a `.batches` file. They are
+//! written at the start of each segment, and at the log end offset when the log is closed. They are
+//! synced before the recovery point passes them. Opening or truncating a log uses the newest usable
+//! one. Broken snapshots are removed; those of an unknown version are kept.
 //!
-//! If a snapshot has `.batches`, a power loss must not leave the snapshot without them. So both are synced
-//! before the recovery point passes them, and `.batches` are removed only when a later opening finds them
-//! without a snapshot, after the removal of the snapshot is durable. `.batches` without a snapshot are
-//! harmless, because they contain the checksum of their snapshot.
+//! If a snapshot has `.batches`, a power loss must not leave the snapshot without them. So both are
+//! synced before the recovery point passes them, and `.batches` are removed only when a later
+//! opening finds them without a snapshot, after the removal of the snapshot is durable. `.batches`
+//! without a snapshot are harmless, because they contain the checksum of their snapshot.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,13 +21,13 @@ use crate::files::checkpoint::read_bytes_up_to;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::{BadSnapshot, Producers};
 
-/// The maximum size of a snapshot, as in Kafka, which reads it into one buffer. It is enough for millions of
-/// producers.
+/// The maximum size of a snapshot, as in Kafka, which reads it into one buffer. It is enough for
+/// millions of producers.
 const SNAPSHOT_MAX: u64 = i32::MAX as u64;
 
-/// Writes a snapshot of `producers` at `offset`. The caller syncs the returned files. If a file already has
-/// the same content, a power loss during the write does not damage it. That matters because a snapshot may be
-/// the only source for producers whose records were deleted.
+/// Writes a snapshot of `producers` at `offset`. The caller syncs the returned files. If a file
+/// already has the same content, a power loss during the write does not damage it. That matters
+/// because a snapshot may be the only source for producers whose records were deleted.
 pub(crate) async fn write(
     disk: &Arc<dyn Disk>,
     dir: &str,
@@ -57,8 +57,8 @@ pub(crate) async fn write(
     Ok(files)
 }
 
-/// The newest usable snapshot at or below `at`, and its offset. If there is none, returns `start` and no
-/// producers. Broken snapshots are removed from the directory and from `snapshots`.
+/// The newest usable snapshot at or below `at`, and its offset. If there is none, returns `start`
+/// and no producers. Broken snapshots are removed from the directory and from `snapshots`.
 pub(crate) async fn newest(
     disk: &Arc<dyn Disk>,
     dir: &str,
@@ -117,7 +117,8 @@ async fn take_in_retained(
     Ok(())
 }
 
-/// The producers in the snapshot at `offset`; `None` if it cannot be used. A broken snapshot is removed.
+/// The producers in the snapshot at `offset`; `None` if it cannot be used. A broken snapshot is
+/// removed.
 pub(crate) async fn at(
     disk: &Arc<dyn Disk>,
     dir: &str,
@@ -129,8 +130,8 @@ pub(crate) async fn at(
     Ok((!known.is_empty()).then_some(producers))
 }
 
-/// Writes and syncs the snapshot at `offset` again, whatever happened to earlier syncs. Returns false if it
-/// cannot be used.
+/// Writes and syncs the snapshot at `offset` again, whatever happened to earlier syncs. Returns
+/// false if it cannot be used.
 pub(crate) async fn secure(
     disk: &Arc<dyn Disk>,
     dir: &str,
@@ -152,7 +153,8 @@ pub(crate) async fn secure(
     Ok(true)
 }
 
-/// Removes the snapshot at `offset`. A later opening of the log removes its `.batches` ([`remove_batches`]).
+/// Removes the snapshot at `offset`. A later opening of the log removes its `.batches`
+/// ([`remove_batches`]).
 pub(crate) async fn remove_at(disk: &Arc<dyn Disk>, dir: &str, offset: Offset) -> io::Result<()> {
     remove(
         disk,
@@ -181,8 +183,8 @@ async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
     }
 }
 
-/// The snapshots that a log with segments at `bases` does not need, as in Kafka: those without a segment,
-/// except the newest one if it is after the start of every segment.
+/// The snapshots that a log with segments at `bases` does not need, as in Kafka: those without a
+/// segment, except the newest one if it is after the start of every segment.
 pub(crate) fn strays(snapshots: &BTreeSet<Offset>, bases: &[Offset]) -> Vec<Offset> {
     let mut strays: Vec<Offset> = snapshots
         .iter()
@@ -226,9 +228,9 @@ impl Log {
         self.disk.sync_dir(&self.dir).await
     }
 
-    /// Writes a snapshot at the log end offset, unless the log never had records. It is synced with the next
-    /// ticket. An existing snapshot is written again, because it may come from an earlier process and lack
-    /// its `.batches`. The producers of deleted records are included.
+    /// Writes a snapshot at the log end offset, unless the log never had records. It is synced with
+    /// the next ticket. An existing snapshot is written again, because it may come from an earlier
+    /// process and lack its `.batches`. The producers of deleted records are included.
     pub(crate) async fn take_snapshot(&mut self) -> io::Result<()> {
         let end = self.active.end;
         let first = self

@@ -12,14 +12,14 @@ use crate::segment::remove::{remove_segment, remove_segments};
 use crate::{Log, LogError};
 
 impl Log {
-    /// Removes all records from `offset` on, and returns the new log end offset. The batch that contains
-    /// `offset` is removed completely, so the log may end earlier. If the log ends at or before `offset`,
-    /// only epochs without records are removed.
+    /// Removes all records from `offset` on, and returns the new log end offset. The batch that
+    /// contains `offset` is removed completely, so the log may end earlier. If the log ends at or
+    /// before `offset`, only epochs without records are removed.
     ///
     /// Fails if syncs are pending ([`LogError::SyncPending`]), or if the disk is full
-    /// ([`LogError::NoSpace`]). Damage below `offset` stays in the log if an identifiable batch follows it.
-    /// Otherwise the truncation fails ([`LogError::TruncateInDamage`]), unless `offset` is the log start
-    /// offset, because then no record stays.
+    /// ([`LogError::NoSpace`]). Damage below `offset` stays in the log if an identifiable batch
+    /// follows it. Otherwise the truncation fails ([`LogError::TruncateInDamage`]), unless `offset`
+    /// is the log start offset, because then no record stays.
     pub async fn truncate_to(&mut self, offset: Offset) -> Result<LogEndOffset, LogError> {
         self.check_no_pending_syncs()?;
         let start = self.log_start_offset().offset();
@@ -32,8 +32,8 @@ impl Log {
         }
 
         if offset >= self.active.end {
-            // remove an epoch that this node led without records, because records of another leader will
-            // follow
+            // remove an epoch that this node led without records, because records of another leader
+            // will follow
             match self.remove_epochs_from(self.active.end).await {
                 Ok(()) => Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end),
                 Err(error) if crate::is_no_space(&error) => {
@@ -103,8 +103,8 @@ impl Log {
         Ok(self.log_end_offset())
     }
 
-    /// Limits everything outside the log's segments to `end`: the recovery point, the cleaner checkpoint and
-    /// the epochs.
+    /// Limits everything outside the log's segments to `end`: the recovery point, the cleaner
+    /// checkpoint and the epochs.
     async fn lower_checkpoints(&self, end: Offset) -> io::Result<()> {
         // after a crash, the recovery point must not be above the new end of the log
         self.writer.lower(end).await?;
@@ -119,8 +119,8 @@ impl Log {
         self.remove_epochs_from(end).await
     }
 
-    /// Removes the epochs that start at or after `end` from the checkpoint, because the next records may come
-    /// from another leader with an older epoch.
+    /// Removes the epochs that start at or after `end` from the checkpoint, because the next
+    /// records may come from another leader with an older epoch.
     async fn remove_epochs_from(&self, end: Offset) -> io::Result<()> {
         let mut epochs = self.epochs.clone();
         Arc::make_mut(&mut epochs).truncate_from_end(end);

@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// A log whose transaction begins in the first segment, and the base of the second one. Its keys are all different,
-/// so that a cleaning merges no segments.
+/// A log whose transaction begins in the first segment, and the base of the second one. Its keys
+/// are all different, so that a cleaning merges no segments.
 fn with_open_transaction() -> (Test, Offset) {
     let mut test = Test::new(1);
     test.append(&[(5, true)], Some(1), 0);
@@ -16,7 +16,8 @@ fn with_open_transaction() -> (Test, Offset) {
     (test, second)
 }
 
-/// Opens the log without an index of the segment at `base`, so that it is read from the snapshot there.
+/// Opens the log without an index of the segment at `base`, so that it is read from the snapshot
+/// there.
 fn recover_from(test: &mut Test, base: Offset) {
     (100..110).for_each(|key| test.append(&[(key, true)], None, 0));
     sync(test);

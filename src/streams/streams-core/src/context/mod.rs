@@ -43,7 +43,8 @@ pub struct Output {
     pub partition_key: Option<Bytes>,
 }
 
-/// Work that waits for an operator. The stack makes records go through the topology depth first, as in Kafka Streams.
+/// Work that waits for an operator. The stack makes records go through the topology depth first, as
+/// in Kafka Streams.
 pub(crate) struct Step {
     pub node: usize,
     pub message: Message,
@@ -70,7 +71,8 @@ pub(crate) struct Context {
     pub wall_clock: i64,
     /// The record that is processed, and the position of its source.
     pub current: Option<(usize, Record)>,
-    /// If the topology traces origins: the record of a source topic that has led to the current work.
+    /// If the topology traces origins: the record of a source topic that has led to the current
+    /// work.
     pub traced: Option<Origin>,
     /// The operator that runs.
     pub node: usize,
@@ -91,8 +93,9 @@ impl Context {
         self.emitted.push(message);
     }
 
-    /// Calls `resume` of the operator with `message` when everything that it has emitted is processed. So an operator that
-    /// emits a large part of its store holds one page of it at a time.
+    /// Calls `resume` of the operator with `message` when everything that it has emitted is
+    /// processed. So an operator that emits a large part of its store holds one page of it at a
+    /// time.
     pub fn resume_later(&mut self, message: Message) {
         self.stack.push(Step {
             node: self.node,
@@ -101,7 +104,8 @@ impl Context {
         });
     }
 
-    /// Writes the value of `message` to the selected key of a table, and passes it on unless the cache will.
+    /// Writes the value of `message` to the selected key of a table, and passes it on unless the
+    /// cache will.
     pub fn update(&mut self, store: usize, message: Message) -> Result<(), Fault> {
         let state = &mut self.stores[store];
         state.write(message.value.any(), message.timestamp, &message.headers)?;
@@ -142,9 +146,9 @@ impl Context {
         self.last_warning = Some(warning);
     }
 
-    /// Comes before the current operator writes a record with this timestamp to its stores. It fails if a changelog
-    /// would refuse the timestamp. That must be known first: a time far in the future closes all windows, and an
-    /// aggregate would keep it for all later updates.
+    /// Comes before the current operator writes a record with this timestamp to its stores. It
+    /// fails if a changelog would refuse the timestamp. That must be known first: a time far in the
+    /// future closes all windows, and an aggregate would keep it for all later updates.
     pub fn prepare_stores(&mut self, timestamp: i64) -> Result<(), Fault> {
         let origin = if self.plan.options.tracer.is_some() {
             self.origin()
@@ -189,7 +193,8 @@ impl Context {
         self.outputs.push(output);
     }
 
-    /// Hands what `node` has emitted to its children: the first message to all of them, then the second.
+    /// Hands what `node` has emitted to its children: the first message to all of them, then the
+    /// second.
     pub fn forward(&mut self, node: usize) {
         let Some((&first, others)) = self.plan.nodes[node].children.split_first() else {
             return self.emitted.clear();

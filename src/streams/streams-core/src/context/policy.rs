@@ -14,7 +14,8 @@ pub enum OnError {
     Fail,
     /// The operator that failed skips the record, with a warning.
     Continue,
-    /// As `Continue`, and the record is sent to this topic as it was read, with the headers of KIP-1034.
+    /// As `Continue`, and the record is sent to this topic as it was read, with the headers of
+    /// KIP-1034.
     DeadLetter(TopicName),
 }
 
@@ -50,7 +51,8 @@ impl ErrorPolicy {
 }
 
 impl TaskError {
-    /// The headers of KIP-1034 for a dead letter. The name of the operator stands in place of the stack trace.
+    /// The headers of KIP-1034 for a dead letter. The name of the operator stands in place of the
+    /// stack trace.
     pub fn headers(&self) -> Vec<Header> {
         let origin = self.origin.as_ref();
         let headers = [

@@ -59,7 +59,8 @@ impl Timers {
             .min()
     }
 
-    /// The timer that is most overdue at `now`, and its node. It is moved to its next time; missed ones are skipped.
+    /// The timer that is most overdue at `now`, and its node. It is moved to its next time; missed
+    /// ones are skipped.
     pub fn take_due(&mut self, clock: Clock, now: i64) -> Option<(Timer, usize)> {
         // a timer at the end of time has no next time, so it never fires
         let is_due = |it: &&mut Scheduled| it.clock == clock && it.due <= now && it.due < i64::MAX;

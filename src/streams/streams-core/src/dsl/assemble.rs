@@ -177,7 +177,8 @@ fn check_topics(graph: &Graph) -> Result<(), String> {
     Ok(())
 }
 
-/// Left and outer joins have results for records without a key, so the repartition topics before them keep those.
+/// Left and outer joins have results for records without a key, so the repartition topics before
+/// them keep those.
 fn keep_null_keys_for_joins(graph: &mut Graph) {
     let mut wanted = vec![false; graph.nodes.len()];
     for (at, node) in graph.nodes.iter_mut().enumerate().rev() {
@@ -224,7 +225,8 @@ fn groups(graph: &Graph) -> Vec<usize> {
     (0..links.len()).map(|node| root(&links, node)).collect()
 }
 
-/// Whether the first stateful operator after `source` is a table, or the right side of a join of two streams.
+/// Whether the first stateful operator after `source` is a table, or the right side of a join of
+/// two streams.
 fn is_looked_up(graph: &Graph, source: usize) -> bool {
     let mut node = &graph.nodes[source];
     while node.stores.is_empty()

@@ -21,8 +21,8 @@ use crate::store::{Changelog, Layout, Segments, SlotKind};
 use crate::topology::Topology;
 use crate::window::{WindowedKeys, millis};
 
-/// Builds a [`Topology`]. Its streams and tables add to it; mistakes that the compiler cannot see are reported by
-/// [`build`](Builder::build).
+/// Builds a [`Topology`]. Its streams and tables add to it; mistakes that the compiler cannot see
+/// are reported by [`build`](Builder::build).
 pub struct Builder(Rc<RefCell<Graph>>);
 
 impl Builder {
@@ -31,15 +31,16 @@ impl Builder {
         Builder(Rc::new(RefCell::new(Graph::new(application_id))))
     }
 
-    /// The serde that later operators use for new keys and values of type `T`. `String`, `i64`, `i32`, `f64` and `Bytes`
-    /// start with Kafka's serdes.
+    /// The serde that later operators use for new keys and values of type `T`. `String`, `i64`,
+    /// `i32`, `f64` and `Bytes` start with Kafka's serdes.
     pub fn default_serde<T: Data>(&self, serde: Serde<T>) {
         self.0.borrow_mut().defaults.push(serde.codec);
     }
 
-    /// Keeps the order of time across repartition topics, so that a join over a backlog gives the same results every
-    /// time. A task then waits for records that are on their way to it, and the tasks of a thread that write the same
-    /// repartition topic merge their inputs. It has no effect with `max.task.idle.ms=-1`, or in the test driver.
+    /// Keeps the order of time across repartition topics, so that a join over a backlog gives the
+    /// same results every time. A task then waits for records that are on their way to it, and the
+    /// tasks of a thread that write the same repartition topic merge their inputs. It has no effect
+    /// with `max.task.idle.ms=-1`, or in the test driver.
     pub fn keep_time_order(&self) {
         self.0.borrow_mut().options.keeps_time_order = true;
     }
@@ -49,8 +50,9 @@ impl Builder {
         self.0.borrow_mut().options.on_skip = Some(Arc::new(listener));
     }
 
-    /// Makes errors and warnings name the record of a source topic, also behind a repartition topic and for an update
-    /// that a cache has held back. `trace` gets a repartition topic and a value in it, which must tell its origin.
+    /// Makes errors and warnings name the record of a source topic, also behind a repartition topic
+    /// and for an update that a cache has held back. `trace` gets a repartition topic and a value
+    /// in it, which must tell its origin.
     pub fn trace_origins<V: Data>(&self, trace: impl Fn(&str, &V) -> Option<Origin> + Function) {
         self.0.borrow_mut().options.tracer = Some(Arc::new(move |topic, message| {
             let value = message.value.get().or(message.old.get())?;
@@ -68,7 +70,8 @@ impl Builder {
         Stream::new(Flow::source(&self.0, topic, keys.codec, values.codec))
     }
 
-    /// Reads a topic as a table: a record replaces the value of its key, and a null value deletes the key.
+    /// Reads a topic as a table: a record replaces the value of its key, and a null value deletes
+    /// the key.
     pub fn table<K: Data, V: Data>(
         &self,
         topic: &str,
@@ -83,7 +86,8 @@ impl Builder {
         Table::new(source.table(name, store_name, &options))
     }
 
-    /// Reads all partitions of a topic into the store `store` of each instance. Streams join it on any key.
+    /// Reads all partitions of a topic into the store `store` of each instance. Streams join it on
+    /// any key.
     pub fn global_table<K: Data, V: Data>(
         &self,
         topic: &str,
@@ -153,8 +157,8 @@ impl Builder {
         )
     }
 
-    /// Declares a store of windows of `size` for processors. A window is kept until one that starts `retention` later is
-    /// written.
+    /// Declares a store of windows of `size` for processors. A window is kept until one that starts
+    /// `retention` later is written.
     pub fn window_store<K: Data, V: Data>(
         &self,
         name: &str,
@@ -181,7 +185,8 @@ impl Builder {
         )
     }
 
-    /// Declares a store of sessions for processors. A session is kept until one that ends `retention` later is written.
+    /// Declares a store of sessions for processors. A session is kept until one that ends
+    /// `retention` later is written.
     pub fn session_store<K: Data, V: Data>(
         &self,
         name: &str,

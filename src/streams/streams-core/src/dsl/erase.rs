@@ -1,4 +1,5 @@
-//! Wraps typed functions for the operators. Operators pass null only where the function takes an `Option`.
+//! Wraps typed functions for the operators. Operators pass null only where the function takes an
+//! `Option`.
 
 use std::sync::Arc;
 

@@ -194,7 +194,8 @@ impl Flow {
         flow
     }
 
-    /// Repartitions the records if their keys may have changed. Operators that ask for the same name share the topic.
+    /// Repartitions the records if their keys may have changed. Operators that ask for the same
+    /// name share the topic.
     pub fn by_key(&self, name: &str) -> Flow {
         if !self.rekeyed {
             return self.clone();
@@ -231,7 +232,8 @@ impl Flow {
         })
     }
 
-    /// Reads the records as a table. Its store exists if it has a name, or if another operator needs it.
+    /// Reads the records as a table. Its store exists if it has a name, or if another operator
+    /// needs it.
     pub fn table(&self, name: String, store_name: String, options: &StoreOptions) -> Flow {
         let mut graph = self.graph();
         let store = graph.add_table_store(store_name, self.codecs(), options);

@@ -24,7 +24,8 @@ pub(super) struct Node {
     pub stores: Vec<usize>,
 }
 
-/// The changelog of a window store is kept this much longer than the store: `windowstore.changelog.additional.retention.ms`.
+/// The changelog of a window store is kept this much longer than the store:
+/// `windowstore.changelog.additional.retention.ms`.
 const ADDITIONAL_RETENTION: i64 = 24 * 60 * 60 * 1000;
 
 #[derive(Clone)]
@@ -39,7 +40,8 @@ pub(super) struct Graph {
     pub options: Options,
     /// The first mistake. Building goes on, so that the methods of the DSL need not return errors.
     pub mistake: Option<String>,
-    /// Kafka Streams numbers nodes and stores with one counter, and the numbers appear in the names of topics.
+    /// Kafka Streams numbers nodes and stores with one counter, and the numbers appear in the names
+    /// of topics.
     next_number: u32,
 }
 
@@ -256,8 +258,8 @@ impl Graph {
         None
     }
 
-    /// Makes a table send the values that its updates replace. Without `force` no store is added for it. Returns whether
-    /// it does now.
+    /// Makes a table send the values that its updates replace. Without `force` no store is added
+    /// for it. Returns whether it does now.
     pub fn send_old(&mut self, node: usize, force: bool) -> bool {
         let parents = self.nodes[node].parents.clone();
         match &mut self.nodes[node].operator {
@@ -315,8 +317,8 @@ impl Graph {
         }
     }
 
-    /// As `getter`, for a join of two tables. A join that read updates before it is told of them would compute old results
-    /// that it never emitted, so these stores have no cache.
+    /// As `getter`, for a join of two tables. A join that read updates before it is told of them
+    /// would compute old results that it never emitted, so these stores have no cache.
     pub fn uncached_getter(&mut self, node: usize) -> Getter {
         let getter = self.getter(node);
         getter

@@ -64,7 +64,8 @@ struct Group {
     name: Option<String>,
 }
 
-/// A stream whose records are aggregated by key, and by the windows `W`. Records with a null key or value are skipped.
+/// A stream whose records are aggregated by key, and by the windows `W`. Records with a null key or
+/// value are skipped.
 #[derive(Clone)]
 pub struct GroupedStream<K, V, W = Unwindowed> {
     group: Group,
@@ -105,7 +106,8 @@ impl<K: Data, V: Data> GroupedStream<K, V> {
         self
     }
 
-    /// Aggregates each window separately: [`TimeWindows`], [`SlidingWindows`] or [`SessionWindows`].
+    /// Aggregates each window separately: [`TimeWindows`], [`SlidingWindows`] or
+    /// [`SessionWindows`].
     pub fn windowed_by<W: Windowing>(&self, windows: W) -> GroupedStream<K, V, W> {
         GroupedStream {
             group: self.group.clone(),
@@ -154,7 +156,8 @@ impl<K: Data, V: Data, W: Windowing> GroupedStream<K, V, W> {
         Table::new(aggregate(&self.group, prefix, folds, &shape))
     }
 
-    /// The number of records. In time windows and sessions, null values count too, as in Kafka Streams.
+    /// The number of records. In time windows and sessions, null values count too, as in Kafka
+    /// Streams.
     pub fn count(&self, store: impl Into<Materialized<i64>>) -> Table<W::Key<K>, i64> {
         self.table(
             "KSTREAM-AGGREGATE",
@@ -204,8 +207,8 @@ impl<K: Data, V: Data, W: Unmerged> GroupedStream<K, V, W> {
 }
 
 impl<K: Data, V: Data> GroupedStream<K, V, SessionWindows> {
-    /// Starts with `initial`, merges into it each session that a record joins, and adds the record. `merge` gets the
-    /// aggregate of a session where `add` gets a value.
+    /// Starts with `initial`, merges into it each session that a record joins, and adds the record.
+    /// `merge` gets the aggregate of a session where `add` gets a value.
     pub fn aggregate<A: Data>(
         &self,
         initial: impl Fn() -> A + Function,

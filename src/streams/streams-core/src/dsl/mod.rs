@@ -1,5 +1,5 @@
-//! The typed builder of topologies. Its methods wrap the application's functions so that they lose their types, and add
-//! nodes to a `Graph` under the names that Kafka Streams gives them.
+//! The typed builder of topologies. Its methods wrap the application's functions so that they lose
+//! their types, and add nodes to a `Graph` under the names that Kafka Streams gives them.
 
 mod assemble;
 mod builder;

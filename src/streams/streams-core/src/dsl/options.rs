@@ -1,4 +1,5 @@
-//! Names and settings of stores, repartition topics and buffers. A `&str` converts to each of them, as its name.
+//! Names and settings of stores, repartition topics and buffers. A `&str` converts to each of them,
+//! as its name.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -19,8 +20,9 @@ pub(crate) struct StoreOptions {
 
 /// The store of a table with values of type `V`.
 ///
-/// The default has the name that Kafka Streams would generate. That name changes when operators are added before it, and
-/// then the state is lost, so give names to the stores of applications that will change.
+/// The default has the name that Kafka Streams would generate. That name changes when operators are
+/// added before it, and then the state is lost, so give names to the stores of applications that
+/// will change.
 pub struct Materialized<V>(pub(crate) StoreOptions, PhantomData<fn(V) -> V>);
 
 impl<V> Default for Materialized<V> {
@@ -54,7 +56,8 @@ impl<V> Materialized<V> {
         self
     }
 
-    /// Keeps windows for queries for this long. It must be at least as long as they accept records, which is the default.
+    /// Keeps windows for queries for this long. It must be at least as long as they accept records,
+    /// which is the default.
     #[must_use]
     pub fn retention(mut self, retention: Duration) -> Self {
         self.0.retention = Some(millis(retention));

@@ -39,8 +39,9 @@ impl<K: Data, V: Data> Stream<K, V> {
         })
     }
 
-    /// Takes the time of each record from its key, its value and its own timestamp. A record with a negative result is
-    /// skipped. It must directly follow [`Builder::stream`](crate::Builder::stream).
+    /// Takes the time of each record from its key, its value and its own timestamp. A record with a
+    /// negative result is skipped. It must directly follow
+    /// [`Builder::stream`](crate::Builder::stream).
     #[must_use]
     pub fn timestamps(
         self,
@@ -121,7 +122,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         self.map_with_key(move |_, value| value.map(&map))
     }
 
-    /// As `map_values`. An error goes to [`ErrorPolicy::processing`](crate::ErrorPolicy::processing).
+    /// As `map_values`. An error goes to
+    /// [`ErrorPolicy::processing`](crate::ErrorPolicy::processing).
     pub fn try_map_values<V2: Data>(
         &self,
         map: impl Fn(V) -> Result<V2, BoxError> + Function,
@@ -220,8 +222,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         Stream::new(Flow::merged(name, &parts))
     }
 
-    /// Sends the records through an internal topic, partitioned by key. Grouping and joins do this by themselves after an
-    /// operator that may change keys.
+    /// Sends the records through an internal topic, partitioned by key. Grouping and joins do this
+    /// by themselves after an operator that may change keys.
     #[must_use]
     pub fn repartition(&self, topic: impl Into<Repartitioned>) -> Self {
         Stream::new(repartition(&self.0, topic.into()))
@@ -282,8 +284,9 @@ impl<K: Data, V: Data> Stream<K, V> {
         Stream::new(flow.new_keys::<P::Key>().new_values::<P::Value>())
     }
 
-    /// As `process`, but what the processor forwards for a record has the key of that record, so nothing is repartitioned.
-    /// What a punctuation forwards must have a key that belongs to the task.
+    /// As `process`, but what the processor forwards for a record has the key of that record, so
+    /// nothing is repartitioned. What a punctuation forwards must have a key that belongs to the
+    /// task.
     pub fn process_values<P: Processor<K, V, Key = K>>(
         &self,
         stores: &[&dyn StoreHandle],

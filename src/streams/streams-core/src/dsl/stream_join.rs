@@ -13,7 +13,8 @@ use crate::store::{Layout, Segments, SlotKind};
 use crate::window::JoinWindows;
 
 impl<K: Data, V: Data> Stream<K, V> {
-    /// A result for each pair of records that have the same key and are near in time. It has the later timestamp.
+    /// A result for each pair of records that have the same key and are near in time. It has the
+    /// later timestamp.
     pub fn join<V2: Data, R: Data>(
         &self,
         other: &Stream<K, V2>,
@@ -32,7 +33,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         )
     }
 
-    /// As `join`; and a record of this stream that has no partner has a result after its window has closed.
+    /// As `join`; and a record of this stream that has no partner has a result after its window has
+    /// closed.
     pub fn left_join<V2: Data, R: Data>(
         &self,
         other: &Stream<K, V2>,
@@ -51,7 +53,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         )
     }
 
-    /// As `join`; and a record of either stream that has no partner has a result after its window has closed.
+    /// As `join`; and a record of either stream that has no partner has a result after its window
+    /// has closed.
     pub fn outer_join<V2: Data, R: Data>(
         &self,
         other: &Stream<K, V2>,
@@ -112,7 +115,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         )
     }
 
-    /// A result for each record, with the value that the global table has for the key that `select` gives.
+    /// A result for each record, with the value that the global table has for the key that `select`
+    /// gives.
     pub fn left_join_global<K2: Data, V2: Data, R: Data>(
         &self,
         table: &GlobalTable<K2, V2>,

@@ -14,7 +14,8 @@ use crate::serdes::{Codec, Serde};
 use crate::store::Layout;
 use crate::window::{Windowed, WindowedKeys, millis};
 
-/// The rows of a table, grouped by a new key. When a row changes, its old value is subtracted and its new value added.
+/// The rows of a table, grouped by a new key. When a row changes, its old value is subtracted and
+/// its new value added.
 #[derive(Clone)]
 pub struct GroupedTable<K, V> {
     flow: Flow,
@@ -32,7 +33,8 @@ impl<K: Data, V: Data> Table<K, V> {
         })
     }
 
-    /// As [`Stream::timestamps`]. It must directly follow [`Builder::table`](crate::Builder::table).
+    /// As [`Stream::timestamps`]. It must directly follow
+    /// [`Builder::table`](crate::Builder::table).
     #[must_use]
     pub fn timestamps(
         self,
@@ -101,7 +103,8 @@ impl<K: Data, V: Data> Table<K, V> {
         }))
     }
 
-    /// Holds the first update of a key back until stream time has advanced by `delay`, and then passes on the last.
+    /// Holds the first update of a key back until stream time has advanced by `delay`, and then
+    /// passes on the last.
     #[must_use]
     pub fn suppress_for(&self, delay: Duration, buffer: impl Into<Buffer>) -> Self {
         Table::new(suppress(&self.0, millis(delay), None, buffer.into()))

@@ -41,8 +41,8 @@ impl<K: Data, V: Data> Table<K, V> {
         Table::new(join(&self.0, &other.0, JoinKind::Outer, erase::outer(joiner)).new_values::<R>())
     }
 
-    /// A row for each row of this table whose `foreign_key` the other table has. The serde of this table must give equal
-    /// values equal bytes.
+    /// A row for each row of this table whose `foreign_key` the other table has. The serde of this
+    /// table must give equal values equal bytes.
     pub fn join_on<K2: Data, V2: Data, R: Data>(
         &self,
         other: &Table<K2, V2>,

@@ -1,4 +1,5 @@
-//! Aggregations of streams: without windows, in time windows and in sessions; and the emission of closed windows.
+//! Aggregations of streams: without windows, in time windows and in sessions; and the emission of
+//! closed windows.
 
 use bytes::Bytes;
 
@@ -15,7 +16,8 @@ pub(crate) struct Folds {
     pub add: Fold,
     /// For sessions: adds the aggregate of a session, in place of a value.
     pub merge: Option<Fold>,
-    /// `add` does not look at values. Kafka Streams counts null values in time windows and sessions.
+    /// `add` does not look at values. Kafka Streams counts null values in time windows and
+    /// sessions.
     pub counts: bool,
 }
 

@@ -1,8 +1,8 @@
 //! Joins a table with another one on a key in its values (KIP-213).
 //!
-//! The left table subscribes to foreign keys through one topic. The task that has a foreign key stores the subscription,
-//! and answers it and every later change through a second topic. A response counts only if the left value still has the
-//! hash for which it was asked.
+//! The left table subscribes to foreign keys through one topic. The task that has a foreign key
+//! stores the subscription, and answers it and every later change through a second topic. A
+//! response counts only if the left value still has the hash for which it was asked.
 //!
 //! ```text
 //! subscription: version 1, +0x80 without hash | instruction | hash (16) | primary key | its partition (4)

@@ -1,4 +1,5 @@
-//! Reads the current value of a key in a table, which may be derived from the stores of other tables.
+//! Reads the current value of a key in a table, which may be derived from the stores of other
+//! tables.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The operators of a topology. They are immutable and shared by all tasks; what changes is in the task's `Context`.
-//! Each gives the results of its counterpart in Kafka Streams, in the same order.
+//! The operators of a topology. They are immutable and shared by all tasks; what changes is in the
+//! task's `Context`. Each gives the results of its counterpart in Kafka Streams, in the same order.
 
 mod aggregate;
 mod foreign_key;
@@ -154,7 +154,8 @@ impl Operator {
         }
     }
 
-    /// Continues after `Context::resume_later`. The `old` of `message` says where the last page ended.
+    /// Continues after `Context::resume_later`. The `old` of `message` says where the last page
+    /// ended.
     pub async fn resume(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
         match self {
             Operator::Aggregate(aggregate) => aggregate.emit_closed(context, message).await,

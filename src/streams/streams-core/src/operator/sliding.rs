@@ -1,6 +1,6 @@
-//! Aggregation in sliding windows (KIP-450). A record has a left window, which ends at its time, and a right window,
-//! which starts 1 ms after it and exists once it has records. Records before the size of a window share the window
-//! that starts at 0.
+//! Aggregation in sliding windows (KIP-450). A record has a left window, which ends at its time,
+//! and a right window, which starts 1 ms after it and exists once it has records. Records before
+//! the size of a window share the window that starts at 0.
 
 use super::Aggregate;
 use crate::context::Context;
@@ -66,7 +66,8 @@ impl Aggregate {
 }
 
 impl Slide<'_> {
-    /// Adds the record to the window at `start`, which has the aggregate `base`, or would have it if it existed.
+    /// Adds the record to the window at `start`, which has the aggregate `base`, or would have it
+    /// if it existed.
     fn add(&mut self, start: i64, base: Stored) -> Result<(), Fault> {
         let operator = self.operator;
         let window = Window::sized(start, self.size);

@@ -1,7 +1,7 @@
 //! Joins two streams within a window of time.
 //!
-//! Each side keeps its records in a window store. In left and outer joins, a record without a partner also waits in a
-//! shared store, ordered by time, until its window closes:
+//! Each side keeps its records in a window store. In left and outer joins, a record without a
+//! partner also waits in a shared store, ordered by time, until its window closes:
 //!
 //! ```text
 //! key:   time (8) | 1 for left, 0 for right | key
@@ -27,10 +27,11 @@ pub(crate) struct StreamJoin {
     pub kind: JoinKind,
     pub windows: JoinWindows,
     pub joiner: Binary,
-    /// The window stores of the left and the right side. The left one has the stream time of the join.
+    /// The window stores of the left and the right side. The left one has the stream time of the
+    /// join.
     pub stores: [usize; 2],
-    /// The store of records that wait. Its `emitted` is the time of the record whose window must close before the store
-    /// is searched again; -1 if unknown.
+    /// The store of records that wait. Its `emitted` is the time of the record whose window must
+    /// close before the store is searched again; -1 if unknown.
     pub waiting: Option<usize>,
 }
 
@@ -244,10 +245,12 @@ impl StreamJoin {
         Ok(())
     }
 
-    /// Emits one page of the records whose windows have closed without a partner. After the last page it joins `message`.
+    /// Emits one page of the records whose windows have closed without a partner. After the last
+    /// page it joins `message`.
     ///
-    /// Kafka Streams stops at the record after it has seen open windows of both sides, and searches again when the window
-    /// of the last record that it saw has closed. That decides when results leave, so it is the same here.
+    /// Kafka Streams stops at the record after it has seen open windows of both sides, and searches
+    /// again when the window of the last record that it saw has closed. That decides when results
+    /// leave, so it is the same here.
     pub async fn emit_unjoined(
         &self,
         context: &mut Context,

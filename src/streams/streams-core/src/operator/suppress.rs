@@ -1,6 +1,7 @@
 //! Holds back the updates of a table, and passes on only the last of each key.
 //!
-//! The store has Kafka Streams' records, by key. Their order in time is kept in memory, and rebuilt from the store.
+//! The store has Kafka Streams' records, by key. Their order in time is kept in memory, and rebuilt
+//! from the store.
 //!
 //! ```text
 //! timestamp (8) | offset (8) | topic | partition (4) | headers | prior value | old value | new value | time (8)
@@ -26,7 +27,8 @@ pub(crate) struct Suppress {
     pub store: usize,
     /// How long after its time an update leaves.
     pub delay: i64,
-    /// If the time of an update is the end of its window. Then it is final, and a delete need not leave.
+    /// If the time of an update is the end of its window. Then it is final, and a delete need not
+    /// leave.
     pub windows: Option<WindowedKeys>,
     pub max_records: usize,
     pub max_bytes: usize,

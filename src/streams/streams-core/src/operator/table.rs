@@ -1,4 +1,5 @@
-//! The operators of tables, and the join of a stream with a table. A message of a table is a change of one key.
+//! The operators of tables, and the join of a stream with a table. A message of a table is a change
+//! of one key.
 
 use super::getter::{Getter, TableJoin};
 use super::{Binary, Fold, JoinKind, Side};

@@ -99,7 +99,8 @@ impl Source {
     }
 }
 
-/// The new and the old value. If there are both, the length of the new one comes first, as a zigzag varint.
+/// The new and the old value. If there are both, the length of the new one comes first, as a zigzag
+/// varint.
 fn split_change(bytes: &[u8]) -> Option<[Option<&[u8]>; 2]> {
     let (flag, values) = bytes.split_last()?;
     match *flag {

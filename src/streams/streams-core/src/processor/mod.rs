@@ -17,8 +17,8 @@ use crate::window::millis;
 
 /// An operator for records with keys `K` and values `V`. Each task has its own instance.
 ///
-/// Only what is in its stores survives a crash. It should wait for nothing but its stores: the test driver refuses
-/// other futures, and they would hold up the other tasks of the thread.
+/// Only what is in its stores survives a crash. It should wait for nothing but its stores: the test
+/// driver refuses other futures, and they would hold up the other tasks of the thread.
 pub trait Processor<K: Data, V: Data>: Send + 'static {
     /// The keys of the records that it forwards.
     type Key: Data;
@@ -28,8 +28,9 @@ pub trait Processor<K: Data, V: Data>: Send + 'static {
     /// Called when the task is created, to schedule punctuations.
     fn init(&mut self, _schedule: &mut Schedule<'_>) {}
 
-    /// Handles a record. An error goes to [`ErrorPolicy::processing`](crate::ErrorPolicy::processing); what was forwarded
-    /// or stored before it stays.
+    /// Handles a record. An error goes to
+    /// [`ErrorPolicy::processing`](crate::ErrorPolicy::processing); what was forwarded or stored
+    /// before it stays.
     fn process(
         &mut self,
         record: StreamRecord<K, V>,
@@ -51,10 +52,12 @@ pub trait Processor<K: Data, V: Data>: Send + 'static {
 pub struct Schedule<'a>(&'a mut Context);
 
 impl Schedule<'_> {
-    /// Calls [`Processor::punctuate`] after each `interval`, which is at least 1 ms. Missed calls are not made up for.
+    /// Calls [`Processor::punctuate`] after each `interval`, which is at least 1 ms. Missed calls
+    /// are not made up for.
     ///
-    /// Stream time punctuates after the first record of a new task, and then after each record that takes it to or past a
-    /// multiple of the interval. The wall clock punctuates first after one interval.
+    /// Stream time punctuates after the first record of a new task, and then after each record that
+    /// takes it to or past a multiple of the interval. The wall clock punctuates first after one
+    /// interval.
     pub fn every(&mut self, interval: Duration, clock: Clock) -> Timer {
         let now = if clock == Clock::StreamTime {
             self.0.stream_time
@@ -121,8 +124,8 @@ impl<K: Data, V: Data> ProcessorContext<'_, K, V> {
         self.access.context.emit(record.into_message());
     }
 
-    /// Where the record was read; `None` in a punctuation, and for an update that the cache has held back.
-    /// [`Builder::trace_origins`](crate::Builder::trace_origins) changes this.
+    /// Where the record was read; `None` in a punctuation, and for an update that the cache has
+    /// held back. [`Builder::trace_origins`](crate::Builder::trace_origins) changes this.
     pub fn origin(&self) -> Option<Origin> {
         self.access.context.origin()
     }

@@ -1,4 +1,5 @@
-//! The stores of processors. A handle names a store; the processor's context holds the data of its task.
+//! The stores of processors. A handle names a store; the processor's context holds the data of its
+//! task.
 
 use std::marker::PhantomData;
 use std::ops::Bound;
@@ -150,8 +151,9 @@ macro_rules! handle {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
         ///
-        /// Its methods fail if the store is not connected to the processor, or a key or value cannot be serialised. If the
-        /// store cannot be read, the task fails whatever the processor does with the error.
+        /// Its methods fail if the store is not connected to the processor, or a key or value
+        /// cannot be serialised. If the store cannot be read, the task fails whatever the processor
+        /// does with the error.
         #[derive(Clone, Debug)]
         pub struct $name<K, V>(pub(crate) Handle, pub(crate) PhantomData<fn(K) -> V>);
 
@@ -205,7 +207,8 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         context.access.put(&self.0, key, None, None)
     }
 
-    /// The first `limit` entries of a range, or the last ones if `reverse`, in the order of the serialised keys.
+    /// The first `limit` entries of a range, or the last ones if `reverse`, in the order of the
+    /// serialised keys.
     pub async fn range<A, B>(
         &self,
         context: &mut ProcessorContext<'_, A, B>,
@@ -270,7 +273,8 @@ impl<K: Data, V: Data> WindowStore<K, V> {
             .map(windows)
     }
 
-    /// At most `limit` windows of any key that start from `from` to `to`, both included, in no particular order.
+    /// At most `limit` windows of any key that start from `from` to `to`, both included, in no
+    /// particular order.
     pub async fn fetch_all<A, B>(
         &self,
         context: &mut ProcessorContext<'_, A, B>,
@@ -308,7 +312,8 @@ impl<K: Data, V: Data> SessionStore<K, V> {
         context.access.put(&self.0, key, Some(session), None)
     }
 
-    /// The sessions of `key` that overlap the time from `from` to `to`, both included, in the order of their ends.
+    /// The sessions of `key` that overlap the time from `from` to `to`, both included, in the order
+    /// of their ends.
     pub async fn fetch<A, B>(
         &self,
         context: &mut ProcessorContext<'_, A, B>,
@@ -321,7 +326,8 @@ impl<K: Data, V: Data> SessionStore<K, V> {
         Ok(windows(found))
     }
 
-    /// At most `limit` sessions of any key that end from `from` to `to`, both included, in no particular order.
+    /// At most `limit` sessions of any key that end from `from` to `to`, both included, in no
+    /// particular order.
     pub async fn fetch_all<A, B>(
         &self,
         context: &mut ProcessorContext<'_, A, B>,

@@ -1,6 +1,7 @@
 //! The record cache of one store: the last update of each key since the last flush.
 //!
-//! Entries are only ever removed all together, so one buffer holds their bytes and an update allocates nothing.
+//! Entries are only ever removed all together, so one buffer holds their bytes and an update
+//! allocates nothing.
 
 use milena_batch::Header;
 use siphasher::sip::SipHasher13;
@@ -62,7 +63,8 @@ pub(super) struct Cache {
     scratch: Vec<u8>,
 }
 
-/// Grows by a quarter instead of doubling, since the step that takes the cache over its limit comes before the flush.
+/// Grows by a quarter instead of doubling, since the step that takes the cache over its limit comes
+/// before the flush.
 fn reserve<T>(vector: &mut Vec<T>, more: usize) {
     if vector.capacity() - vector.len() < more {
         vector.reserve_exact(more.max(vector.len() / 4));
@@ -217,8 +219,8 @@ impl Cache {
 
     /// The next update to flush, as a number for `flushed`. After the last one, the cache is empty.
     ///
-    /// Updates leave in the order in which they were made, so that the update that closed a window does not overtake the
-    /// last update of that window. They stay readable until all have left.
+    /// Updates leave in the order in which they were made, so that the update that closed a window
+    /// does not overtake the last update of that window. They stay readable until all have left.
     pub fn next_to_flush(&mut self) -> Option<usize> {
         let items = &self.items;
         let order = self.flushing.get_or_insert_with(|| {

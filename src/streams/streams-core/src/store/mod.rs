@@ -1,4 +1,5 @@
-//! State stores. Every kind is a layout of keys and values in one ordered map of bytes, the [`Store`].
+//! State stores. Every kind is a layout of keys and values in one ordered map of bytes, the
+//! [`Store`].
 
 mod cache;
 mod raw;

@@ -38,8 +38,8 @@ pub trait Store: Send + Sync {
     /// The value of `key`.
     fn get(&self, key: &[u8]) -> Read<'_, Option<Bytes>>;
 
-    /// The first `limit` keys and values of the range, or the last ones, last first, if `reverse`. Fewer only if the
-    /// range has no more. `from` is never above `to`.
+    /// The first `limit` keys and values of the range, or the last ones, last first, if `reverse`.
+    /// Fewer only if the range has no more. `from` is never above `to`.
     fn scan(
         &self,
         from: Bound<&[u8]>,
@@ -51,8 +51,9 @@ pub trait Store: Send + Sync {
     /// Sets the value of `key`; `None` deletes it.
     fn put(&mut self, key: &[u8], value: Option<&[u8]>);
 
-    /// From now on the store may drop, without changelog records, the entries whose first 8 key bytes are below
-    /// `segment` as a big-endian number. Only window and session stores get this call.
+    /// From now on the store may drop, without changelog records, the entries whose first 8 key
+    /// bytes are below `segment` as a big-endian number. Only window and session stores get this
+    /// call.
     fn expire(&mut self, segment: u64);
 }
 

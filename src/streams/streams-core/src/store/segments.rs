@@ -1,14 +1,14 @@
-//! The keys of window and session stores. They begin with a segment, a span of half the retention, so that old
-//! windows are dropped as a range.
+//! The keys of window and session stores. They begin with a segment, a span of half the retention,
+//! so that old windows are dropped as a range.
 //!
 //! ```text
 //! entry: segment (8) | 0 | length of key (4) | key | time (8) | tail
 //! index: segment (8) | 1 | time (8) | tail | key
 //! ```
 //!
-//! For a window, the time is its start and the tail a sequence number (4). For a session, the time is its end and the
-//! tail its start (8). So an entry ends with the key of its changelog record. Only stores that emit on close have the
-//! index, whose values are empty.
+//! For a window, the time is its start and the tail a sequence number (4). For a session, the time
+//! is its end and the tail its start (8). So an entry ends with the key of its changelog record.
+//! Only stores that emit on close have the index, whose values are empty.
 
 use std::ops::Bound;
 
@@ -215,7 +215,8 @@ impl Segments {
         Ok(found)
     }
 
-    /// At most `limit` entries of any key with a time from `from` to `to`, in the order of the store.
+    /// At most `limit` entries of any key with a time from `from` to `to`, in the order of the
+    /// store.
     pub async fn fetch_all(
         &self,
         store: &dyn Store,
@@ -253,8 +254,8 @@ impl Segments {
         Ok(found)
     }
 
-    /// The next keys of the index with a time from `from` to `to`, after the key `cursor`. None are left if the result is
-    /// empty.
+    /// The next keys of the index with a time from `from` to `to`, after the key `cursor`. None are
+    /// left if the result is empty.
     pub async fn index_page(
         &self,
         store: &dyn Store,

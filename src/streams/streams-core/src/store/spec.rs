@@ -1,4 +1,5 @@
-//! The description of a store, and the translation between its entries and Kafka Streams' changelog records.
+//! The description of a store, and the translation between its entries and Kafka Streams' changelog
+//! records.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -37,7 +38,8 @@ pub struct ChangelogRecord {
     pub key: Bytes,
     /// The value; `None` for a tombstone.
     pub value: Option<Bytes>,
-    /// `None` if the entry has no time of its own, so that the record should get the current stream time.
+    /// `None` if the entry has no time of its own, so that the record should get the current stream
+    /// time.
     pub timestamp: Option<i64>,
     /// The headers.
     pub headers: Vec<Header>,
@@ -91,7 +93,8 @@ impl fmt::Debug for StoreSpec {
 }
 
 impl StoreSpec {
-    /// The changelog record for a [`Store::put`]. `None` if the entry belongs to an index, which `restore` rebuilds.
+    /// The changelog record for a [`Store::put`]. `None` if the entry belongs to an index, which
+    /// `restore` rebuilds.
     pub fn to_changelog(&self, key: &Bytes, value: Option<&Bytes>) -> Option<ChangelogRecord> {
         let mut record = ChangelogRecord {
             key: key.clone(),
@@ -118,11 +121,11 @@ impl StoreSpec {
         Some(record)
     }
 
-    /// Applies a record of the changelog topic to `store`, which it does not read. A record without a key changes
-    /// nothing.
+    /// Applies a record of the changelog topic to `store`, which it does not read. A record without
+    /// a key changes nothing.
     ///
-    /// Fails, without a change, if the record is not in the format of this store. For a global table, that includes a key
-    /// or value that its serdes cannot parse.
+    /// Fails, without a change, if the record is not in the format of this store. For a global
+    /// table, that includes a key or value that its serdes cannot parse.
     pub fn restore(&self, record: &Record, store: &mut dyn Store) -> Result<(), StoreError> {
         let Some(key) = &record.key else {
             return Ok(());

@@ -1,4 +1,5 @@
-//! A store as the operators of one task use it: select a key, then read or write it, through the cache if there is one.
+//! A store as the operators of one task use it: select a key, then read or write it, through the
+//! cache if there is one.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -29,7 +30,8 @@ pub(crate) struct State {
     pub emitted: i64,
     /// The last sequence number of a join.
     pub sequence: i64,
-    /// In a store that is ordered by time: there is no entry before this, so scans need not pass over deleted ones.
+    /// In a store that is ordered by time: there is no entry before this, so scans need not pass
+    /// over deleted ones.
     pub front: i64,
     /// The changelog, if the test driver wants it.
     pub log: Option<Vec<ChangelogRecord>>,
@@ -40,7 +42,8 @@ pub(crate) struct State {
     cache: Option<Cache>,
     /// The update of the cache that is being flushed.
     flushing: Option<usize>,
-    /// The highest segment. It is read from the store, which may be ahead of `observed` after a crash.
+    /// The highest segment. It is read from the store, which may be ahead of `observed` after a
+    /// crash.
     newest: Option<u64>,
     /// The selected key of `raw`.
     key: Vec<u8>,
@@ -155,8 +158,8 @@ impl State {
         stored(&self.spec, self.raw.get(&self.key).await?.as_deref())
     }
 
-    /// The entries of the selected key with a time from `from` to `to`, in the order of time. Stores that are read like
-    /// this have no cache.
+    /// The entries of the selected key with a time from `from` to `to`, in the order of time.
+    /// Stores that are read like this have no cache.
     pub async fn fetch(&mut self, from: i64, to: i64) -> Result<Vec<(Window, Stored)>, Fault> {
         let Some(segments) = self.spec.segments() else {
             return Ok(Vec::new());
@@ -204,7 +207,8 @@ impl State {
         self.check_size(&self.key, value.map(|_| &self.value[..]))
     }
 
-    /// Sets the value of the selected key; `None` deletes it. The cache keeps `headers` for the flush.
+    /// Sets the value of the selected key; `None` deletes it. The cache keeps `headers` for the
+    /// flush.
     pub fn write(
         &mut self,
         value: Option<&dyn Any>,
@@ -244,7 +248,8 @@ impl State {
         Ok(())
     }
 
-    /// Deletes the selected key of a store without cache or index. Unlike `write`, it does not advance `observed`.
+    /// Deletes the selected key of a store without cache or index. Unlike `write`, it does not
+    /// advance `observed`.
     pub fn erase(&mut self, timestamp: i64) -> Result<(), Fault> {
         self.check_size(&self.key, None)?;
         put(
@@ -269,15 +274,16 @@ impl State {
         );
     }
 
-    /// Drops what is past the retention. With a cache this waits for the flush, which reads old values, and with an index
-    /// until closed windows are emitted.
+    /// Drops what is past the retention. With a cache this waits for the flush, which reads old
+    /// values, and with an index until closed windows are emitted.
     pub fn expire(&mut self) {
         if let Some(segments) = self.spec.segments() {
             self.raw.expire(segments.first_live(self.observed));
         }
     }
 
-    /// Writes the next update of the cache to the store, and returns it if an operator downstream `wants` it.
+    /// Writes the next update of the cache to the store, and returns it if an operator downstream
+    /// `wants` it.
     pub async fn flush_next(&mut self, wants: bool) -> Result<Option<Message>, Fault> {
         let Some(cache) = &mut self.cache else {
             return Ok(None);

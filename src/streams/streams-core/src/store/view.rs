@@ -1,4 +1,5 @@
-//! Typed, read-only access to a [`Store`], for queries. A view holds no data, so one serves every partition.
+//! Typed, read-only access to a [`Store`], for queries. A view holds no data, so one serves every
+//! partition.
 
 use std::any::{Any, TypeId, type_name};
 use std::marker::PhantomData;
@@ -21,7 +22,8 @@ pub struct Entry<K, V> {
     pub key: K,
     /// The value.
     pub value: V,
-    /// The latest timestamp of the records in the value. Session stores and the stores of processors have none.
+    /// The latest timestamp of the records in the value. Session stores and the stores of
+    /// processors have none.
     pub timestamp: Option<i64>,
 }
 
@@ -204,13 +206,14 @@ view!(
     "key-value"
 );
 view!(
-    /// Reads a store of tumbling, hopping or sliding windows. A window may be visible for half the retention longer than
-    /// the retention.
+    /// Reads a store of tumbling, hopping or sliding windows. A window may be visible for half the
+    /// retention longer than the retention.
     WindowView,
     "window"
 );
 view!(
-    /// Reads a store of sessions. A session may be visible for half the retention longer than the retention.
+    /// Reads a store of sessions. A session may be visible for half the retention longer than the
+    /// retention.
     SessionView,
     "session"
 );
@@ -234,7 +237,8 @@ impl<K: Data, V: Data> KeyValueView<K, V> {
         Ok(Row::typed(vec![self.spec.row(&key, &value)?]).pop())
     }
 
-    /// The first `limit` entries of a range, or the last ones if `reverse`, in the order of the serialised keys.
+    /// The first `limit` entries of a range, or the last ones if `reverse`, in the order of the
+    /// serialised keys.
     pub async fn range(
         &self,
         store: &dyn Store,
@@ -267,7 +271,8 @@ impl<K: Data, V: Data> WindowView<K, V> {
         ))
     }
 
-    /// At most `limit` windows of any key that start from `from` to `to`, both included, in no particular order.
+    /// At most `limit` windows of any key that start from `from` to `to`, both included, in no
+    /// particular order.
     pub async fn fetch_all(
         &self,
         store: &dyn Store,
@@ -282,7 +287,8 @@ impl<K: Data, V: Data> WindowView<K, V> {
 }
 
 impl<K: Data, V: Data> SessionView<K, V> {
-    /// The sessions of `key` that overlap the time from `from` to `to`, both included, oldest first.
+    /// The sessions of `key` that overlap the time from `from` to `to`, both included, oldest
+    /// first.
     pub async fn fetch(
         &self,
         store: &dyn Store,
@@ -299,7 +305,8 @@ impl<K: Data, V: Data> SessionView<K, V> {
         Ok(sessions)
     }
 
-    /// At most `limit` sessions of any key that end from `from` to `to`, both included, in no particular order.
+    /// At most `limit` sessions of any key that end from `from` to `to`, both included, in no
+    /// particular order.
     pub async fn fetch_all(
         &self,
         store: &dyn Store,

@@ -1,5 +1,5 @@
-//! A task: the operators of one subtopology at work on one partition. It does no I/O and reads no clock; its futures
-//! wait only for its stores.
+//! A task: the operators of one subtopology at work on one partition. It does no I/O and reads no
+//! clock; its futures wait only for its stores.
 
 mod progress;
 
@@ -28,8 +28,8 @@ use crate::topology::Topology;
 pub struct TaskOptions {
     /// What happens to records that fail.
     pub on_error: ErrorPolicy,
-    /// The memory for updates of tables that wait for the next flush, where later updates of the same key replace them.
-    /// With 0, the default, every update is passed on at once.
+    /// The memory for updates of tables that wait for the next flush, where later updates of the
+    /// same key replace them. With 0, the default, every update is passed on at once.
     pub cache_bytes: usize,
     /// Makes the hash table of the cache unpredictable. It changes no output.
     pub hash_seed: u64,
@@ -37,7 +37,8 @@ pub struct TaskOptions {
     pub progress: Progress,
     /// The time in milliseconds since 1970 from which wall-clock punctuations count.
     pub wall_clock: i64,
-    /// When outputs of this size wait, the task pauses: see [`Task::is_busy`]. By default it never does.
+    /// When outputs of this size wait, the task pauses: see [`Task::is_busy`]. By default it never
+    /// does.
     pub output_bytes: usize,
 }
 
@@ -77,14 +78,15 @@ impl Input {
 
 /// The operators of one subtopology at work on one partition.
 ///
-/// A future of a task must run to its end. After an error, or after a future was dropped, the task and the changes of
-/// its stores since the last commit must be discarded.
+/// A future of a task must run to its end. After an error, or after a future was dropped, the task
+/// and the changes of its stores since the last commit must be discarded.
 pub struct Task {
     plan: Arc<Plan>,
     operators: Arc<[Operator]>,
     pub(crate) context: Context,
     processors: BTreeMap<usize, Box<dyn AnyProcessor>>,
-    /// The stores that can have a cache, upstream first, with the node that passes their updates on.
+    /// The stores that can have a cache, upstream first, with the node that passes their updates
+    /// on.
     cached: Vec<(usize, usize)>,
     options: TaskOptions,
     /// The clock whose punctuations are due when the stack is empty.
@@ -94,8 +96,8 @@ pub struct Task {
 }
 
 impl Task {
-    /// Creates the task of a partition. `open` gives it each store of the subtopology, restored, and then each global
-    /// store.
+    /// Creates the task of a partition. `open` gives it each store of the subtopology, restored,
+    /// and then each global store.
     ///
     /// # Panics
     ///
@@ -173,8 +175,9 @@ impl Task {
         task
     }
 
-    /// Parses a record of the source at this position in [`Subtopology::sources`](crate::Subtopology::sources), and
-    /// extracts its timestamp. Errors are handled when it is processed.
+    /// Parses a record of the source at this position in
+    /// [`Subtopology::sources`](crate::Subtopology::sources), and extracts its timestamp. Errors
+    /// are handled when it is processed.
     ///
     /// # Panics
     ///
@@ -195,8 +198,8 @@ impl Task {
         self.plan.subtopologies[self.context.subtopology].sources[source].node
     }
 
-    /// Processes a record, then runs the punctuations of stream time that are due, and flushes the cache if it is over its
-    /// limit. `wall_clock` is in milliseconds since 1970.
+    /// Processes a record, then runs the punctuations of stream time that are due, and flushes the
+    /// cache if it is over its limit. `wall_clock` is in milliseconds since 1970.
     pub async fn process(&mut self, input: Input, wall_clock: i64) -> Result<(), TaskError> {
         let node = self.source_node(input.source);
         let context = &mut self.context;
@@ -241,14 +244,15 @@ impl Task {
         self.context.timers.next(Clock::WallClock)
     }
 
-    /// Writes the updates in the cache to the stores, and passes them on. It must precede each commit.
+    /// Writes the updates in the cache to the stores, and passes them on. It must precede each
+    /// commit.
     pub async fn flush(&mut self) -> Result<(), TaskError> {
         self.flushing = true;
         self.resume().await
     }
 
-    /// Whether the last call stopped at [`TaskOptions::output_bytes`]. Then only `drain` and `resume` may follow, and no
-    /// commit, until this is false.
+    /// Whether the last call stopped at [`TaskOptions::output_bytes`]. Then only `drain` and
+    /// `resume` may follow, and no commit, until this is false.
     pub fn is_busy(&self) -> bool {
         self.busy
     }
@@ -417,7 +421,8 @@ impl Task {
         self.context.outputs.drain(..)
     }
 
-    /// Changes [`TaskOptions::cache_bytes`]. A lower limit holds after the next call of `process` or `flush`.
+    /// Changes [`TaskOptions::cache_bytes`]. A lower limit holds after the next call of `process`
+    /// or `flush`.
     pub fn set_cache_limit(&mut self, bytes: usize) {
         self.options.cache_bytes = bytes;
         if bytes > 0 && !self.busy {
@@ -429,7 +434,8 @@ impl Task {
         }
     }
 
-    /// From now on, a record that an output topic or a changelog would refuse is a serialization error.
+    /// From now on, a record that an output topic or a changelog would refuse is a serialization
+    /// error.
     pub fn set_limits(&mut self, limits: &Arc<LimitsByTopic>) {
         if Arc::ptr_eq(&self.context.limits, limits) {
             return;
@@ -446,7 +452,8 @@ impl Task {
         self.context.limits = limits.clone();
     }
 
-    /// Ends the task, and returns its stores by name. Updates in the cache are lost unless `flush` came first.
+    /// Ends the task, and returns its stores by name. Updates in the cache are lost unless `flush`
+    /// came first.
     pub fn into_stores(self) -> BTreeMap<String, Box<dyn Store>> {
         let used = self
             .context

@@ -1,4 +1,5 @@
-//! The times that a task commits with its offsets, so that it makes the same decisions after a restart.
+//! The times that a task commits with its offsets, so that it makes the same decisions after a
+//! restart.
 
 use std::collections::BTreeMap;
 
@@ -29,8 +30,9 @@ impl Default for Progress {
     }
 }
 
-/// Each number of a store that is committed, by name; -1 where it is not used. The time of the last emission has the
-/// name that Kafka Streams gives it. The others are short, since brokers limit the metadata of an offset to 4 KiB.
+/// Each number of a store that is committed, by name; -1 where it is not used. The time of the last
+/// emission has the name that Kafka Streams gives it. The others are short, since brokers limit the
+/// metadata of an offset to 4 KiB.
 fn marks(state: &State) -> Vec<(String, i64)> {
     let store = SipHasher13::new().hash(state.spec.name.as_bytes()) as u32;
     let times = [state.observed, state.sequence]
@@ -104,7 +106,8 @@ impl Progress {
         STANDARD.encode(bytes)
     }
 
-    /// Reads the metadata of a committed offset. Any other text gives the progress of a new task, as in Kafka Streams.
+    /// Reads the metadata of a committed offset. Any other text gives the progress of a new task,
+    /// as in Kafka Streams.
     pub fn decode(metadata: &str) -> Progress {
         STANDARD
             .decode(metadata)

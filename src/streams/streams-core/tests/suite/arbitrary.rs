@@ -1,4 +1,5 @@
-//! Any bytes and any timestamps in source, repartition and changelog topics give results or errors, never a panic.
+//! Any bytes and any timestamps in source, repartition and changelog topics give results or errors,
+//! never a panic.
 
 use bytes::Bytes;
 use milena_batch::Record;

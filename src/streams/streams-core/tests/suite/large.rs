@@ -9,7 +9,8 @@ use crate::support::{block_on, ms, process, record, send, stream, table, task, t
 
 const KEYS: usize = 700;
 
-/// Gives `KEYS` keys one record each, and then lets time jump. Each key must have one result, in small portions.
+/// Gives `KEYS` keys one record each, and then lets time jump. Each key must have one result, in
+/// small portions.
 fn each_key_leaves_once(build: fn(&Builder)) {
     let (mut task, probe) = task(
         &topology(build),

@@ -146,7 +146,8 @@ fn a_cache_does_not_repeat_or_falsify_final_results() {
     send(&mut driver, "a", "x", "v", 1);
     driver.flush().unwrap();
 
-    // the window of y enters the cache before the last update of x, and later closes the window of x
+    // the window of y enters the cache before the last update of x, and later closes the window of
+    // x
     [("y", 11), ("x", 2), ("y", 19)]
         .into_iter()
         .for_each(|(key, time)| send(&mut driver, "a", key, "v", time));

@@ -43,8 +43,8 @@ impl BlockBuilder {
     }
 }
 
-/// Reads the entries of consecutive batches in place. This is on the path of every lookup, where counting
-/// references to each key and value would take most of the time.
+/// Reads the entries of consecutive batches in place. This is on the path of every lookup, where
+/// counting references to each key and value would take most of the time.
 #[derive(Default)]
 pub(super) struct Blocks {
     /// The batches after the current one.

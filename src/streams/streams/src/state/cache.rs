@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::mem::take;
 
-/// Two generations: old entries give way to young ones, which become old when they fill most of the cache. A hit
-/// makes an entry young.
+/// Two generations: old entries give way to young ones, which become old when they fill most of the
+/// cache. A hit makes an entry young.
 pub(super) struct Cache<K, V> {
     limit: usize,
     young: BTreeMap<K, (V, usize)>,

@@ -1,4 +1,5 @@
-//! The files in the state directory: the process id, a manifest for each store, and a log for each run.
+//! The files in the state directory: the process id, a manifest for each store, and a log for each
+//! run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The two tasks that write the state directory. One saves tables as runs and writes manifests, the other merges.
+//! The two tasks that write the state directory. One saves tables as runs and writes manifests, the
+//! other merges.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The committed state of one store as a value: its tables in memory, its runs, and what is due to be saved. Pure.
+//! The committed state of one store as a value: its tables in memory, its runs, and what is due to
+//! be saved. Pure.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -12,7 +13,8 @@ use super::run::Run;
 use super::table::{Entry, Table, is_expired};
 use crate::Role;
 
-/// A store is saved when a restart would replay this many records, most of which were replaced since.
+/// A store is saved when a restart would replay this many records, most of which were replaced
+/// since.
 const REPLAY_MAX: usize = 250_000;
 
 /// Newer layers hide older ones: first `table`, then `saving`, then the runs in order.

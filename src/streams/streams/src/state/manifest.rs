@@ -1,4 +1,5 @@
-//! The file that says which runs are the state of a store, and how much of the changelog they contain. Pure.
+//! The file that says which runs are the state of a store, and how much of the changelog they
+//! contain. Pure.
 
 use std::collections::BTreeMap;
 

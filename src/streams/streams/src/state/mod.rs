@@ -1,9 +1,10 @@
 //! The local state of an instance: for each store, a copy of its changelog that is sorted by key.
 //!
-//! A task's changes stay in a table of its own until they are committed. Then they move to the store's table, which
-//! is saved as a run when memory is short or a restart would replay too much. A manifest names the runs and their end
-//! in the changelog. So the disk has only committed changes, and the changelog serves as the write-ahead log: after a
-//! crash, a store continues from its manifest.
+//! A task's changes stay in a table of its own until they are committed. Then they move to the
+//! store's table, which is saved as a run when memory is short or a restart would replay too much.
+//! A manifest names the runs and their end in the changelog. So the disk has only committed
+//! changes, and the changelog serves as the write-ahead log: after a crash, a store continues from
+//! its manifest.
 
 mod block;
 mod cache;
@@ -79,7 +80,8 @@ impl Common {
     }
 }
 
-/// All stores of an instance. They outlive tasks, so a task that moves between threads keeps its state.
+/// All stores of an instance. They outlive tasks, so a task that moves between threads keeps its
+/// state.
 pub(crate) struct State {
     pub(crate) process_id: Uuid,
     common: Arc<Common>,
@@ -186,7 +188,8 @@ impl State {
         Claim(store)
     }
 
-    /// Waits until the tables are within their limit. Writers call this after they have applied changes.
+    /// Waits until the tables are within their limit. Writers call this after they have applied
+    /// changes.
     pub(crate) async fn until_room(&self) {
         let common = &self.common;
         common

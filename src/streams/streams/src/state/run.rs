@@ -1,7 +1,9 @@
-//! Reads a run: a part of a changelog, compacted and sorted by key, in a log of its own that never changes.
+//! Reads a run: a part of a changelog, compacted and sorted by key, in a log of its own that never
+//! changes.
 //!
-//! The log is a row of sections. A section has about 128 blocks of entries, and then a batch with its filter and the
-//! first key of each block. The last batch of the log lists the sections. Only that list stays in memory.
+//! The log is a row of sections. A section has about 128 blocks of entries, and then a batch with
+//! its filter and the first key of each block. The last batch of the log lists the sections. Only
+//! that list stays in memory.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

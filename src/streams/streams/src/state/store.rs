@@ -248,7 +248,8 @@ impl Claim {
         self.0.change(|layers| layers.is_damaged = true);
     }
 
-    /// Adds committed changes. `end`: the partition and offset of the changelog up to which the store is complete.
+    /// Adds committed changes. `end`: the partition and offset of the changelog up to which the
+    /// store is complete.
     pub(crate) fn apply(
         &self,
         entries: impl Iterator<Item = Entry>,

@@ -16,7 +16,8 @@ const ALLOCATION_BYTES: usize = 16;
 /// The largest allocation that copies of entries share.
 const SHARED_BYTES_MAX: usize = 16 << 10;
 
-/// A key or value. Short ones are stored in place, so that a search touches only the nodes of the tree.
+/// A key or value. Short ones are stored in place, so that a search touches only the nodes of the
+/// tree.
 #[derive(Clone, Debug)]
 pub(crate) enum Small {
     Inline(u8, [u8; INLINE_MAX]),
@@ -232,8 +233,8 @@ impl Span {
         })
     }
 
-    /// The indexes of the parts that may have keys of the span, in its direction. Each part has the keys from its
-    /// entry of `firsts` up to the next entry.
+    /// The indexes of the parts that may have keys of the span, in its direction. Each part has the
+    /// keys from its entry of `firsts` up to the next entry.
     pub(crate) fn parts(&self, firsts: &[Small]) -> impl Iterator<Item = usize> + use<> {
         let start = firsts
             .partition_point(|first| **first <= *self.from)
@@ -242,8 +243,8 @@ impl Span {
         self.ordered(start..end)
     }
 
-    /// Adds to `found` what is visible in `pages`: the first `size` entries of the span in each layer, newest
-    /// layer first. Returns the rest of the span.
+    /// Adds to `found` what is visible in `pages`: the first `size` entries of the span in each
+    /// layer, newest layer first. Returns the rest of the span.
     pub(crate) fn overlay(
         mut self,
         pages: Vec<Vec<Entry>>,

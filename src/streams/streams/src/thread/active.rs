@@ -47,7 +47,8 @@ struct OwnStore {
     spec: StoreSpec,
     claim: Claim,
     view: View,
-    /// During a commit: the changes, the result of their last changelog record, and the offset after it.
+    /// During a commit: the changes, the result of their last changelog record, and the offset
+    /// after it.
     committing: Changes,
     delivery: Option<Delivery>,
     end: Option<i64>,
@@ -168,8 +169,8 @@ impl ActiveTask {
         self.readers.iter().map(Reader::lag).sum()
     }
 
-    /// Works for a short time, or until its changes have grown by `room` bytes. Returns when there is more to do
-    /// without new records, if ever.
+    /// Works for a short time, or until its changes have grown by `room` bytes. Returns when there
+    /// is more to do without new records, if ever.
     pub(super) async fn work(
         &mut self,
         tools: &mut Tools,
@@ -285,7 +286,8 @@ impl ActiveTask {
         Ok(())
     }
 
-    /// Moves the output to the outbox, until the task has finished its step. `reader` had the last record.
+    /// Moves the output to the outbox, until the task has finished its step. `reader` had the last
+    /// record.
     async fn pass_on(
         &mut self,
         tools: &mut Tools,
@@ -314,7 +316,8 @@ impl ActiveTask {
         }
     }
 
-    /// Applies `production.exception.handler`. The dead letter has only headers, since the record may be too large.
+    /// Applies `production.exception.handler`. The dead letter has only headers, since the record
+    /// may be too large.
     fn refuse(
         &mut self,
         tools: &mut Tools,
@@ -378,7 +381,8 @@ impl ActiveTask {
         self.pass_on(tools, unit, None).await
     }
 
-    /// The second step, for the store at `index` if there is one: sends a changelog record for each changed key.
+    /// The second step, for the store at `index` if there is one: sends a changelog record for each
+    /// changed key.
     pub(super) async fn send_changes(
         &mut self,
         index: usize,
@@ -407,7 +411,8 @@ impl ActiveTask {
             partition: self.id.partition,
         };
 
-        // for entries without a time of their own; the stream time also follows records that were skipped for theirs
+        // for entries without a time of their own; the stream time also follows records that were
+        // skipped for theirs
         let limits = tools
             .instance
             .limits()
@@ -492,7 +497,8 @@ impl ActiveTask {
         Ok(())
     }
 
-    /// Before its first commit: each input, with the committed offset that the group must still have.
+    /// Before its first commit: each input, with the committed offset that the group must still
+    /// have.
     pub(super) fn assumed_offsets(&self) -> impl Iterator<Item = (TopicPartition, Option<Offset>)> {
         self.readers.iter().filter_map(|reader| {
             let committed = self.started_from.as_ref()?.get(&reader.at);

@@ -108,7 +108,8 @@ impl Reader {
         self.head.as_ref().map(Input::timestamp)
     }
 
-    /// A time at which the partition already had the next record. It stays the same for a whole backlog.
+    /// A time at which the partition already had the next record. It stays the same for a whole
+    /// backlog.
     pub(super) fn next_existed_at(&mut self, runtime: &Runtime) -> Instant {
         if let Some((end, time)) = self.known_end
             && self

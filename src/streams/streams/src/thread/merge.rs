@@ -1,11 +1,14 @@
-//! Lets tasks process their records in the order of time, as if no repartition topic lay between them
-//! ([`Builder::keep_time_order`](crate::Builder::keep_time_order)).
+//! Lets tasks process their records in the order of time, as if no repartition topic lay between
+//! them ([`Builder::keep_time_order`](crate::Builder::keep_time_order)).
 //!
-//! A task takes the oldest next record of its inputs. Behind a repartition topic, two things can spoil that:
+//! A task takes the oldest next record of its inputs. Behind a repartition topic, two things can
+//! spoil that:
 //!
-//! 1. The topic is read to its end while older records are still on their way. So the task waits for `upstream`.
-//! 2. The tasks that write the topic take turns, and each writes a long span of time in its turn. So the tasks of one
-//!    thread that write the same topics work together, and the oldest record of any of them comes next.
+//! 1. The topic is read to its end while older records are still on their way. So the task waits
+//!    for `upstream`.
+//! 2. The tasks that write the topic take turns, and each writes a long span of time in its turn.
+//!    So the tasks of one thread that write the same topics work together, and the oldest record of
+//!    any of them comes next.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

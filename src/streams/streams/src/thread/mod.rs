@@ -1,7 +1,9 @@
-//! A stream thread: one member of the group. It lets its tasks work in turn, and commits all of them together.
+//! A stream thread: one member of the group. It lets its tasks work in turn, and commits all of
+//! them together.
 //!
-//! Tasks come and go only between commits, except that a restored task joins at once. After any error that leaves the
-//! outcome of a commit open, all tasks start again from what the brokers have.
+//! Tasks come and go only between commits, except that a restored task joins at once. After any
+//! error that leaves the outcome of a commit open, all tasks start again from what the brokers
+//! have.
 
 mod active;
 mod choice;
@@ -60,7 +62,8 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
     let client = instance.client.with_own_connections();
     let control = &instance.control;
 
-    // a restart uses the same ids, so it fences the transaction of the earlier process and takes its place
+    // a restart uses the same ids, so it fences the transaction of the earlier process and takes
+    // its place
     let member_id = format!("{}-{number}", instance.state.process_id);
     let transactional_id = format!("{}-{member_id}", instance.topology.application_id());
     let mut writer = milena_runtime::select! {
@@ -335,8 +338,8 @@ impl Thread {
             .uncommitted
             .saturating_sub(self.uncommitted_bytes());
 
-        // To keep the order of time, tasks that write the same repartition topics share one turn. They wait for those
-        // of them that are still being restored.
+        // To keep the order of time, tasks that write the same repartition topics share one turn.
+        // They wait for those of them that are still being restored.
         let is_ordered = instance.keeps_time_order();
         let shares_turn = |subtopology: usize| {
             is_ordered
@@ -442,7 +445,8 @@ impl Thread {
 
         self.tools.outbox.send(&mut unit).await?;
 
-        // a store forgets what it has passed on, so that comes first: the output, then the stores further down
+        // a store forgets what it has passed on, so that comes first: the output, then the stores
+        // further down
         for index in (0..dirty
             .iter()
             .map(|task| task.store_count())

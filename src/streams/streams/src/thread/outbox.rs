@@ -1,4 +1,5 @@
-//! Sorts the output of a thread's tasks by partition, so that the producer gets many records at once.
+//! Sorts the output of a thread's tasks by partition, so that the producer gets many records at
+//! once.
 
 use std::collections::BTreeMap;
 use std::mem::take;

@@ -1,8 +1,9 @@
 //! Finds out whether records are still on their way to a repartition topic.
 //!
-//! A task that has read a repartition topic to its end cannot tell from that whether the tasks before it have older
-//! records left. So it asks for a *check*, which waits until those tasks have processed everything that they had at
-//! its start, and then notes the end of the topic. A reader at that end has all that existed when the check began.
+//! A task that has read a repartition topic to its end cannot tell from that whether the tasks
+//! before it have older records left. So it asks for a *check*, which waits until those tasks have
+//! processed everything that they had at its start, and then notes the end of the topic. A reader
+//! at that end has all that existed when the check began.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +20,8 @@ use crate::instance::{Instance, Job};
 
 /// The checks of one thread.
 pub(super) struct Upstream {
-    /// Each topic has its own job, because the check of one may need a task that waits for the check of another.
+    /// Each topic has its own job, because the check of one may need a task that waits for the
+    /// check of another.
     by_topic: BTreeMap<TopicName, (Arc<Checker>, Job)>,
 }
 
@@ -83,12 +85,14 @@ impl Upstream {
         Upstream { by_topic }
     }
 
-    /// Whether a task that has read `topic` to its end must ask before it goes on with another input.
+    /// Whether a task that has read `topic` to its end must ask before it goes on with another
+    /// input.
     pub(super) fn covers(&self, topic: &TopicName) -> bool {
         self.by_topic.contains_key(topic)
     }
 
-    /// A reader of `at` that is at `position` has the output for all records that existed before the returned time.
+    /// A reader of `at` that is at `position` has the output for all records that existed before
+    /// the returned time.
     pub(super) fn complete_before(&self, at: &TopicPartition, position: Offset) -> Option<Instant> {
         let (checker, _) = self.by_topic.get(&at.topic)?;
         checker.checks.with_now(|checks| {

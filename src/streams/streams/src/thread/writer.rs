@@ -26,7 +26,8 @@ pub(super) enum Unit<'w> {
 }
 
 impl Writer {
-    /// With exactly-once, this aborts what an earlier process has left open under `transactional_id`.
+    /// With exactly-once, this aborts what an earlier process has left open under
+    /// `transactional_id`.
     pub(super) async fn start(
         client: &Client,
         config: &StreamsConfig,
@@ -57,8 +58,8 @@ impl Writer {
         })
     }
 
-    /// Comes after a unit that was not committed, and before its tasks start again. What fails here makes the next
-    /// unit fail.
+    /// Comes after a unit that was not committed, and before its tasks start again. What fails here
+    /// makes the next unit fail.
     pub(super) async fn recover(&mut self, client: &Client) {
         match self {
             Writer::Transactional(producer, config) => {
@@ -121,8 +122,8 @@ impl Unit<'_> {
         }
     }
 
-    /// The group refuses the offsets, and with them the transaction, if the tasks have gone to another member. A
-    /// transaction also fails unless the committed offsets are as `assumed`.
+    /// The group refuses the offsets, and with them the transaction, if the tasks have gone to
+    /// another member. A transaction also fails unless the committed offsets are as `assumed`.
     pub(super) async fn commit(
         self,
         client: &Client,
@@ -145,8 +146,9 @@ impl Unit<'_> {
     }
 }
 
-/// A coordinator that was replaced without knowing it answers with old offsets, but cannot store any. So the offsets
-/// from which tasks have started are checked with the coordinator that has just stored their first ones.
+/// A coordinator that was replaced without knowing it answers with old offsets, but cannot store
+/// any. So the offsets from which tasks have started are checked with the coordinator that has just
+/// stored their first ones.
 async fn check_start(
     client: &Client,
     group: &str,

@@ -1,5 +1,5 @@
-//! Generates `docs/protocol.md`, the table of APIs and versions, from Kafka's definitions and the list of
-//! served APIs in the broker's source.
+//! Generates `docs/protocol.md`, the table of APIs and versions, from Kafka's definitions and the
+//! list of served APIs in the broker's source.
 
 use std::fmt::Write;
 use std::fs;

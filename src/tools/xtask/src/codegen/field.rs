@@ -1,5 +1,6 @@
-//! Generates the code that reads and writes the fields of a struct, in the order of the definition. The rules
-//! are Kafka's: which versions have a field, where it may be null, and when omitting it is an error.
+//! Generates the code that reads and writes the fields of a struct, in the order of the definition.
+//! The rules are Kafka's: which versions have a field, where it may be null, and when omitting it
+//! is an error.
 
 use std::fmt::Write;
 
@@ -233,8 +234,8 @@ impl<'a> Lines<'a> {
         self.with_flexible(out)
     }
 
-    /// The versions in which the field is not tagged. Once a field is tagged, it stays so in all later
-    /// versions, so the result is a range.
+    /// The versions in which the field is not tagged. Once a field is tagged, it stays so in all
+    /// later versions, so the result is a range.
     fn untagged(&self, field: &Field) -> Versions {
         let present = field.versions.and(self.one.versions);
         let tagged = field.tagged.and(present);

@@ -1,5 +1,5 @@
-//! Generates the Rust file of a message: its structs, their defaults, and their codec. rustfmt formats the
-//! output.
+//! Generates the Rust file of a message: its structs, their defaults, and their codec. rustfmt
+//! formats the output.
 
 use milena_definitions::{Field, Message, Struct, Versions};
 

@@ -1,4 +1,5 @@
-//! Generates an enum for the records in each coordinator's topic, which consist of a key and a value.
+//! Generates an enum for the records in each coordinator's topic, which consist of a key and a
+//! value.
 
 use std::fmt::Write;
 

@@ -1,4 +1,5 @@
-//! What a definition means for the generated struct: which fields it has, which are optional, and their defaults.
+//! What a definition means for the generated struct: which fields it has, which are optional, and
+//! their defaults.
 
 use milena_definitions::{Field, Message, Struct, Type, Versions};
 
@@ -59,7 +60,8 @@ pub fn default_value(field: &Field, possible: Versions) -> String {
         Type::String if field.default.is_empty() => "Str::new()".into(),
         Type::String => format!("Str::from_static({:?})", field.default),
         Type::Bytes => "Bytes::new()".into(),
-        // Kafka's default for records is always null; if they may not be null, empty records are used
+        // Kafka's default for records is always null; if they may not be null, empty records are
+        // used
         Type::Records if optional => return "None".into(),
         Type::Records => "Records::new()".into(),
         Type::Struct(name) => format!("{name}::default()"),

@@ -1,5 +1,5 @@
-//! Generates the files about all messages: the list of modules, the table of APIs, and the records of each
-//! log.
+//! Generates the files about all messages: the list of modules, the table of APIs, and the records
+//! of each log.
 
 use std::fmt::Write;
 
@@ -181,8 +181,8 @@ pub fn record_enum(name: &str, what: &str, records: &[&Message]) -> String {
     out
 }
 
-/// The enum's name for a record: `TopicRecord` is `MetadataRecord::Topic`. The prefix `Remote` of tiered
-/// storage's records is omitted.
+/// The enum's name for a record: `TopicRecord` is `MetadataRecord::Topic`. The prefix `Remote` of
+/// tiered storage's records is omitted.
 fn variant(name: &str, record: &Message) -> String {
     let short = record.name.trim_end_matches("Record");
     if name == "MetadataRecord" {

@@ -25,7 +25,8 @@ pub fn field_name(name: &str) -> String {
     }
 }
 
-/// The variable for a decoded field: its name, unless the surrounding code has a variable of that name.
+/// The variable for a decoded field: its name, unless the surrounding code has a variable of that
+/// name.
 pub fn local_name(name: &str) -> String {
     let field = field_name(name);
     match field.as_str() {
@@ -219,8 +220,8 @@ pub fn prose(about: &str) -> String {
     text
 }
 
-/// Describes the versions, for example "versions 3 to 9", "versions 4 and up" or "version 2". `None` if they
-/// are all versions in `of`.
+/// Describes the versions, for example "versions 3 to 9", "versions 4 and up" or "version 2".
+/// `None` if they are all versions in `of`.
 pub fn version_words(versions: Versions, of: Versions) -> Option<String> {
     let both = versions.and(of);
     if both == of {

@@ -36,11 +36,13 @@ pub struct Selection {
     /// The names are prefixes
     #[arg(long)]
     prefixed: bool,
-    /// Operations, separated by commas: read, write, create, delete, alter, describe, describe-configs,
-    /// alter-configs, cluster-action, idempotent-write, create-tokens, describe-tokens, two-phase-commit, all
+    /// Operations, separated by commas: read, write, create, delete, alter, describe,
+    /// describe-configs, alter-configs, cluster-action, idempotent-write, create-tokens,
+    /// describe-tokens, two-phase-commit, all
     #[arg(long, short = 'o', value_delimiter = ',', value_parser = parse_operation)]
     operation: Vec<Operation>,
-    /// What a producer needs: write, describe and create on the topics; write and describe on transactional ids
+    /// What a producer needs: write, describe and create on the topics; write and describe on
+    /// transactional ids
     #[arg(long, requires = "topic", conflicts_with = "operation")]
     producer: bool,
     /// What a consumer needs: read and describe on the topics; read on the groups

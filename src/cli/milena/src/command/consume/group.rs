@@ -1,4 +1,5 @@
-//! `milena consume --group`: reads as a member of a group, and commits the records that were printed.
+//! `milena consume --group`: reads as a member of a group, and commits the records that were
+//! printed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -186,8 +187,8 @@ async fn is_at_end(
     true
 }
 
-/// Whether the consumer gets no other partitions than `assigned`. In a group of the type `consumer` they arrive
-/// in steps, and the first step may have none.
+/// Whether the consumer gets no other partitions than `assigned`. In a group of the type `consumer`
+/// they arrive in steps, and the first step may have none.
 async fn is_whole(
     client: &Client,
     consumer: &Consumer,
@@ -209,7 +210,8 @@ async fn is_whole(
     group.group_type == GroupType::Classic || (group.state == GroupState::Stable && has_all)
 }
 
-/// If the command must end, returns the first offset that may not have been printed, and the command's result.
+/// If the command must end, returns the first offset that may not have been printed, and the
+/// command's result.
 async fn print_batch(
     printer: &mut Printer<'_>,
     batch: &RecordBatch,

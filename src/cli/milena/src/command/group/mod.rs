@@ -1,4 +1,5 @@
-//! `milena group`: lists, describes and deletes groups, shows their lag, and resets their committed offsets.
+//! `milena group`: lists, describes and deletes groups, shows their lag, and resets their committed
+//! offsets.
 
 mod lag;
 mod offsets_file;
@@ -51,7 +52,8 @@ enum Action {
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
-    /// Show the members of groups, and the partitions that each of them reads; of streams groups also the tasks
+    /// Show the members of groups, and the partitions that each of them reads; of streams groups
+    /// also the tasks
     #[command(after_help = "Example:\n  milena group describe billing")]
     Describe {
         /// The groups; all by default
@@ -68,7 +70,8 @@ enum Action {
   milena group lag billing              one line for each partition
   milena group lag billing --watch 5")]
     Lag(lag::ShowLag),
-    /// Change the committed offsets of groups without members; shows a preview unless --execute is given
+    /// Change the committed offsets of groups without members; shows a preview unless --execute is
+    /// given
     #[command(after_help = "Examples:
   milena group reset billing --topic orders --to earliest                a preview
   milena group reset billing --topic orders --to earliest --execute
@@ -85,8 +88,8 @@ enum Action {
         /// The groups
         #[arg(required = true)]
         groups: Vec<String>,
-        /// Delete only the offsets of this topic, or of some partitions: orders, orders:0,1; may be given
-        /// several times
+        /// Delete only the offsets of this topic, or of some partitions: orders, orders:0,1; may be
+        /// given several times
         #[arg(long, value_name = "TOPIC")]
         topic: Vec<Scope>,
         #[command(flatten)]
@@ -190,7 +193,8 @@ async fn named_or_all(client: &Client, groups: &[String]) -> Result<Vec<String>,
         .collect())
 }
 
-/// Separates the answers from the errors. A group that was only listed, and is gone now, is no error.
+/// Separates the answers from the errors. A group that was only listed, and is gone now, is no
+/// error.
 async fn found<T>(
     client: &Client,
     named: &[String],

@@ -1,6 +1,7 @@
-//! Reads and writes offsets as CSV. The lines are those of `kafka-consumer-groups --export`: topic, partition
-//! and offset, with the group first if there are several. Files that people have saved again with a
-//! spreadsheet are read too: other separators, encodings and line ends, headings, titles and empty lines.
+//! Reads and writes offsets as CSV. The lines are those of `kafka-consumer-groups --export`: topic,
+//! partition and offset, with the group first if there are several. Files that people have saved
+//! again with a spreadsheet are read too: other separators, encodings and line ends, headings,
+//! titles and empty lines.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use crate::input::text::decode;
 
 /// Separators by preference.
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
-/// Columns that hold the new offset, by preference. The others come from a table of committed offsets.
+/// Columns that hold the new offset, by preference. The others come from a table of committed
+/// offsets.
 const OFFSET_NAMES: [&str; 4] = ["newoffset", "offset", "currentoffset", "committed"];
 
 /// How many characters at the beginning decide about the separator.

@@ -31,15 +31,15 @@ pub struct Reset {
     /// The groups; with --from-file, all groups in the file by default
     #[arg(required_unless_present = "from_file")]
     groups: Vec<String>,
-    /// Reset this topic, or some of its partitions: orders, orders:0,1, orders:0-3; may be given several
-    /// times
+    /// Reset this topic, or some of its partitions: orders, orders:0,1, orders:0-3; may be given
+    /// several times
     #[arg(long, value_name = "TOPIC", group = "scope")]
     topic: Vec<Scope>,
     /// Reset all partitions for which the group has committed an offset
     #[arg(long, group = "scope")]
     all_topics: bool,
-    /// The new position: earliest, latest, current, an offset, @milliseconds since 1970, or a time like
-    /// 2026-11-05T14:30:00+01:00 (UTC without a zone)
+    /// The new position: earliest, latest, current, an offset, @milliseconds since 1970, or a time
+    /// like 2026-11-05T14:30:00+01:00 (UTC without a zone)
     #[arg(long, value_name = "POSITION", group = "target")]
     to: Option<Target>,
     /// Go back to the records since this long ago: 30m, 1d12h, PT1H30M
@@ -53,8 +53,8 @@ pub struct Reset {
         allow_negative_numbers = true
     )]
     shift_by: Option<i64>,
-    /// Commit the offsets in this CSV file: topic, partition, offset, with the group in front if there are
-    /// several. `-` is standard input
+    /// Commit the offsets in this CSV file: topic, partition, offset, with the group in front if
+    /// there are several. `-` is standard input
     #[arg(long, value_name = "FILE", groups = ["scope", "target"])]
     from_file: Option<String>,
     /// Commit the new offsets. Without this, they are only shown
@@ -159,8 +159,8 @@ fn groups(reset: &Reset, in_file: &[FileOffset]) -> Result<Vec<String>, Problem>
         .collect())
 }
 
-/// Fails if a group has members, since their next commit would replace the new offsets. A group that does not
-/// exist is created by the commit.
+/// Fails if a group has members, since their next commit would replace the new offsets. A group
+/// that does not exist is created by the commit.
 async fn check_inactive(client: &Client, groups: &[String]) -> Result<(), Problem> {
     let described = client
         .describe_groups(groups)
@@ -293,8 +293,8 @@ fn from_file(groups: &[String], in_file: Vec<FileOffset>) -> Result<Targets, Pro
     Ok(targets)
 }
 
-/// Looks up what the targets need, and decides all new offsets. Partitions that do not exist any more are
-/// left out if the user did not name them.
+/// Looks up what the targets need, and decides all new offsets. Partitions that do not exist any
+/// more are left out if the user did not name them.
 async fn plan(
     client: &Client,
     targets: Targets,

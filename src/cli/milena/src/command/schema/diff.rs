@@ -1,4 +1,5 @@
-//! `milena schema diff`: the lines that differ between two schemas, and the readers that this breaks.
+//! `milena schema diff`: the lines that differ between two schemas, and the readers that this
+//! breaks.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -22,7 +22,8 @@ pub struct FileOptions {
     /// avro, json or protobuf; by default what the file's name or content shows
     #[arg(long = "type", short = 't', value_name = "TYPE", requires = "file")]
     format: Option<Format>,
-    /// A type, $ref or import of the file, and the subject that defines it; may be given several times
+    /// A type, $ref or import of the file, and the subject that defines it; may be given several
+    /// times
     #[arg(long = "reference", value_name = "NAME=SUBJECT[@VERSION]", value_parser = parse_reference, requires = "file")]
     references: Vec<(String, String, Version)>,
 }

@@ -1,4 +1,5 @@
-//! `milena schema`: registers, lists, shows, checks, compares and deletes the schemas of a registry.
+//! `milena schema`: registers, lists, shows, checks, compares and deletes the schemas of a
+//! registry.
 
 mod diff;
 mod file;
@@ -69,7 +70,8 @@ enum Action {
     },
     /// Test whether a schema may be the next version of a subject; exits with 1 if not
     Check(Candidate),
-    /// Show what differs between two versions, or a version and a file, and which readers that breaks
+    /// Show what differs between two versions, or a version and a file, and which readers that
+    /// breaks
     Diff(diff::Diff),
     /// Delete a subject or one of its versions; records stay readable
     Delete {
@@ -105,7 +107,8 @@ fn parse_version(text: &str) -> Result<Version, String> {
     }
 }
 
-/// The registry that `--registry` has `given`, or else the first in the file's `schema.registry.url`.
+/// The registry that `--registry` has `given`, or else the first in the file's
+/// `schema.registry.url`.
 pub fn url(given: Option<&str>, file: &ClientFile, http: &HttpSettings) -> Result<Url, Problem> {
     const KEY: &str = "schema.registry.url";
     match (given, file.get(KEY).and_then(|all| all.split(',').next())) {

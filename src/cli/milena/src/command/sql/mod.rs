@@ -64,7 +64,8 @@ pub struct Sql {
         value_delimiter = ','
     )]
     bootstrap: Vec<HostPort>,
-    /// The SQL server; without --bootstrap it also runs the queries [default: http://127.0.0.1:8088]
+    /// The SQL server; without --bootstrap it also runs the queries [default:
+    /// http://127.0.0.1:8088]
     #[arg(long, short = 's', value_name = "URL")]
     server: Option<String>,
     /// The Schema Registry, for records with a schema id [default: http://127.0.0.1:8081]

@@ -83,7 +83,8 @@ fn csv_cell(cell: &str, for_terminal: bool) -> String {
     }
 }
 
-/// An error whose place counts from the start of the script instead of from that of `statement`, which is a part of it.
+/// An error whose place counts from the start of the script instead of from that of `statement`,
+/// which is a part of it.
 pub fn moved(problem: String, first_line: usize, script: &str, statement: &str) -> String {
     let place = || {
         let (place, message) = problem.strip_prefix("line ")?.split_once(": ")?;

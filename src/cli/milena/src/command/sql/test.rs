@@ -16,7 +16,8 @@ struct Test<'a> {
     script: String,
 }
 
-/// A line that starts with `--@test:` begins another test, with nothing defined. `--@expected.message:` names its error.
+/// A line that starts with `--@test:` begins another test, with nothing defined.
+/// `--@expected.message:` names its error.
 fn split<'a>(file: &'a str, text: &'a str) -> Vec<Test<'a>> {
     let mut tests = Vec::new();
     let mut test = Test {
@@ -48,7 +49,8 @@ fn split<'a>(file: &'a str, text: &'a str) -> Vec<Test<'a>> {
     tests
 }
 
-/// As in a deployed script, `path` starts at the working directory. If nothing is there, it starts at `folder`.
+/// As in a deployed script, `path` starts at the working directory. If nothing is there, it starts
+/// at `folder`.
 fn read_script(path: &str, folder: &Path) -> Result<String, Problem> {
     let beside = folder.join(path);
     if !Path::new(path).exists() && beside.exists() {

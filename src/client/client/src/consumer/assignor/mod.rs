@@ -1,8 +1,9 @@
-//! Assigns partitions to the members of a group. The leader of a group runs this. Each partition of a
-//! subscribed topic gets one owner, except while it moves in a cooperative rebalance.
+//! Assigns partitions to the members of a group. The leader of a group runs this. Each partition of
+//! a subscribed topic gets one owner, except while it moves in a cooperative rebalance.
 //!
-//! The result depends only on the arguments. It is the same as that of Kafka's assignors for `range` and
-//! `roundrobin`; for `cooperative-sticky` it is as balanced and keeps as many partitions.
+//! The result depends only on the arguments. It is the same as that of Kafka's assignors for
+//! `range` and `roundrobin`; for `cooperative-sticky` it is as balanced and keeps as many
+//! partitions.
 
 mod range;
 mod round_robin;
@@ -71,8 +72,8 @@ pub(super) fn covers(owned: &BTreeSet<TopicPartition>, counts: &PartitionCounts)
         .all(|(topic, count)| (0..*count).all(|index| owned.contains(&partition(topic, index))))
 }
 
-/// The members in the order in which they get partitions: static ones first, by `group.instance.id`, so that
-/// the order does not change if they restart.
+/// The members in the order in which they get partitions: static ones first, by
+/// `group.instance.id`, so that the order does not change if they restart.
 fn in_order(members: &Members) -> Vec<(&str, &Member)> {
     let mut ordered: Vec<(&str, &Member)> = members
         .iter()

@@ -1,5 +1,5 @@
-//! `range`: for each topic, every member gets a range of consecutive partitions. The first members get one
-//! more if the number does not divide evenly.
+//! `range`: for each topic, every member gets a range of consecutive partitions. The first members
+//! get one more if the number does not divide evenly.
 
 use milena_types::TopicPartition;
 

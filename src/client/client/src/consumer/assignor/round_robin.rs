@@ -1,5 +1,5 @@
-//! `roundrobin`: the partitions of all topics are dealt one by one to the next member that is subscribed to
-//! the topic.
+//! `roundrobin`: the partitions of all topics are dealt one by one to the next member that is
+//! subscribed to the topic.
 
 use milena_types::TopicPartition;
 

@@ -1,9 +1,9 @@
-//! `cooperative-sticky`: members keep their partitions as far as the balance allows. A partition that moves
-//! is left unassigned at first: its owner sees that, gives it up and joins again, and then it gets the new
-//! owner.
+//! `cooperative-sticky`: members keep their partitions as far as the balance allows. A partition
+//! that moves is left unassigned at first: its owner sees that, gives it up and joins again, and
+//! then it gets the new owner.
 //!
-//! No assignment is more balanced than the result. So the partitions that were given up can be assigned in the next
-//! round without moving others, and members give up partitions only once.
+//! No assignment is more balanced than the result. So the partitions that were given up can be
+//! assigned in the next round without moving others, and members give up partitions only once.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -98,8 +98,8 @@ impl<'m> Balancer<'m> {
         }
     }
 
-    /// Gives each partition without an owner to the subscribed member with the fewest partitions. Topics with
-    /// few subscribed members come first, because there is less choice.
+    /// Gives each partition without an owner to the subscribed member with the fewest partitions.
+    /// Topics with few subscribed members come first, because there is less choice.
     fn assign_free(&mut self, counts: &PartitionCounts) {
         let mut topics: Vec<(usize, TopicName)> = self
             .subscribed
@@ -130,8 +130,8 @@ impl<'m> Balancer<'m> {
         }
     }
 
-    /// Moves partitions to members that have at least two fewer. Each move makes the loads more equal, so
-    /// this ends.
+    /// Moves partitions to members that have at least two fewer. Each move makes the loads more
+    /// equal, so this ends.
     fn balance(&mut self) {
         let topics: Vec<TopicName> = self.subscribed.keys().cloned().collect();
         let mut has_moved = true;
@@ -151,8 +151,8 @@ impl<'m> Balancer<'m> {
         load(self.loads.last()) <= load(self.loads.first()) + 1
     }
 
-    /// Moves one partition of `topic` from the member with the most partitions to the one with the fewest, if
-    /// that improves the balance.
+    /// Moves one partition of `topic` from the member with the most partitions to the one with the
+    /// fewest, if that improves the balance.
     fn move_one(&mut self, topic: &TopicName) -> bool {
         let subscribed = &self.subscribed[topic];
         let has_some = |member: &&Index| self.assigned[**member].contains_key(topic);
@@ -176,7 +176,8 @@ impl<'m> Balancer<'m> {
         true
     }
 
-    /// With different subscriptions, a member may have to pass a partition on in order to take another one.
+    /// With different subscriptions, a member may have to pass a partition on in order to take
+    /// another one.
     fn balance_by_chains(&mut self, movable: Movable) {
         while !self.is_even()
             && let Some(chain) = self.find_chain(movable)
@@ -187,7 +188,8 @@ impl<'m> Balancer<'m> {
         }
     }
 
-    /// Moves that together take a partition from a member, and give one to a member with at least two fewer.
+    /// Moves that together take a partition from a member, and give one to a member with at least
+    /// two fewer.
     fn find_chain(&self, movable: Movable) -> Option<Vec<Move>> {
         // what was reached in vain from one member is of no use to those with fewer partitions
         let mut reached_by: BTreeMap<Index, Option<(&TopicName, Index)>> = BTreeMap::new();
@@ -277,8 +279,8 @@ impl<'m> Balancer<'m> {
     }
 }
 
-/// The members that may keep the partitions that they claim. If several claim the same one, the newest
-/// generation counts. If that is the same too, none of them keeps it.
+/// The members that may keep the partitions that they claim. If several claim the same one, the
+/// newest generation counts. If that is the same too, none of them keeps it.
 fn owners(
     members: &[(&str, &super::Member)],
     counts: &PartitionCounts,

@@ -90,8 +90,8 @@ fn settled(mut members: Members, counts: &PartitionCounts) -> (Assignment, usize
     panic!("the assignment never settles: {members:?}");
 }
 
-/// No partition has two owners, or an owner that did not subscribe to it, or one beside a member that still
-/// has it.
+/// No partition has two owners, or an owner that did not subscribe to it, or one beside a member
+/// that still has it.
 fn check(members: &Members, counts: &PartitionCounts, assigned: &Assignment) {
     assert!(assigned.keys().eq(members.keys()));
     let mut seen = BTreeSet::new();
@@ -251,7 +251,8 @@ proptest! {
             for (other, member) in members.iter().filter(|(other, _)| *other != id) {
                 let own = &members[id].subscription;
                 for at in partitions.intersection(&member.subscription.owned) {
-                    // a claim of an older generation, or of a topic that the other does not read, is void
+                    // a claim of an older generation, or of a topic that the other does not read,
+                    // is void
                     let theirs = &member.subscription;
                     let is_void = own.generation > theirs.generation || !theirs.topics.contains(&at.topic);
                     prop_assert!(own.owned.contains(at) && is_void, "{} moves from {} to {}", at, other, id);

@@ -371,7 +371,8 @@ impl Node {
                 let offset = match one.timestamp {
                     -1 => log.end(),
                     -2 => log.start,
-                    // the timestamp of a record is its value, and each test appends the values in order
+                    // the timestamp of a record is its value, and each test appends the values in
+                    // order
                     at => log
                         .batches
                         .iter()

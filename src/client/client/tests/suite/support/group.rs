@@ -1,6 +1,6 @@
-//! A coordinator of classic groups, as simple as the protocol allows: enough for consumers, without limits
-//! and without records. Like Kafka's, it answers JoinGroup when all members have joined, and SyncGroup when
-//! the leader has assigned the partitions.
+//! A coordinator of classic groups, as simple as the protocol allows: enough for consumers, without
+//! limits and without records. Like Kafka's, it answers JoinGroup when all members have joined, and
+//! SyncGroup when the leader has assigned the partitions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Two brokers that coordinate groups, without members that speak to them. They lose replies and answer with
-//! errors when a test asks for it.
+//! Two brokers that coordinate groups, without members that speak to them. They lose replies and
+//! answer with errors when a test asks for it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;

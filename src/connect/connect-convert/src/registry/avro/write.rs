@@ -1,4 +1,5 @@
-//! Writes a value with an Avro schema. Fields are matched by name, since the schema may be another than its own.
+//! Writes a value with an Avro schema. Fields are matched by name, since the schema may be another
+//! than its own.
 
 use milena_connect_api::{Config, Data, Error, Result, Schema, Value};
 use milena_schema::avro::{self, Field, Kind, TypeId, put_block, put_bytes, put_long};

@@ -1,4 +1,5 @@
-//! JSON with a JSON Schema, mapped to Connect's data model as Confluent's `JsonSchemaConverter` maps it.
+//! JSON with a JSON Schema, mapped to Connect's data model as Confluent's `JsonSchemaConverter`
+//! maps it.
 
 mod interpret;
 
@@ -189,7 +190,8 @@ pub struct JsonReader {
 }
 
 impl JsonReader {
-    /// `referenced` has the texts of other schemas by their addresses. `version` is that in the subject.
+    /// `referenced` has the texts of other schemas by their addresses. `version` is that in the
+    /// subject.
     pub fn new(
         registered: &milena_schema::Schema,
         referenced: &BTreeMap<String, String>,

@@ -56,7 +56,8 @@ pub fn plain_fields(message: &MessageDescriptor) -> Vec<FieldDescriptor> {
         .collect()
 }
 
-/// The `endless` types are written out only where `outline` has a message. Elsewhere they are structs without fields.
+/// The `endless` types are written out only where `outline` has a message. Elsewhere they are
+/// structs without fields.
 pub fn interpret(
     message: &MessageDescriptor,
     options: Options,

@@ -1,7 +1,7 @@
 //! Message types that contain themselves, such as `google.protobuf.Struct`.
 //!
-//! Connect's schemas are finite trees, so such a type has no one schema. Each record gets a schema that goes as deep
-//! as the record does.
+//! Connect's schemas are finite trees, so such a type has no one schema. Each record gets a schema
+//! that goes as deep as the record does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,8 @@ use crate::model::refuse;
 /// The number of the field `value` in the entry of a map.
 const MAP_VALUE: u32 = 2;
 
-/// The full names of the types in `message` that would never end if they were written out: those that contain
-/// themselves, and those that contain such a type.
+/// The full names of the types in `message` that would never end if they were written out: those
+/// that contain themselves, and those that contain such a type.
 pub fn endless_types(message: &MessageDescriptor) -> Result<BTreeSet<String>> {
     let mut is_endless = BTreeMap::new();
     visit(message, &mut is_endless, 0)?;
@@ -50,7 +50,8 @@ fn visit(
     Ok(is_endless)
 }
 
-/// Where a record has messages, as a tree of field numbers. The items of a list or a map share one branch.
+/// Where a record has messages, as a tree of field numbers. The items of a list or a map share one
+/// branch.
 #[derive(Default, PartialEq)]
 pub struct Outline(BTreeMap<u32, Outline>);
 

@@ -1,4 +1,5 @@
-//! Writes a value as a Protobuf message. Fields are matched by name, and written in the order of their numbers.
+//! Writes a value as a Protobuf message. Fields are matched by name, and written in the order of
+//! their numbers.
 
 use milena_connect_api::{Config, Data, Result, Schema, Value};
 use milena_schema::varint::put_signed;

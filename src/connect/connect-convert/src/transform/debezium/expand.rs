@@ -73,7 +73,8 @@ impl Expansion {
         Ok(Some(optional(kind)))
     }
 
-    /// Objects get the fields of all of them. Other items get the type of the first, which all must fit.
+    /// Objects get the fields of all of them. Other items get the type of the first, which all must
+    /// fit.
     fn item_schema(
         self,
         name: Option<&str>,

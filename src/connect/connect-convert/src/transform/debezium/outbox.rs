@@ -1,4 +1,5 @@
-//! The outbox `EventRouter`: turns each new row of an outbox table into the message that it describes.
+//! The outbox `EventRouter`: turns each new row of an outbox table into the message that it
+//! describes.
 
 use std::mem::take;
 use std::sync::Arc;

@@ -160,7 +160,8 @@ fn extend(log: &mut Log, from: Lsn, records: &[bool], micros: i64) -> Lsn {
     from + 10 * records.len() as Lsn
 }
 
-/// Streams `log` up to `end`. Returns the delivered transactions and the last position, or `None` if it diverges.
+/// Streams `log` up to `end`. Returns the delivered transactions and the last position, or `None`
+/// if it diverges.
 fn stream(log: &Log, end: Lsn, confirmed: Lsn, position: Position) -> Option<(Log, Position)> {
     let start = Replay::start(&position).max(confirmed);
     let mut messages = Vec::new();
@@ -206,7 +207,8 @@ fn stream(log: &Log, end: Lsn, confirmed: Lsn, position: Position) -> Option<(Lo
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
-    /// The disk is copied after `shared`. The original goes on with `lost`, the copy with `rewritten`.
+    /// The disk is copied after `shared`. The original goes on with `lost`, the copy with
+    /// `rewritten`.
     #[test]
     fn a_restored_copy_delivers_exactly_its_transactions_or_diverges(
         shared in prop::collection::vec(any::<bool>(), 0..4),

@@ -1,4 +1,5 @@
-//! The values that stand in for missing ones: defaults of columns, zeros, and the placeholder of large values.
+//! The values that stand in for missing ones: defaults of columns, zeros, and the placeholder of
+//! large values.
 
 use milena_connect_api::Value;
 
@@ -44,7 +45,8 @@ fn is_call(sql: &str) -> bool {
 }
 
 impl Kind {
-    /// What a required field holds if the server has not sent the column, as in the row before a delete.
+    /// What a required field holds if the server has not sent the column, as in the row before a
+    /// delete.
     pub fn zero(&self, modes: &Modes) -> Value {
         let text = match self {
             Kind::Text(_) | Kind::Enum(_) => return Value::String(String::new()),
@@ -82,7 +84,8 @@ impl Kind {
         (!matches!(value, Value::Struct(_))).then_some(value)
     }
 
-    /// What stands for a large value that an update has not changed; `None` if the schema cannot hold it.
+    /// What stands for a large value that an update has not changed; `None` if the schema cannot
+    /// hold it.
     pub fn unavailable(&self, modes: &Modes) -> Option<Value> {
         let text = || String::from_utf8_lossy(&modes.placeholder).into_owned();
         let numbers = |number: fn(i8) -> Value| {

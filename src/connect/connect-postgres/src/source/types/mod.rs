@@ -220,7 +220,8 @@ impl Kind {
         })
     }
 
-    /// Changes the kind so that it may hold `text`: a new label, or a null in an array. False if nothing changed.
+    /// Changes the kind so that it may hold `text`: a new label, or a null in an array. False if
+    /// nothing changed.
     pub fn widen(&mut self, text: &str) -> bool {
         match self {
             Kind::Enum(labels) if !labels.iter().any(|label| label == text) => {

@@ -111,7 +111,8 @@ fn scalar(info: &TypeInfo, modifier: i32, modes: &Modes) -> Option<Kind> {
         "int8" | "oid" => Kind::Int64,
         "float4" => Kind::Float32,
         "float8" => Kind::Float64,
-        // the precision is in the upper half, and the scale, which may be negative, in the lowest 11 bits
+        // the precision is in the upper half, and the scale, which may be negative, in the lowest
+        // 11 bits
         "numeric" => Kind::Numeric(
             (modifier >= 4).then(|| ((modifier - 4) >> 16, ((modifier - 4) << 21) >> 21)),
         ),

@@ -1,5 +1,6 @@
-//! The options of the JVM that secure a Kafka broker: `-Dname=value` in `KAFKA_OPTS`, and in the variables that
-//! every JVM reads. Each becomes a setting or stops the start. All other options are ignored.
+//! The options of the JVM that secure a Kafka broker: `-Dname=value` in `KAFKA_OPTS`, and in the
+//! variables that every JVM reads. Each becomes a setting or stops the start. All other options are
+//! ignored.
 
 use super::variables::{Variables, refuse};
 use crate::network::Network;
@@ -69,7 +70,8 @@ fn apply_tls(options: &str, variable: &str, layers: &mut Layers) -> Result<(), C
         layers.set_default("ssl.cipher.suites", suites, variable);
     }
 
-    // The JVM's trust store counts only if the broker has none. Without it, all CAs of the system would be trusted.
+    // The JVM's trust store counts only if the broker has none. Without it, all CAs of the system
+    // would be trusted.
     let has_trust_store = layers.get("ssl.truststore.location").is_some()
         || layers
             .all()

@@ -1,6 +1,7 @@
 //! The environment variables that configure Kafka's container images: `KAFKA_NUM_PARTITIONS` is
-//! `num.partitions`. Bitnami's images use `KAFKA_CFG_NUM_PARTITIONS`. Other programs have variables with such
-//! names too, so a variable without a matching key only causes a warning, unless it asks for protection.
+//! `num.partitions`. Bitnami's images use `KAFKA_CFG_NUM_PARTITIONS`. Other programs have variables
+//! with such names too, so a variable without a matching key only causes a warning, unless it asks
+//! for protection.
 
 pub(crate) mod bitnami;
 pub(crate) mod first_start;
@@ -109,8 +110,8 @@ impl EnvironmentSettings {
         }
     }
 
-    /// Ignores blank variables that would switch off what `file` asks for. Compose makes a variable blank if its
-    /// value is missing.
+    /// Ignores blank variables that would switch off what `file` asks for. Compose makes a variable
+    /// blank if its value is missing.
     pub(crate) fn keep_protection_of(&mut self, file: &[Setting]) {
         self.ignore(|setting| {
             file.iter()
@@ -118,8 +119,8 @@ impl EnvironmentSettings {
         });
     }
 
-    /// Corrects the prefixes of listeners, and ignores the variables for TLS or SASL that would stop a node
-    /// without them.
+    /// Corrects the prefixes of listeners, and ignores the variables for TLS or SASL that would
+    /// stop a node without them.
     pub(crate) fn adapt_to(&mut self, network: &Network) {
         for index in 0..self.settings.len() {
             let Some(key) = key_with_real_listener(&self.settings[index].key, network) else {
@@ -151,8 +152,8 @@ impl EnvironmentSettings {
         }
     }
 
-    /// If neither the environment nor `others` set `listeners`, listens on all interfaces at the advertised
-    /// ports, as the images do.
+    /// If neither the environment nor `others` set `listeners`, listens on all interfaces at the
+    /// advertised ports, as the images do.
     pub(crate) fn listen_as_advertised(&mut self, others: &[Setting]) {
         let sets = |key: &str| {
             self.settings
@@ -188,8 +189,8 @@ impl EnvironmentSettings {
     }
 }
 
-/// The key that the variable `name` stands for, whether it exists or not. `None`: the variable is not a
-/// setting.
+/// The key that the variable `name` stands for, whether it exists or not. `None`: the variable is
+/// not a setting.
 fn key_of(name: &str) -> Option<String> {
     let rest = name
         .strip_prefix("KAFKA_")
@@ -222,8 +223,9 @@ fn erases_protection(later: &Setting, earlier: &Setting) -> bool {
         && !is_meant
 }
 
-/// The key `name` with the separators of the listener and mechanism that it spells. In a variable's name, `SASL_SSL`
-/// and `SCRAM_SHA_256` become words with dots. `None` if it spells none of the node's listeners, or several.
+/// The key `name` with the separators of the listener and mechanism that it spells. In a variable's
+/// name, `SASL_SSL` and `SCRAM_SHA_256` become words with dots. `None` if it spells none of the
+/// node's listeners, or several.
 fn key_with_real_listener(name: &str, network: &Network) -> Option<String> {
     let (scope, key) = keys::split_listener_key(name)?;
     let letters = |text: &str| text.replace(['.', '_', '-'], "");
@@ -283,7 +285,8 @@ pub fn directories_of(settings: &[Setting]) -> ConfiguredDirectories {
     }
 }
 
-/// Whether a variable for `key` is meant for this broker. If it is, an invalid value stops the start.
+/// Whether a variable for `key` is meant for this broker. If it is, an invalid value stops the
+/// start.
 fn is_of_broker(key: &str, value: &str) -> bool {
     let Some(known) = broker_key(key).or_else(|| keys::listener_key(key)) else {
         return keys::is_open(key);
@@ -293,8 +296,8 @@ fn is_of_broker(key: &str, value: &str) -> bool {
     }
 
     if value.trim().is_empty() {
-        // A blank variable asks for nothing. But if it was not filled in by mistake, the default must not leave the
-        // node open, or its data in another directory.
+        // A blank variable asks for nothing. But if it was not filled in by mistake, the default
+        // must not leave the node open, or its data in another directory.
         let protects = keys::security_key(key).is_some() && known.kind() != Kind::Class;
         return protects || key.starts_with("log.dir");
     }
@@ -308,8 +311,8 @@ fn is_valid(key: &'static Key, value: &str) -> bool {
 }
 
 impl Setting {
-    /// The variable that sets this, with the key and, unless it may be a secret, the value. `None` if it
-    /// comes from elsewhere.
+    /// The variable that sets this, with the key and, unless it may be a secret, the value. `None`
+    /// if it comes from elsewhere.
     pub fn told_of_variable(&self) -> Option<String> {
         let variable = self.origin.variable()?;
         let value = match &self.origin {

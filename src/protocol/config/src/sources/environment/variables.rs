@@ -1,5 +1,5 @@
-//! The variables of a node's process: reads those that are not keys, and finds requests for protection among
-//! those that nothing has read.
+//! The variables of a node's process: reads those that are not keys, and finds requests for
+//! protection among those that nothing has read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,8 +43,9 @@ impl<'s> Variables<'s> {
             .is_some()
     }
 
-    /// The value of `name`, or `None` if it is blank. As in Bitnami's image, the content of the file that
-    /// `name_FILE` names overrides it. The image goes on with a default if it cannot read the file; this fails.
+    /// The value of `name`, or `None` if it is blank. As in Bitnami's image, the content of the
+    /// file that `name_FILE` names overrides it. The image goes on with a default if it cannot read
+    /// the file; this fails.
     pub(crate) fn read(&mut self, name: &str) -> Result<Option<String>, ConfigError> {
         let of_file = format!("{name}_FILE");
         self.read.extend([name.to_owned(), of_file.clone()]);
@@ -82,8 +83,8 @@ impl<'s> Variables<'s> {
             .filter(|value| !value.is_empty())
     }
 
-    /// Fails for a variable that sets a security key of this node in a way that would be lost: its name is
-    /// misspelt, or another variable contradicts it. Variables of other programs pass.
+    /// Fails for a variable that sets a security key of this node in a way that would be lost: its
+    /// name is misspelt, or another variable contradicts it. Variables of other programs pass.
     pub(crate) fn check(&self, network: &Network, layers: &Layers) -> Result<(), ConfigError> {
         for (name, value) in &self.all {
             let value = value.trim();
@@ -107,7 +108,8 @@ impl<'s> Variables<'s> {
                 continue;
             }
 
-            // Only Bitnami's own variables can be read from a file, but a start script may have read another.
+            // Only Bitnami's own variables can be read from a file, but a start script may have
+            // read another.
             let of_file = key.strip_suffix(".file");
             let Some(meant) = unknown_keys::meant_security_key(of_file.unwrap_or(&key)) else {
                 continue;
@@ -153,7 +155,8 @@ impl<'s> Variables<'s> {
     }
 }
 
-/// What `value` asks for. The order and case of a list do not count, nor do the plaintext listeners of the map.
+/// What `value` asks for. The order and case of a list do not count, nor do the plaintext listeners
+/// of the map.
 fn requests(key: &Key, value: &str) -> BTreeSet<String> {
     let is_map = key.name() == "listener.security.protocol.map";
     if !is_map && !matches!(key.kind(), Kind::Boolean | Kind::List) {

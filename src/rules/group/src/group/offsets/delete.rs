@@ -84,8 +84,8 @@ impl Offsets {
         self.delete_pending(decision, |_, _| true);
     }
 
-    /// Deletes the offsets of topics that do not exist any more. A topic that was created again has another
-    /// id.
+    /// Deletes the offsets of topics that do not exist any more. A topic that was created again has
+    /// another id.
     pub(crate) fn delete_topics(
         &self,
         decision: &mut Decision<'_>,

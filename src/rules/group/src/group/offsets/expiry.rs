@@ -1,5 +1,5 @@
-//! Offsets expire some time after their group became empty, or after the last commit if no group uses them
-//! (KIP-211).
+//! Offsets expire some time after their group became empty, or after the last commit if no group
+//! uses them (KIP-211).
 
 use std::time::Duration;
 
@@ -43,7 +43,8 @@ impl Group {
             return true;
         }
 
-        // the time counts from the end of the group, or from the commit if no group has used the offset
+        // the time counts from the end of the group, or from the commit if no group has used the
+        // offset
         let is_former_group =
             group.is_empty() && group.protocol_type.is_some() && group.since != Timestamp::NONE;
         let unused_since = |committed: &Committed| {

@@ -13,8 +13,8 @@ use super::{Committed, Offsets};
 const NO_OFFSET: i64 = -1;
 
 impl Offsets {
-    /// Answers an OffsetFetch request. With `require_stable`, offsets that a transaction may change are an
-    /// error.
+    /// Answers an OffsetFetch request. With `require_stable`, offsets that a transaction may change
+    /// are an error.
     pub(crate) fn fetch(
         &self,
         request: &OffsetFetchRequestGroup,
@@ -77,7 +77,8 @@ impl Offsets {
     }
 }
 
-/// Whether an offset was committed for the topic that exists now. An unknown id is one of all zeroes.
+/// Whether an offset was committed for the topic that exists now. An unknown id is one of all
+/// zeroes.
 fn is_same_topic(committed: TopicId, requested: TopicId) -> bool {
     let unknown = TopicId::default();
     committed == requested || committed == unknown || requested == unknown

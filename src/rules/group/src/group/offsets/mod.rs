@@ -32,7 +32,8 @@ pub(crate) struct Committed {
     pub at: Timestamp,
     /// All zeroes in records of older brokers.
     pub topic_id: TopicId,
-    /// The offset of the record. Of a plain commit and one in a transaction, the later one in the log counts.
+    /// The offset of the record. Of a plain commit and one in a transaction, the later one in the
+    /// log counts.
     pub position: Offset,
     details: Option<Box<Details>>,
 }
@@ -129,8 +130,8 @@ impl Offsets {
             .insert((topic.detached(), partition, producer), committed);
     }
 
-    /// Ends a transaction for one partition. Of a commit in the transaction and one outside, the later one
-    /// counts.
+    /// Ends a transaction for one partition. Of a commit in the transaction and one outside, the
+    /// later one counts.
     pub(crate) fn end_transaction(
         &mut self,
         topic: &Str,

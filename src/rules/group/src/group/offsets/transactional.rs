@@ -19,8 +19,9 @@ pub(crate) fn check_new_group(request: &OffsetCommitRequest) -> Result<(), Error
 }
 
 impl Group {
-    /// Checks whether the producer may commit offsets. It sends the member and the generation that read the records, so
-    /// that a member that was replaced is fenced. Older producers send neither.
+    /// Checks whether the producer may commit offsets. It sends the member and the generation that
+    /// read the records, so that a member that was replaced is fenced. Older producers send
+    /// neither.
     pub(crate) fn check_transactional_commit(
         &self,
         request: &OffsetCommitRequest,
@@ -59,7 +60,8 @@ impl Group {
     }
 }
 
-/// The records and the answer of a commit that was checked. The offsets take effect when the transaction commits.
+/// The records and the answer of a commit that was checked. The offsets take effect when the
+/// transaction commits.
 pub(crate) fn commit_in_transaction(
     decision: &mut Decision<'_>,
     transaction: Transaction,

@@ -1,5 +1,6 @@
-//! Random histories of a streams group: lost and repeated heartbeats, slow and crashed members, failovers with
-//! compacted logs, and changes of topics and settings. No task is ever active twice, and the group converges.
+//! Random histories of a streams group: lost and repeated heartbeats, slow and crashed members,
+//! failovers with compacted logs, and changes of topics and settings. No task is ever active twice,
+//! and the group converges.
 
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -1,5 +1,5 @@
-//! Heartbeats and expired sessions: whether a broker is fenced, active or shutting down (KIP-631). A broker
-//! must never be unfenced before it has read its own registration.
+//! Heartbeats and expired sessions: whether a broker is fenced, active or shutting down (KIP-631).
+//! A broker must never be unfenced before it has read its own registration.
 
 use milena_machine::Now;
 use milena_probe::{always, sometimes};
@@ -28,8 +28,9 @@ enum ControlState {
     ShutdownNow,
 }
 
-/// Handles a heartbeat: moves leaderships away from failed directories, unfences a broker that has read its
-/// registration, moves leaderships away from a broker that wants to shut down, and tells it when it may stop.
+/// Handles a heartbeat: moves leaderships away from failed directories, unfences a broker that has
+/// read its registration, moves leaderships away from a broker that wants to shut down, and tells
+/// it when it may stop.
 pub(crate) fn heartbeat(
     image: &Image,
     settings: &Settings,
@@ -62,9 +63,9 @@ pub(crate) fn heartbeat(
     (decision, response)
 }
 
-/// Removes replicas in newly failed directories from their ISRs and elects other leaders. A broker without
-/// any online directory stops by itself, but keeps its registered directories here, so that a failed one
-/// never counts as online.
+/// Removes replicas in newly failed directories from their ISRs and elects other leaders. A broker
+/// without any online directory stops by itself, but keeps its registered directories here, so that
+/// a failed one never counts as online.
 fn fail_directories(
     image: &Image,
     settings: &Settings,
@@ -198,8 +199,8 @@ fn update_state(
     (decision, response)
 }
 
-/// Fences all brokers of `expired` in one decision, so that none of them becomes the leader of another one's
-/// partitions (KAFKA-13173).
+/// Fences all brokers of `expired` in one decision, so that none of them becomes the leader of
+/// another one's partitions (KAFKA-13173).
 pub(crate) fn fence_expired(image: &Image, settings: &Settings, expired: &[NodeId]) -> Decision {
     sometimes!("a broker's session expired");
     sometimes!(
@@ -259,7 +260,8 @@ fn next_state(
 
     match present {
         ControlState::Fenced if request.want_shut_down => ControlState::ShutdownNow,
-        // a heartbeat from before the shutdown may arrive late, and must not make a stopping broker a leader
+        // a heartbeat from before the shutdown may arrive late, and must not make a stopping broker
+        // a leader
         ControlState::Fenced if broker.in_controlled_shutdown => ControlState::Fenced,
         ControlState::Fenced if !request.want_fence && has_caught_up(broker, request) => {
             ControlState::Unfenced

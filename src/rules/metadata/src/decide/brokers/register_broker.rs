@@ -1,5 +1,6 @@
-//! BrokerRegistration: whether a broker that has started may join, and what its previous incarnation loses.
-//! The new incarnation must never continue to lead in a leader epoch of the previous one.
+//! BrokerRegistration: whether a broker that has started may join, and what its previous
+//! incarnation loses. The new incarnation must never continue to lead in a leader epoch of the
+//! previous one.
 
 use std::collections::BTreeSet;
 
@@ -24,11 +25,12 @@ use crate::settings::Settings;
 
 /// Kafka's highest security protocol number (SASL_SSL).
 const SECURITY_PROTOCOL_MAX: i16 = 3;
-/// The maximum number of endpoints, features and directories: a registration must fit into one record.
+/// The maximum number of endpoints, features and directories: a registration must fit into one
+/// record.
 const ITEMS_MAX: usize = 1000;
 
-/// Registers the broker as fenced. Its epoch is the offset of the batch. If the same incarnation registers
-/// again, it keeps its epoch and state.
+/// Registers the broker as fenced. Its epoch is the offset of the batch. If the same incarnation
+/// registers again, it keeps its epoch and state.
 pub(crate) fn register_broker(
     image: &Image,
     settings: &Settings,
@@ -128,9 +130,9 @@ pub(crate) fn register_broker(
     )
 }
 
-/// Ends the leaderships of the previous incarnation. The broker stays eligible only with the records that it
-/// still has: all of them after an orderly shutdown, which the new incarnation proves with the previous
-/// epoch, otherwise those that were synced before the acknowledgement.
+/// Ends the leaderships of the previous incarnation. The broker stays eligible only with the
+/// records that it still has: all of them after an orderly shutdown, which the new incarnation
+/// proves with the previous epoch, otherwise those that were synced before the acknowledgement.
 fn end_previous_incarnation(
     image: &Image,
     settings: &Settings,
@@ -158,10 +160,10 @@ fn end_previous_incarnation(
     partition_changes(image, settings, Event::Restarted(broker, retained))
 }
 
-/// The directories that still have their replicas. The metadata names the directory of an in-sync or eligible
-/// replica until the broker reports another one, so a directory that failed in between and is back counts as
-/// well. Replicas without a known directory, and those whose logs could not be opened at the last start, are
-/// in one of the broker's directories if those are unchanged.
+/// The directories that still have their replicas. The metadata names the directory of an in-sync
+/// or eligible replica until the broker reports another one, so a directory that failed in between
+/// and is back counts as well. Replicas without a known directory, and those whose logs could not
+/// be opened at the last start, are in one of the broker's directories if those are unchanged.
 fn retained_directories(
     existing: &Broker,
     request: &BrokerRegistrationRequest,
@@ -175,8 +177,8 @@ fn retained_directories(
     now.iter().copied().chain(withheld).chain(unknown).collect()
 }
 
-/// Checks a registration with Kafka's errors in Kafka's order. Returns the existing registration of the
-/// broker id.
+/// Checks a registration with Kafka's errors in Kafka's order. Returns the existing registration of
+/// the broker id.
 fn check<'a>(
     image: &'a Image,
     settings: &Settings,
@@ -280,8 +282,8 @@ fn check_listeners(request: &BrokerRegistrationRequest) -> Result<(), ApiError> 
     }
 }
 
-/// Checks that the broker supports all finalized features. A feature that it does not name is supported at
-/// level 0 only.
+/// Checks that the broker supports all finalized features. A feature that it does not name is
+/// supported at level 0 only.
 fn check_features(image: &Image, request: &BrokerRegistrationRequest) -> Result<(), ApiError> {
     let unsupported = |name: &str, finalized: i16, min: i16, max: i16| {
         let message = format!(

@@ -1,8 +1,9 @@
-//! Brokers that crashed at the same time (decision 0020). Each of them has all committed records, because no
-//! partition can have continued without the others. If they left the ISR one by one when they register again,
-//! only the last one would stay eligible, and it may never return. So the first ones must wait until the
-//! controller knows which of the others are alive, and then the sessions of all crashed brokers end together.
-//! A broker must never wait for one whose session is over.
+//! Brokers that crashed at the same time (decision 0020). Each of them has all committed records,
+//! because no partition can have continued without the others. If they left the ISR one by one when
+//! they register again, only the last one would stay eligible, and it may never return. So the
+//! first ones must wait until the controller knows which of the others are alive, and then the
+//! sessions of all crashed brokers end together. A broker must never wait for one whose session is
+//! over.
 
 use std::collections::BTreeSet;
 
@@ -25,8 +26,8 @@ pub(super) enum Admission {
     },
 }
 
-/// Decides whether another incarnation of `broker` may register, or must wait because in-sync replicas on
-/// other brokers may have crashed as well.
+/// Decides whether another incarnation of `broker` may register, or must wait because in-sync
+/// replicas on other brokers may have crashed as well.
 pub(super) fn admission_after_crash(
     image: &Image,
     sessions: &mut Sessions,
@@ -74,8 +75,8 @@ pub(super) fn admission_after_crash(
     Admission::Retry { is_first }
 }
 
-/// Whether some partition would keep only brokers of `unheard` in its ISR, and enough of them that `broker`
-/// would not become eligible.
+/// Whether some partition would keep only brokers of `unheard` in its ISR, and enough of them that
+/// `broker` would not become eligible.
 fn leaves_isr_to(image: &Image, broker: &Broker, unheard: &BTreeSet<NodeId>) -> bool {
     let mut topics = image
         .topics

@@ -1,4 +1,5 @@
-//! UnregisterBroker (KIP-746): removes a broker that will not return. It must not stay a leader or in an ISR.
+//! UnregisterBroker (KIP-746): removes a broker that will not return. It must not stay a leader or
+//! in an ISR.
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, NodeId};

@@ -1,5 +1,6 @@
-//! The records with which a new active controller starts: the first records of a new cluster, and the abort
-//! of an open metadata transaction. It must never write anything else into a log that already has content.
+//! The records with which a new active controller starts: the first records of a new cluster, and
+//! the abort of an open metadata transaction. It must never write anything else into a log that
+//! already has content.
 
 use milena_wire::Str;
 use milena_wire::messages::abort_transaction_record::AbortTransactionRecord;
@@ -11,9 +12,9 @@ use milena_wire::metadata_record::MetadataRecord;
 use crate::image::{Image, MIN_INSYNC_REPLICAS, cluster_config};
 use crate::settings::Settings;
 
-/// The records that Kafka's first controller writes: the feature levels, the first SCRAM credentials, and the
-/// default `min.insync.replicas` that eligible leader replicas depend on, in one metadata transaction
-/// (KIP-868).
+/// The records that Kafka's first controller writes: the feature levels, the first SCRAM
+/// credentials, and the default `min.insync.replicas` that eligible leader replicas depend on, in
+/// one metadata transaction (KIP-868).
 pub(crate) fn activate(image: &Image, settings: &Settings) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     if image.in_transaction() {

@@ -1,4 +1,5 @@
-//! Decisions about the cluster as a whole: its first records, its controllers, its features and producer ids.
+//! Decisions about the cluster as a whole: its first records, its controllers, its features and
+//! producer ids.
 
 pub(super) mod activate;
 pub(super) mod producer_ids;

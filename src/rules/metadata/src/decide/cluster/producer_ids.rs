@@ -1,5 +1,5 @@
-//! AllocateProducerIds (KIP-730): allocates blocks of producer ids to brokers. No id may be in two blocks
-//! (I3).
+//! AllocateProducerIds (KIP-730): allocates blocks of producer ids to brokers. No id may be in two
+//! blocks (I3).
 
 use milena_probe::always;
 use milena_types::{BrokerEpoch, ErrorCode, NodeId};

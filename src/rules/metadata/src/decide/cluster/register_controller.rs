@@ -1,5 +1,5 @@
-//! ControllerRegistration: a controller that has started reports its endpoints and features (KIP-919). It
-//! must support all finalized features.
+//! ControllerRegistration: a controller that has started reports its endpoints and features
+//! (KIP-919). It must support all finalized features.
 
 use std::collections::BTreeSet;
 

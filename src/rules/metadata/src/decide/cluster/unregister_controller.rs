@@ -1,6 +1,6 @@
-//! UnregisterController (KIP-1312): removes a controller that will not return, so that its supported features
-//! no longer limit the cluster. It must never remove a voter, which could return to feature levels that it
-//! does not support (KAFKA-20865).
+//! UnregisterController (KIP-1312): removes a controller that will not return, so that its
+//! supported features no longer limit the cluster. It must never remove a voter, which could return
+//! to feature levels that it does not support (KAFKA-20865).
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, NodeId};

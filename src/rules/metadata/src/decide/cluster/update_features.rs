@@ -1,6 +1,6 @@
-//! UpdateFeatures (KIP-584, KIP-778): raises feature levels, or lowers them if that loses nothing. All
-//! updates of a request succeed, or none. It must never set a level that a node of the cluster does not
-//! support.
+//! UpdateFeatures (KIP-584, KIP-778): raises feature levels, or lowers them if that loses nothing.
+//! All updates of a request succeed, or none. It must never set a level that a node of the cluster
+//! does not support.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -105,8 +105,8 @@ fn invalid(update: &FeatureUpdateKey, why: impl std::fmt::Display) -> ApiError {
     ApiError::new(ErrorCode::InvalidUpdateVersion, message)
 }
 
-/// All other voters must have registered their features: any of them may become the leader and must be able
-/// to read the log.
+/// All other voters must have registered their features: any of them may become the leader and must
+/// be able to read the log.
 fn check_voters(
     image: &Image,
     request: &UpdateFeaturesRequest,
@@ -131,9 +131,9 @@ fn check_voters(
     }
 }
 
-/// Checks an update of `kraft.version`. Its level is stored in the quorum's control records, which contain
-/// the voters' directory ids since level 1 (KIP-853). The shell first sends the request with `validate_only`,
-/// then raises the level in the quorum, and then sends the request again.
+/// Checks an update of `kraft.version`. Its level is stored in the quorum's control records, which
+/// contain the voters' directory ids since level 1 (KIP-853). The shell first sends the request
+/// with `validate_only`, then raises the level in the quorum, and then sends the request again.
 fn check_kraft_version(
     request: &UpdateFeaturesRequest,
     quorum: Option<&Quorum>,
@@ -228,8 +228,8 @@ fn records_of(
     Ok(records)
 }
 
-/// Clears the ELR. Partitions with an empty ISR get the members that the ISR would have kept without the
-/// feature.
+/// Clears the ELR. Partitions with an empty ISR get the members that the ISR would have kept
+/// without the feature.
 fn disable_elr(image: &Image) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     for (topic, index, partition) in image
@@ -279,8 +279,8 @@ fn set_last_known_elr(image: &Image) -> impl Iterator<Item = MetadataRecord> {
         })
 }
 
-/// The ELR needs one `min.insync.replicas` that all nodes know: sets the cluster's default and removes the
-/// values of single brokers.
+/// The ELR needs one `min.insync.replicas` that all nodes know: sets the cluster's default and
+/// removes the values of single brokers.
 fn set_cluster_min_isr(image: &Image, settings: &Settings) -> Vec<MetadataRecord> {
     let own = image.configs.iter().filter(|(resource, overrides)| {
         let is_one = resource.kind == ConfigResource::BROKER && !resource.name.is_empty();
@@ -415,8 +415,8 @@ fn check_support(image: &Image, update: &FeatureUpdateKey) -> Result<(), ApiErro
     Ok(())
 }
 
-/// The metadata version can be lowered only if the newer levels added no records: older nodes could not read
-/// the log.
+/// The metadata version can be lowered only if the newer levels added no records: older nodes could
+/// not read the log.
 fn check_metadata_version(current: i16, level: i16, upgrade_type: i8) -> Result<(), ApiError> {
     if level >= current || !changes_metadata(level, current) {
         return Ok(());

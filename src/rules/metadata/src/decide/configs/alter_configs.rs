@@ -1,5 +1,6 @@
-//! IncrementalAlterConfigs (KIP-339). Each resource is changed completely or not at all, independently of the
-//! others. It must never write a combination of values that a topic does not allow.
+//! IncrementalAlterConfigs (KIP-339). Each resource is changed completely or not at all,
+//! independently of the others. It must never write a combination of values that a topic does not
+//! allow.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +27,8 @@ use crate::permissions::check_config;
 use crate::settings::Settings;
 use crate::topic_name::check_topic_name;
 
-/// The maximum length of a value, as in Kafka: old versions of DescribeConfigs cannot return longer ones.
+/// The maximum length of a value, as in Kafka: old versions of DescribeConfigs cannot return longer
+/// ones.
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;
 
 /// The wire value of [`Operation::Set`].
@@ -247,7 +249,8 @@ fn alter_group(
     Ok(records(image, resource, before, &after, &[]))
 }
 
-/// Changes the configuration of one broker, or with an empty name the default of all brokers (KIP-226).
+/// Changes the configuration of one broker, or with an empty name the default of all brokers
+/// (KIP-226).
 fn alter_broker(
     image: &Image,
     settings: &Settings,
@@ -402,8 +405,8 @@ fn records(
         }));
     }
 
-    // the ELR depends on min.insync.replicas, so a new value clears it (KIP-966); an empty name stands for
-    // all topics
+    // the ELR depends on min.insync.replicas, so a new value clears it (KIP-966); an empty name
+    // stands for all topics
     if has_new_min_isr && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
         let clear = ClearElrRecord {
             topic_name: resource.resource_name.detached(),
@@ -416,8 +419,8 @@ fn records(
     records
 }
 
-/// Restores the ELR of partitions with an empty ISR: since it became empty, nothing was committed, so those
-/// replicas stay eligible under any `min.insync.replicas`.
+/// Restores the ELR of partitions with an empty ISR: since it became empty, nothing was committed,
+/// so those replicas stay eligible under any `min.insync.replicas`.
 fn restored_elr(topic: &Topic) -> impl Iterator<Item = MetadataRecord> {
     let has_elr =
         |partition: &Partition| !partition.elr.is_empty() || !partition.last_known_elr.is_empty();

@@ -1,6 +1,6 @@
-//! AlterConfigs (KIP-133): replaces the configuration of each resource by the keys of the request, and
-//! deletes all other dynamic keys. The request is converted to IncrementalAlterConfigs, so that both follow
-//! the same rules.
+//! AlterConfigs (KIP-133): replaces the configuration of each resource by the keys of the request,
+//! and deletes all other dynamic keys. The request is converted to IncrementalAlterConfigs, so that
+//! both follow the same rules.
 
 use std::collections::BTreeSet;
 

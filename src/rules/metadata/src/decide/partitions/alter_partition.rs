@@ -1,7 +1,7 @@
-//! AlterPartition (KIP-497): a leader requests another ISR, or reports that it has recovered. The controller
-//! must never admit a replica that may lack committed records: a fenced broker, one in a controlled shutdown
-//! (KIP-841), or one that restarted since the leader saw it (KIP-903). It must also reject requests that are
-//! based on another state of the partition.
+//! AlterPartition (KIP-497): a leader requests another ISR, or reports that it has recovered. The
+//! controller must never admit a replica that may lack committed records: a fenced broker, one in a
+//! controlled shutdown (KIP-841), or one that restarted since the leader saw it (KIP-903). It must
+//! also reject requests that are based on another state of the partition.
 
 use std::collections::BTreeSet;
 
@@ -54,8 +54,8 @@ pub(crate) fn alter_partition(
                       requested: &PartitionData| {
         let index = PartitionIndex(requested.partition_index);
 
-        // the image does not change within a request, so a second change of a partition would use an outdated
-        // state
+        // the image does not change within a request, so a second change of a partition would use
+        // an outdated state
         let altered = if seen.insert((topic.topic_id, index)) {
             alter(
                 image,
@@ -173,7 +173,8 @@ fn check(
     partition: &Partition,
     data: &PartitionData,
 ) -> Result<Requested, ErrorCode> {
-    // the leader knows newer epochs than this controller, so another controller must have replaced it
+    // the leader knows newer epochs than this controller, so another controller must have replaced
+    // it
     if data.leader_epoch > partition.leader_epoch.get()
         || data.partition_epoch > partition.partition_epoch.get()
     {
@@ -210,8 +211,8 @@ fn check(
         return Err(ErrorCode::InvalidRequest);
     }
 
-    // a new member must be in the directory that the metadata names; after a restart its broker must first
-    // report where it is
+    // a new member must be in the directory that the metadata names; after a restart its broker
+    // must first report where it is
     let is_known =
         |replica| partition.isr.contains(&replica) || online_directory(image, partition, replica);
     if !isr

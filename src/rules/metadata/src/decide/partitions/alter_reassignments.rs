@@ -1,5 +1,6 @@
-//! AlterPartitionReassignments (KIP-455): an operator moves replicas to other brokers, or cancels a move. It
-//! must never remove the last replica with all committed records, unless the topic allows unclean elections.
+//! AlterPartitionReassignments (KIP-455): an operator moves replicas to other brokers, or cancels a
+//! move. It must never remove the last replica with all committed records, unless the topic allows
+//! unclean elections.
 
 use std::collections::BTreeSet;
 
@@ -145,8 +146,8 @@ fn alter(
                 partition.is_reassigning()
             );
 
-            // replicas that were being added and are not in the new target are removed at once, if enough
-            // others have their records
+            // replicas that were being added and are not in the new target are removed at once, if
+            // enough others have their records
             let dropped: Vec<NodeId> = partition
                 .adding
                 .iter()
@@ -243,8 +244,8 @@ fn cancel(
     ))
 }
 
-/// The ISR without `removed`, if the acknowledged records stay on enough replicas. Otherwise the number of
-/// remaining members.
+/// The ISR without `removed`, if the acknowledged records stay on enough replicas. Otherwise the
+/// number of remaining members.
 fn without(
     image: &Image,
     topic: &Topic,

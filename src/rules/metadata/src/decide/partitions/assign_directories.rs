@@ -1,5 +1,5 @@
-//! AssignReplicasToDirs (KIP-858): a broker reports in which of its log directories its replicas are. A
-//! replica in an offline directory must never lead or be in the ISR.
+//! AssignReplicasToDirs (KIP-858): a broker reports in which of its log directories its replicas
+//! are. A replica in an offline directory must never lead or be in the ISR.
 
 use std::collections::BTreeSet;
 
@@ -50,8 +50,8 @@ pub(crate) fn assign_directories(
     let mut decision = Decision::nothing();
     let mut seen = BTreeSet::new();
     let mut answer = |topic: TopicId, index: i32, directory: DirectoryId| {
-        // the image does not change within a request, so a second change of a partition would use an outdated
-        // state
+        // the image does not change within a request, so a second change of a partition would use
+        // an outdated state
         let assigned = if seen.insert((topic, index)) {
             assign(
                 image,
@@ -131,8 +131,8 @@ fn assign(
         .position(|replica| *replica == broker.id);
     let place = place.ok_or(ErrorCode::NotLeaderOrFollower)?;
 
-    // an eligible replica that moved to another directory may lack records there; one whose log did not open
-    // may have them all
+    // an eligible replica that moved to another directory may lack records there; one whose log did
+    // not open may have them all
     let before = partition.directories[place];
     let is_same = [directory, directory::withheld(directory)].contains(&before);
     let is_in_doubt = partition.elr.contains(&broker.id)

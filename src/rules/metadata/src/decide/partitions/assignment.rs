@@ -1,5 +1,5 @@
-//! The partitions of a new topic, with replicas that the client or the placement chooses. An ISR must never
-//! contain a broker that is not active.
+//! The partitions of a new topic, with replicas that the client or the placement chooses. An ISR
+//! must never contain a broker that is not active.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -124,8 +124,8 @@ fn as_assigned(image: &Image, topic: &CreatableTopic) -> Result<Vec<Partition>, 
     Ok(partitions.into_values().collect())
 }
 
-/// A new partition on the brokers that the client names. Their number must equal `replication_factor`, if
-/// that is given.
+/// A new partition on the brokers that the client names. Their number must equal
+/// `replication_factor`, if that is given.
 pub(crate) fn assigned_partition(
     image: &Image,
     index: i32,
@@ -208,9 +208,9 @@ fn new_partition(image: &Image, replicas: Vec<NodeId>) -> Option<Partition> {
     })
 }
 
-/// Adds the replicas outside the ISR to the ELR of new `partitions` if fewer than `min_insync_replicas` are
-/// active: nothing can be committed in that state, so they lack nothing (KIP-966). Kafka waits for the
-/// replicas that were active, which may be lost.
+/// Adds the replicas outside the ISR to the ELR of new `partitions` if fewer than
+/// `min_insync_replicas` are active: nothing can be committed in that state, so they lack nothing
+/// (KIP-966). Kafka waits for the replicas that were active, which may be lost.
 pub(crate) fn fill_elr(image: &Image, min_insync_replicas: usize, partitions: &mut [Partition]) {
     if image.feature(ELIGIBLE_LEADER_REPLICAS) == 0 {
         return;

@@ -1,6 +1,6 @@
-//! Periodic election of preferred leaders (`auto.leader.rebalance.enable`): the first replica of a partition
-//! becomes its leader again if it is in sync. It must never replace a leader by another replica than the
-//! preferred one.
+//! Periodic election of preferred leaders (`auto.leader.rebalance.enable`): the first replica of a
+//! partition becomes its leader again if it is in sync. It must never replace a leader by another
+//! replica than the preferred one.
 
 use milena_probe::sometimes;
 use milena_wire::metadata_record::MetadataRecord;

@@ -1,5 +1,6 @@
-//! ElectLeaders (KIP-460): an operator elects preferred leaders, or leaders of partitions that have none,
-//! even unclean ones. It must never replace a leader by a replica that may lack committed records.
+//! ElectLeaders (KIP-460): an operator elects preferred leaders, or leaders of partitions that have
+//! none, even unclean ones. It must never replace a leader by a replica that may lack committed
+//! records.
 
 use milena_probe::sometimes;
 use milena_types::{ErrorCode, NodeId, PartitionIndex};
@@ -21,8 +22,8 @@ use crate::image::{Image, Topic, online_directory};
 /// A request that needs more elections is rejected as a whole, as in Kafka.
 const RECORDS_MAX: usize = 10_000;
 
-/// Elects leaders for the requested partitions. If the request is for all partitions, the response omits
-/// those that need no election.
+/// Elects leaders for the requested partitions. If the request is for all partitions, the response
+/// omits those that need no election.
 pub(crate) fn elect_leaders(
     image: &Image,
     request: &ElectLeadersRequest,
@@ -159,8 +160,8 @@ pub(super) fn elect(
     let is_able =
         |replica: NodeId| image.is_active(replica) && online_directory(image, partition, replica);
 
-    // a broker with a new, empty disk reports no directory while the partition has no leader; an operator may
-    // still elect it
+    // a broker with a new, empty disk reports no directory while the partition has no leader; an
+    // operator may still elect it
     let is_last_resort =
         election == Election::Forced && !partition.replicas.iter().copied().any(is_able);
     let acceptable =

@@ -1,5 +1,5 @@
-//! Changes the partitions of a broker that is fenced, unfenced, shut down, restarted or unregistered, or
-//! whose directory failed.
+//! Changes the partitions of a broker that is fenced, unfenced, shut down, restarted or
+//! unregistered, or whose directory failed.
 
 use milena_probe::{always, sometimes};
 use milena_types::{DirectoryId, NodeId};
@@ -14,14 +14,14 @@ use crate::settings::Settings;
 /// An event that changes the partitions of brokers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Event<'a> {
-    /// These brokers are fenced or shut down: they leave their ISRs and lead nothing. All of them are handled
-    /// together, because a broker that left alone would not be eligible for partitions that the remaining
-    /// ones could continue without it.
+    /// These brokers are fenced or shut down: they leave their ISRs and lead nothing. All of them
+    /// are handled together, because a broker that left alone would not be eligible for partitions
+    /// that the remaining ones could continue without it.
     Inactive(&'a [NodeId]),
     /// A broker is unfenced: it may become the leader of partitions without one.
     Unfenced(NodeId),
-    /// Another incarnation of a broker registered. The broker leaves its ISRs. It stays in the ELR only if it
-    /// still has all records that it acknowledged (KIP-966).
+    /// Another incarnation of a broker registered. The broker leaves its ISRs. It stays in the ELR
+    /// only if it still has all records that it acknowledged (KIP-966).
     Restarted(NodeId, Retained<'a>),
     /// A broker is unregistered. It will not return, so it leaves ISR and ELR, as in Kafka.
     Unregistered(NodeId),
@@ -82,10 +82,10 @@ pub(crate) fn partition_changes(
                     .collect(),
                 unclean_shutdown: match event {
                     Event::Restarted(broker, retained) => {
-                        // a missing directory may come back with all committed records; until then the
-                        // replica cannot lead, and it loses its eligibility when its broker reports another
-                        // directory. If the topic does not sync before it acknowledges, only the last leader
-                        // is worth waiting for
+                        // a missing directory may come back with all committed records; until then
+                        // the replica cannot lead, and it loses its eligibility when its broker
+                        // reports another directory. If the topic does not sync before it
+                        // acknowledges, only the last leader is worth waiting for
                         let may_return = |dir: DirectoryId| {
                             retained.directories.contains(&dir)
                                 || (syncs_before_ack && !dir.is_reserved())

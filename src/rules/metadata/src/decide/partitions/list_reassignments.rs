@@ -1,4 +1,5 @@
-//! ListPartitionReassignments (KIP-455): lists the partitions that are being reassigned. It changes nothing.
+//! ListPartitionReassignments (KIP-455): lists the partitions that are being reassigned. It changes
+//! nothing.
 
 use milena_types::PartitionIndex;
 use milena_wire::Str;

@@ -1,5 +1,5 @@
-//! Decides how a partition changes: its ISR, ELR and leader (KIP-966), and its replicas when a reassignment
-//! completes (KIP-455). All leader elections happen here.
+//! Decides how a partition changes: its ISR, ELR and leader (KIP-966), and its replicas when a
+//! reassignment completes (KIP-455). All leader elections happen here.
 
 use std::collections::BTreeSet;
 
@@ -44,10 +44,11 @@ pub(crate) enum Election {
     Online,
     /// Like `Online`, but the preferred leader comes before the current one.
     Preferred,
-    /// Like `Online`. If no such replica can lead, one that may lack records, but not one that is being
-    /// added: it may have none.
+    /// Like `Online`. If no such replica can lead, one that may lack records, but not one that is
+    /// being added: it may have none.
     Unclean,
-    /// Like `Unclean`, and as a last resort a replica that is being added. Requested by an operator.
+    /// Like `Unclean`, and as a last resort a replica that is being added. Requested by an
+    /// operator.
     Forced,
 }
 
@@ -125,8 +126,8 @@ impl Change<'_> {
                 if elr.contains(&leader) {
                     sometimes!("a leader was elected from the eligible replicas");
                     isr = vec![leader];
-                    // min.insync.replicas may be lower than when the replicas left; then the leader can
-                    // commit alone
+                    // min.insync.replicas may be lower than when the replicas left; then the leader
+                    // can commit alone
                     let is_enough = isr.len() >= self.min_insync_replicas.min(replica_ids.len());
                     elr.retain(|replica| *replica != leader && !is_enough);
                 }
@@ -183,8 +184,8 @@ impl Change<'_> {
         Some(record)
     }
 
-    /// The new ELR: the replicas that left an ISR that is now smaller than `min.insync.replicas`. Nothing is
-    /// committed in that state, so they have all committed records.
+    /// The new ELR: the replicas that left an ISR that is now smaller than `min.insync.replicas`.
+    /// Nothing is committed in that state, so they have all committed records.
     fn eligible(&self, isr: &[NodeId], replica_ids: &[NodeId]) -> Vec<NodeId> {
         if !self.remember_eligible {
             return self.partition.elr.clone();
@@ -208,8 +209,8 @@ impl Change<'_> {
             .collect()
     }
 
-    /// Elects the preferred leader if requested, otherwise the current leader if it can stay, otherwise the
-    /// first replica that can lead.
+    /// Elects the preferred leader if requested, otherwise the current leader if it can stay,
+    /// otherwise the first replica that can lead.
     fn elect(&self, isr: &[NodeId], elr: &[NodeId], assignment: &Assignment) -> Elected {
         let replica_ids = &assignment.replica_ids();
         let in_sync =
@@ -223,7 +224,8 @@ impl Change<'_> {
             return Elected::Clean(*leader);
         }
 
-        // without any replica that is known to be complete, the last leader probably has the most records
+        // without any replica that is known to be complete, the last leader probably has the most
+        // records
         if self.remember_eligible
             && isr.is_empty()
             && elr.is_empty()

@@ -1,5 +1,6 @@
-//! The replicas of a partition during a reassignment (KIP-455): its start, completion and cancellation. A
-//! reassignment must never complete while fewer replicas are in sync than acknowledgements promise.
+//! The replicas of a partition during a reassignment (KIP-455): its start, completion and
+//! cancellation. A reassignment must never complete while fewer replicas are in sync than
+//! acknowledgements promise.
 
 use milena_types::{DirectoryId, NodeId};
 
@@ -33,8 +34,8 @@ impl Assignment {
         }
     }
 
-    /// A reassignment of `partition` to `target`. Replicas in `dropped` are removed at once. A repeated call
-    /// returns the same result.
+    /// A reassignment of `partition` to `target`. Replicas in `dropped` are removed at once. A
+    /// repeated call returns the same result.
     pub(crate) fn towards(
         image: &Image,
         partition: &Partition,
@@ -91,13 +92,13 @@ impl Assignment {
         }
     }
 
-    /// The assignment and the ISR after completion. `None` if there is no reassignment or if it cannot
-    /// complete with `isr`.
+    /// The assignment and the ISR after completion. `None` if there is no reassignment or if it
+    /// cannot complete with `isr`.
     ///
-    /// All added replicas must be in sync; if the number of replicas shrinks, all remaining ones, as in
-    /// Kafka. In addition, at least `min.insync.replicas` of the remaining ones must be in sync. Kafka does
-    /// not require that: it may remove replicas although the acknowledged records are then on fewer disks
-    /// than promised.
+    /// All added replicas must be in sync; if the number of replicas shrinks, all remaining ones,
+    /// as in Kafka. In addition, at least `min.insync.replicas` of the remaining ones must be in
+    /// sync. Kafka does not require that: it may remove replicas although the acknowledged records
+    /// are then on fewer disks than promised.
     pub(crate) fn completed(
         &self,
         isr: &[NodeId],

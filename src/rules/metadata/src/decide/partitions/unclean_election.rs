@@ -1,6 +1,6 @@
 //! Unclean elections for partitions without a leader whose topics allow them
-//! (`unclean.leader.election.enable`): periodic, as in Kafka's controller, and immediately after the
-//! configuration changed. It must never change a partition that has a leader.
+//! (`unclean.leader.election.enable`): periodic, as in Kafka's controller, and immediately after
+//! the configuration changed. It must never change a partition that has a leader.
 
 use milena_probe::sometimes;
 use milena_wire::metadata_record::MetadataRecord;
@@ -43,7 +43,8 @@ pub(crate) fn elect_uncleanly(image: &Image, settings: &Settings) -> Decision {
     decision
 }
 
-/// Whether `decision` changes the configuration of unclean elections, so that they should run immediately.
+/// Whether `decision` changes the configuration of unclean elections, so that they should run
+/// immediately.
 pub(crate) fn may_allow_unclean(decision: &Decision) -> bool {
     decision.records.iter().any(
         |record| matches!(record, MetadataRecord::Config(config) if config.name == UNCLEAN_LEADER_ELECTION),

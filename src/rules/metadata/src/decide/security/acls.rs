@@ -1,5 +1,5 @@
-//! CreateAcls and DeleteAcls. All changes of a request take effect together. They must never store an ACL
-//! twice or remove one twice: Apache Kafka cannot replay such a log.
+//! CreateAcls and DeleteAcls. All changes of a request take effect together. They must never store
+//! an ACL twice or remove one twice: Apache Kafka cannot replay such a log.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,8 @@ use crate::settings::Settings;
 
 /// The most ACLs in a response to DeleteAcls, which lists an ACL for each filter that matches it.
 const MATCHES_MAX: usize = 10 * RECORDS_MAX;
-/// The most comparisons for the filters of one request that must read all ACLs. Heartbeats wait meanwhile.
+/// The most comparisons for the filters of one request that must read all ACLs. Heartbeats wait
+/// meanwhile.
 const COMPARISONS_MAX: usize = 20_000_000;
 
 /// Creates each valid ACL that does not exist. `entropy` has at least two numbers.

@@ -1,5 +1,5 @@
-//! AlterClientQuotas (KIP-546). Each entity is changed completely or not at all, independently of the others.
-//! It must never remove a value that is not stored.
+//! AlterClientQuotas (KIP-546). Each entity is changed completely or not at all, independently of
+//! the others. It must never remove a value that is not stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

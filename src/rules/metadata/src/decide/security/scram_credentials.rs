@@ -1,5 +1,5 @@
-//! AlterUserScramCredentials (KIP-554). Each user has its own result. It must never store the salted
-//! password, which is enough to log in.
+//! AlterUserScramCredentials (KIP-554). Each user has its own result. It must never store the
+//! salted password, which is enough to log in.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
-//! Creates, renews and expires delegation tokens (KIP-48, KIP-373). A token's HMAC is its password. It is
-//! derived from the token's id and the secret key, and must never be written to a record or a message.
+//! Creates, renews and expires delegation tokens (KIP-48, KIP-373). A token's HMAC is its password.
+//! It is derived from the token's id and the secret key, and must never be written to a record or a
+//! message.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,7 +32,8 @@ pub(crate) const REMOVALS_MAX: usize = 1000;
 /// The only type of principals that may own or renew tokens.
 const USER: &str = "User";
 
-/// Finds the id of a token by its HMAC, which is all that requests contain. It is derived from the image.
+/// Finds the id of a token by its HMAC, which is all that requests contain. It is derived from the
+/// image.
 #[derive(Clone, Default)]
 pub(crate) struct TokenIndex(BTreeMap<Vec<u8>, String>);
 

@@ -1,5 +1,5 @@
-//! CreatePartitions: adds partitions to existing topics. Each topic is changed completely or not at all,
-//! independently of the others. It must never remove or change existing partitions.
+//! CreatePartitions: adds partitions to existing topics. Each topic is changed completely or not at
+//! all, independently of the others. It must never remove or change existing partitions.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,8 @@ use crate::mutation_quota::MutationQuota;
 /// More new partitions in one request are rejected.
 const PARTITIONS_MAX: usize = 10_000;
 
-/// Creates the partitions of each topic that can get them. `entropy` has at least one number per topic.
+/// Creates the partitions of each topic that can get them. `entropy` has at least one number per
+/// topic.
 pub(crate) fn create_partitions(
     image: &Image,
     (access, quota): (&Access, &mut MutationQuota<'_>),

@@ -1,5 +1,5 @@
-//! CreateTopics. Each topic is created completely or not at all, independently of the others. It must never
-//! use a name or an id twice.
+//! CreateTopics. Each topic is created completely or not at all, independently of the others. It
+//! must never use a name or an id twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -185,7 +185,8 @@ fn duplicate_names(request: &CreateTopicsRequest) -> BTreeSet<Str> {
     again.map(|topic| topic.name.clone()).collect()
 }
 
-/// An id that no topic has. Random ids practically never collide; if they do, the next free one is used.
+/// An id that no topic has. Random ids practically never collide; if they do, the next free one is
+/// used.
 fn fresh_id(image: &Image, taken: &mut BTreeSet<TopicId>, high: u64, low: u64) -> TopicId {
     let candidates = (0..).map(|step| Uuid::from_entropy(high, low.wrapping_add(step)));
     let mut free = candidates.filter(|id| image.topic_by_id(*id).is_none() && !taken.contains(id));

@@ -1,5 +1,5 @@
-//! DeleteTopics, by name or by id. It must never delete another topic that got the same name, nor reveal
-//! a topic to a client that may not describe it.
+//! DeleteTopics, by name or by id. It must never delete another topic that got the same name, nor
+//! reveal a topic to a client that may not describe it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! Tests of SASL, and what they share: settings from text, and a login between a client and a server.
+//! Tests of SASL, and what they share: settings from text, and a login between a client and a
+//! server.
 
 mod bearer;
 mod jaas;

@@ -33,7 +33,8 @@ async fn forward(broker: &Broker, request: &Request, wanted: ControllerRequest) 
     );
     let otherwise = wanted.error_reply(&unreachable);
 
-    // the requests have no timeout, and their responses no error for a change that this broker does not show yet
+    // the requests have no timeout, and their responses no error for a change that this broker does
+    // not show yet
     match broker
         .controller
         .change_for(request, wanted, TIMEOUT_MAX)

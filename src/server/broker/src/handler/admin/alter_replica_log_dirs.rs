@@ -1,5 +1,5 @@
-//! AlterReplicaLogDirs (KIP-113): starts to move replicas to other log directories of this node. It does not wait for
-//! the moves; DescribeLogDirs shows their progress.
+//! AlterReplicaLogDirs (KIP-113): starts to move replicas to other log directories of this node. It
+//! does not wait for the moves; DescribeLogDirs shows their progress.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

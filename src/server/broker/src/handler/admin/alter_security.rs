@@ -1,5 +1,5 @@
-//! CreateAcls, DeleteAcls, AlterClientQuotas and AlterUserScramCredentials: forwarded to the controller, and answered
-//! once this broker shows the change.
+//! CreateAcls, DeleteAcls, AlterClientQuotas and AlterUserScramCredentials: forwarded to the
+//! controller, and answered once this broker shows the change.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! CreatePartitions: forwarded to the controller, and answered once this broker shows the new partitions.
+//! CreatePartitions: forwarded to the controller, and answered once this broker shows the new
+//! partitions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -64,7 +64,8 @@ async fn create(
     }
 }
 
-/// Topics that this broker does not show in time get REQUEST_TIMED_OUT, as in Kafka, although they exist.
+/// Topics that this broker does not show in time get REQUEST_TIMED_OUT, as in Kafka, although they
+/// exist.
 async fn mark_late(broker: &Broker, response: &mut CreateTopicsResponse) {
     let snapshot = broker.snapshot().await;
     for topic in &mut response.topics {

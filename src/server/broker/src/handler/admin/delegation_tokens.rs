@@ -1,5 +1,5 @@
-//! Delegation tokens (KIP-48). The controller creates, renews and expires them; this broker describes them.
-//! Only a client that has authenticated, and not with a token, may ask.
+//! Delegation tokens (KIP-48). The controller creates, renews and expires them; this broker
+//! describes them. Only a client that has authenticated, and not with a token, may ask.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
-//! DeleteRecords (KIP-107): raises the start of logs. Answered once that is durable here and all live replicas have
-//! deleted the records, or after the timeout. Topics that are only compacted are rejected.
+//! DeleteRecords (KIP-107): raises the start of logs. Answered once that is durable here and all
+//! live replicas have deleted the records, or after the timeout. Topics that are only compacted are
+//! rejected.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,7 +63,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         response.topics.push(answers);
     }
 
-    // the memory of the request is freed before the wait, because it counts against the limit for all requests
+    // the memory of the request is freed before the wait, because it counts against the limit for
+    // all requests
     let broker = broker.clone();
     let ticket = request.ticket();
     Box::pin(async move {

@@ -1,4 +1,5 @@
-//! DeleteTopics: forwarded to the controller, and answered once this broker does not show the topics any more.
+//! DeleteTopics: forwarded to the controller, and answered once this broker does not show the
+//! topics any more.
 
 use std::sync::Arc;
 
@@ -72,7 +73,8 @@ fn no_controller(asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
     }
 }
 
-/// Topics that this broker still shows get REQUEST_TIMED_OUT, as in Kafka, although they are deleted.
+/// Topics that this broker still shows get REQUEST_TIMED_OUT, as in Kafka, although they are
+/// deleted.
 async fn mark_late(broker: &Broker, response: &mut DeleteTopicsResponse) {
     let snapshot = broker.snapshot().await;
     for one in &mut response.responses {

@@ -1,4 +1,5 @@
-//! DescribeLogDirs: the contents and the free space of the log directories of this node (KIP-113, KIP-827).
+//! DescribeLogDirs: the contents and the free space of the log directories of this node (KIP-113,
+//! KIP-827).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

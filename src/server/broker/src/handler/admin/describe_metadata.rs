@@ -1,5 +1,5 @@
-//! ListConfigResources, DescribeAcls, DescribeClientQuotas and DescribeUserScramCredentials: answered from the metadata
-//! of this broker. Each needs a permission on the cluster.
+//! ListConfigResources, DescribeAcls, DescribeClientQuotas and DescribeUserScramCredentials:
+//! answered from the metadata of this broker. Each needs a permission on the cluster.
 
 use std::sync::Arc;
 

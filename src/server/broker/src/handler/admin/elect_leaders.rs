@@ -1,4 +1,5 @@
-//! ElectLeaders (KIP-460): forwarded to the controller, and answered once this broker shows the new leaders.
+//! ElectLeaders (KIP-460): forwarded to the controller, and answered once this broker shows the new
+//! leaders.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! The requests of administrators about topics, configurations, security and the cluster. Most changes are
-//! forwarded to the controller.
+//! The requests of administrators about topics, configurations, security and the cluster. Most
+//! changes are forwarded to the controller.
 
 pub mod alter_configs;
 pub mod alter_replica_log_dirs;

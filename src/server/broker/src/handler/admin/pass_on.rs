@@ -1,4 +1,5 @@
-//! Requests for the metadata quorum: forwarded unchanged to the active controller, and so is its answer (KIP-590).
+//! Requests for the metadata quorum: forwarded unchanged to the active controller, and so is its
+//! answer (KIP-590).
 
 use std::sync::Arc;
 

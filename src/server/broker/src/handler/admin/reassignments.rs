@@ -1,4 +1,5 @@
-//! AlterPartitionReassignments and ListPartitionReassignments (KIP-455): forwarded to the controller.
+//! AlterPartitionReassignments and ListPartitionReassignments (KIP-455): forwarded to the
+//! controller.
 
 use std::sync::Arc;
 

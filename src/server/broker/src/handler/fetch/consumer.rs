@@ -29,8 +29,8 @@ pub(super) struct Consumer {
 struct ReadRecords {
     /// Without records `None`.
     slice: Option<FileSlice>,
-    /// The aborted transactions in the slice, for consumers that read committed records only; otherwise `None`, as in
-    /// Kafka.
+    /// The aborted transactions in the slice, for consumers that read committed records only;
+    /// otherwise `None`, as in Kafka.
     aborted: Option<Vec<AbortedTransaction>>,
 }
 

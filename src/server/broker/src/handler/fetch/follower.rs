@@ -29,7 +29,8 @@ impl Follower {
         } = &fetch.replica_state;
 
         match (fetch.replica_id, *replica_id) {
-            // version 15 has the broker epoch (KIP-903), so a follower without one is not registered
+            // version 15 has the broker epoch (KIP-903), so a follower without one is not
+            // registered
             (_, id @ 0..) => {
                 let broker_epoch = BrokerEpoch(*replica_epoch).max(NOT_REGISTERED);
                 Some(Follower {

@@ -29,11 +29,12 @@ use consumer::Consumer;
 use follower::Follower;
 use results::{FetchResults, ReadLimit};
 
-/// A response with more errors ends the session: it would contain all of them again each time, although its request is
-/// small.
+/// A response with more errors ends the session: it would contain all of them again each time,
+/// although its request is small.
 const ERRORS_MAX: usize = 1_000;
 
-/// The parameters of a fetch. They do not refer to the memory of the request, which is freed while the fetch waits.
+/// The parameters of a fetch. They do not refer to the memory of the request, which is freed while
+/// the fetch waits.
 struct Fetch {
     partitions: SessionPartitions,
     session: SessionUse,
@@ -112,7 +113,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let ticket = request.ticket();
     let connection = request.connection.clone();
 
-    // clients must accept less than `min_bytes`: a broker that stops, or does not lead any more, answers immediately
+    // clients must accept less than `min_bytes`: a broker that stops, or does not lead any more,
+    // answers immediately
     if is_enough(&results, &fetch) || buggify!("fetch: answered before there is enough") {
         return Call::ready(respond(broker, &connection.listener, ticket, fetch, results).await);
     }
@@ -160,7 +162,8 @@ async fn respond(
             _ => fetch.partitions = SessionPartitions::default(),
         }
 
-        // any client can claim to be a follower, but a real one fetches only partitions on this node
+        // any client can claim to be a follower, but a real one fetches only partitions on this
+        // node
         let hosted = broker.snapshot().await.hosted.len();
         let is_follower = matches!(fetch.client, Client::Follower(_))
             && fetch.partitions.len() <= hosted
@@ -230,7 +233,8 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
     let mut results = FetchResults::default();
     let limit = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
 
-    // looked up once for consecutive partitions of the same topic, because a name can be as long as a request
+    // looked up once for consecutive partitions of the same topic, because a name can be as long as
+    // a request
     let mut known = None;
     let mut budget = WorkBudget::new();
     for entry in fetch.partitions.iter() {

@@ -13,8 +13,8 @@ use crate::fetch::session_partitions::{NamedTopic, PartitionFetch};
 pub(super) struct ReadLimit {
     /// The bytes left of the limit for the whole response.
     pub bytes: usize,
-    /// Whether to read a batch that is larger than the limits. Without it, such a batch would stop a consumer for ever
-    /// (KIP-74).
+    /// Whether to read a batch that is larger than the limits. Without it, such a batch would stop
+    /// a consumer for ever (KIP-74).
     pub at_least_one_batch: bool,
 }
 

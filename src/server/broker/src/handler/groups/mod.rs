@@ -27,7 +27,8 @@ use milena_wire::Str;
 use crate::broker::Broker;
 use crate::coordinators::GroupAnswer;
 
-/// Whether `group.coordinator.rebalance.protocols` lists `protocol`, and the cluster has enabled its `feature`.
+/// Whether `group.coordinator.rebalance.protocols` lists `protocol`, and the cluster has enabled
+/// its `feature`.
 async fn is_enabled(broker: &Broker, protocol: &str, feature: &str) -> bool {
     let protocols = broker
         .config
@@ -48,8 +49,8 @@ fn caller(request: &milena_rpc::Request) -> Caller {
     }
 }
 
-/// Sends a request about `group` to its coordinator, if the client may do `operation` to that group. When this returns,
-/// the request is sent.
+/// Sends a request about `group` to its coordinator, if the client may do `operation` to that
+/// group. When this returns, the request is sent.
 async fn ask(
     broker: &Broker,
     (access, operation): (&Access, Operation),

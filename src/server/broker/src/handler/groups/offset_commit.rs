@@ -1,5 +1,5 @@
-//! OffsetCommit: a group commits offsets. Partitions that do not exist are rejected here, the others are passed on to the
-//! group's coordinator.
+//! OffsetCommit: a group commits offsets. Partitions that do not exist are rejected here, the
+//! others are passed on to the group's coordinator.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -89,8 +89,8 @@ pub(super) fn all_refused(asked: &OffsetCommitRequest, code: ErrorCode) -> Offse
     }
 }
 
-/// Sets the name and the id of `topic`, and moves unknown and denied partitions to the answers. Returns whether any are
-/// left.
+/// Sets the name and the id of `topic`, and moves unknown and denied partitions to the answers.
+/// Returns whether any are left.
 pub(super) fn resolve(
     snapshot: &Snapshot,
     access: &Access,

@@ -1,5 +1,5 @@
-//! OffsetDelete: deletes committed offsets of a group. Partitions that do not exist are rejected here, the others are
-//! passed on to the group's coordinator.
+//! OffsetDelete: deletes committed offsets of a group. Partitions that do not exist are rejected
+//! here, the others are passed on to the group's coordinator.
 
 use std::sync::Arc;
 
@@ -57,7 +57,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     })
 }
 
-/// Removes the partitions of `topic` that do not exist or are denied, and returns the answer for them.
+/// Removes the partitions of `topic` that do not exist or are denied, and returns the answer for
+/// them.
 fn take_unknown(
     snapshot: &Snapshot,
     access: &Access,

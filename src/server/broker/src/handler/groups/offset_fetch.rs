@@ -1,5 +1,5 @@
-//! OffsetFetch: the committed offsets of groups. Each group is passed on to its coordinator. Before version 8 a request
-//! names one group, whose offsets are at the top of the response.
+//! OffsetFetch: the committed offsets of groups. Each group is passed on to its coordinator. Before
+//! version 8 a request names one group, whose offsets are at the top of the response.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,7 +43,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let mut answers = Vec::new();
     let mut seen = BTreeSet::new();
 
-    // each group and partition is answered once, so that a small request cannot cause a large response
+    // each group and partition is answered once, so that a small request cannot cause a large
+    // response
     for mut group in groups(asked, version)
         .into_iter()
         .filter(|group| seen.insert(group.group_id.clone()))
@@ -142,8 +143,8 @@ fn groups(asked: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGrou
     }]
 }
 
-/// Sets the name and the id of `topic`. A topic that is denied or only has an unknown id is refused; one with an unknown
-/// name has no offsets, as in Kafka.
+/// Sets the name and the id of `topic`. A topic that is denied or only has an unknown id is
+/// refused; one with an unknown name has no offsets, as in Kafka.
 fn resolve(
     snapshot: &Snapshot,
     access: &Access,
@@ -204,8 +205,8 @@ fn group_of(group_id: Str, answer: GroupAnswer) -> OffsetFetchResponseGroup {
     }
 }
 
-/// Sets the ids of topics whose offsets were committed without one. Topics that do not exist any more have none, and
-/// cannot be in the response.
+/// Sets the ids of topics whose offsets were committed without one. Topics that do not exist any
+/// more have none, and cannot be in the response.
 fn add_topic_ids(snapshot: &Snapshot, groups: &mut [OffsetFetchResponseGroup]) {
     for group in groups {
         group.topics.retain_mut(|topic| {

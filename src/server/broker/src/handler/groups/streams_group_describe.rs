@@ -16,7 +16,8 @@ use super::{ask, check_topics, is_enabled, refusal};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
-/// Kafka keeps the processors of a topology only in a plugin (KIP-1331). This is the status without a description.
+/// Kafka keeps the processors of a topology only in a plugin (KIP-1331). This is the status without
+/// a description.
 const DESCRIPTION_NOT_STORED: i8 = 1;
 
 /// Answers. Each group is described once, so that a small request cannot cause a large response.

@@ -1,5 +1,5 @@
-//! StreamsGroupHeartbeat: a member of a streams group joins, stays or leaves. The internal topics of its topology are
-//! created in the background; a later heartbeat finds them.
+//! StreamsGroupHeartbeat: a member of a streams group joins, stays or leaves. The internal topics
+//! of its topology are created in the background; a later heartbeat finds them.
 
 use std::sync::Arc;
 
@@ -81,7 +81,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     })
 }
 
-/// Whether the client may describe all topics of the topology. As in Kafka, an invalid topology is reported first.
+/// Whether the client may describe all topics of the topology. As in Kafka, an invalid topology is
+/// reported first.
 fn check_topology(access: &Access, asked: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
     let topics = || {
         asked

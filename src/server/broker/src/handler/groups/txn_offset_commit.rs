@@ -1,4 +1,5 @@
-//! TxnOffsetCommit: a producer commits the offsets of a group as a part of its transaction (KIP-447).
+//! TxnOffsetCommit: a producer commits the offsets of a group as a part of its transaction
+//! (KIP-447).
 
 use std::sync::Arc;
 
@@ -183,7 +184,8 @@ async fn ask(
     }
 }
 
-/// The code for the client. It retries `COORDINATOR_LOAD_IN_PROGRESS` without looking for another coordinator.
+/// The code for the client. It retries `COORDINATOR_LOAD_IN_PROGRESS` without looking for another
+/// coordinator.
 fn told(code: ErrorCode, version: i16) -> ErrorCode {
     match code {
         ErrorCode::NetworkException

@@ -1,5 +1,6 @@
-//! The response to Produce for one partition. A request can contain a hundred thousand partitions of a few bytes, so
-//! the error messages of a response have a size limit. The error codes are always complete.
+//! The response to Produce for one partition. A request can contain a hundred thousand partitions
+//! of a few bytes, so the error messages of a response have a size limit. The error codes are
+//! always complete.
 
 use milena_batch::RecordFault;
 use milena_probe::sometimes;
@@ -35,8 +36,8 @@ impl MessageBudget {
         }
     }
 
-    /// The message that `format` returns if it fits. After the first one that does not fit, no more messages are
-    /// formatted.
+    /// The message that `format` returns if it fits. After the first one that does not fit, no more
+    /// messages are formatted.
     fn message(&mut self, format: impl FnOnce() -> Option<Str>) -> Option<Str> {
         if self.bytes == 0 {
             return None;

@@ -1,15 +1,16 @@
-//! Partitions that a Produce request contains more than once. As in Kafka, only the last one counts, and it is answered
-//! once.
+//! Partitions that a Produce request contains more than once. As in Kafka, only the last one
+//! counts, and it is answered once.
 
 use milena_probe::always;
 use milena_types::Uuid;
 use milena_wire::messages::produce_request::TopicProduceData;
 
-/// The position of a partition in a request: the index of its topic, and its own index in the topic.
+/// The position of a partition in a request: the index of its topic, and its own index in the
+/// topic.
 pub(super) type Place = (u32, u32);
 
-/// The positions of partitions that occur again later, in the order of the request. The usual request, with one topic
-/// and its partitions in order, needs no allocation.
+/// The positions of partitions that occur again later, in the order of the request. The usual
+/// request, with one topic and its partitions in order, needs no allocation.
 pub(super) fn superseded(topics: &[TopicProduceData]) -> Vec<Place> {
     let ranks = ranks(topics);
     let named = || {
@@ -40,8 +41,8 @@ pub(super) fn superseded(topics: &[TopicProduceData]) -> Vec<Place> {
     superseded
 }
 
-/// A number for each topic, equal for equal topics; empty for a single topic. Names can be long, so they are compared
-/// once for each topic.
+/// A number for each topic, equal for equal topics; empty for a single topic. Names can be long, so
+/// they are compared once for each topic.
 fn ranks(topics: &[TopicProduceData]) -> Vec<u32> {
     fn key(topic: &TopicProduceData) -> (Uuid, &[u8]) {
         (topic.topic_id, topic.name.as_bytes())

@@ -1,7 +1,8 @@
-//! Produce: validates and appends the records, and answers once they are acknowledged as the request asks.
+//! Produce: validates and appends the records, and answers once they are acknowledged as the
+//! request asks.
 //!
-//! The next produce of the same connection starts when all partitions have appended or rejected their records, so that
-//! it follows this one in the log.
+//! The next produce of the same connection starts when all partitions have appended or rejected
+//! their records, so that it follows this one in the log.
 
 mod answer;
 mod duplicates;
@@ -36,8 +37,8 @@ use answer::MessageBudget;
 use duplicates::superseded;
 use transactions::{check_transactional_id, verify};
 
-/// The most topics and partitions in one request, which is more than any broker leads. Each takes at least 4 bytes in
-/// the request and 200 in the response.
+/// The most topics and partitions in one request, which is more than any broker leads. Each takes
+/// at least 4 bytes in the request and 200 in the response.
 const PARTITIONS_MAX: usize = 100_000;
 
 const NO_RECORDS: &str = "The request holds no records for the partition: they are null.";
@@ -105,7 +106,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     })
 }
 
-/// Appends to all partitions. Returns the response, and the partitions whose acknowledgement is pending.
+/// Appends to all partitions. Returns the response, and the partitions whose acknowledgement is
+/// pending.
 async fn append_all(
     broker: &Arc<Broker>,
     access: &Access,
@@ -288,8 +290,8 @@ fn unacknowledged(response: &ProduceResponse) -> Reply {
     }
 }
 
-/// Waits for one partition at a time, beginning with the last one. Syncs usually end in the order of the appends, so
-/// that the others are acknowledged by then, and the request wakes up only once.
+/// Waits for one partition at a time, beginning with the last one. Syncs usually end in the order
+/// of the appends, so that the others are acknowledged by then, and the request wakes up only once.
 async fn await_acknowledgements(
     broker: &Broker,
     mut pending: Vec<Pending>,
@@ -335,7 +337,8 @@ async fn acknowledged(
     }
 }
 
-/// The response keeps the offset even with an error, as in Kafka, because the records are in the log.
+/// The response keeps the offset even with an error, as in Kafka, because the records are in the
+/// log.
 fn set_error(response: &mut ProduceResponse, (topic, partition): (usize, usize), code: ErrorCode) {
     response.responses[topic].partition_responses[partition].error_code = code.code();
 }

@@ -1,6 +1,6 @@
-//! The transactions of a produce request. Before the first batch of a transaction is appended to a partition, the
-//! transaction coordinator confirms that the partition belongs to it (KIP-890). Newer clients let the broker add the
-//! partition, older ones have added it before.
+//! The transactions of a produce request. Before the first batch of a transaction is appended to a
+//! partition, the transaction coordinator confirms that the partition belongs to it (KIP-890).
+//! Newer clients let the broker add the partition, older ones have added it before.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,8 @@ const SEVERAL_PRODUCERS: &str = "Transactional records contained more than one p
 /// The place of a partition in the request: the indexes of its topic and its partition.
 type Place = (usize, usize);
 
-/// The partitions of a request whose transaction was not open yet, and what the coordinator says about them.
+/// The partitions of a request whose transaction was not open yet, and what the coordinator says
+/// about them.
 pub(super) type Verified = BTreeMap<Place, Result<Verification, Refused>>;
 
 /// A partition that the coordinator is asked about.
@@ -43,8 +44,8 @@ struct Begun {
     verification: Verification,
 }
 
-/// A request with transactional batches needs a transactional id that the client may use. In any other request such an
-/// id is removed, so that it permits nothing.
+/// A request with transactional batches needs a transactional id that the client may use. In any
+/// other request such an id is removed, so that it permits nothing.
 pub(super) fn check_transactional_id(
     access: &Access,
     produce: &mut ProduceRequest,
@@ -161,7 +162,8 @@ pub(super) async fn verify(
     verified
 }
 
-/// The producer fields of the first batch, if it belongs to a transaction. Invalid batches are rejected later.
+/// The producer fields of the first batch, if it belongs to a transaction. Invalid batches are
+/// rejected later.
 fn transactional_batch(data: &PartitionProduceData) -> Option<TransactionalBatch> {
     let records = data.records.clone().and_then(Records::into_bytes)?;
     TransactionalBatch::of(&BatchHeader::parse(&records).ok()?)
@@ -208,7 +210,8 @@ fn codes_of(result: &AddPartitionsToTxnResult) -> BTreeMap<(Str, i32), ErrorCode
     codes
 }
 
-/// The coordinator's verdict as producers know it. They retry `NOT_ENOUGH_REPLICAS` without asking for new metadata.
+/// The coordinator's verdict as producers know it. They retry `NOT_ENOUGH_REPLICAS` without asking
+/// for new metadata.
 fn verdict(code: ErrorCode, version: i16) -> Result<(), Refused> {
     sometimes!("a partition was not verified", code.is_error());
     Err(match code {

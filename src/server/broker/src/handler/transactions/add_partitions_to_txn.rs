@@ -1,4 +1,5 @@
-//! AddPartitionsToTxn: clients add partitions to a transaction, and brokers add or verify those of produce requests.
+//! AddPartitionsToTxn: clients add partitions to a transaction, and brokers add or verify those of
+//! produce requests.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

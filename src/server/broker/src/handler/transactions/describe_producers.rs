@@ -1,4 +1,5 @@
-//! DescribeProducers (KIP-664): the idempotent and transactional producers of a partition. Every replica answers it.
+//! DescribeProducers (KIP-664): the idempotent and transactional producers of a partition. Every
+//! replica answers it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! InitProducerId: an id for an idempotent producer (KIP-98), or the id and epoch of a transactional one.
+//! InitProducerId: an id for an idempotent producer (KIP-98), or the id and epoch of a
+//! transactional one.
 
 use std::sync::Arc;
 
@@ -23,8 +24,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(&request, &refused(code)).ready();
     }
 
-    // a producer without a transactional id that wants to keep its id gets a new one: the used epochs of the old id are
-    // not known (KIP-360)
+    // a producer without a transactional id that wants to keep its id gets a new one: the used
+    // epochs of the old id are not known (KIP-360)
     let id = match broker.producer_ids.next().await {
         Ok(id) => id,
         Err(code) => return Reply::of(&request, &refused(code)).ready(),
@@ -57,7 +58,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     })
 }
 
-/// Checked before a producer id is used up. An idempotent producer needs no more than a topic to write to (KIP-679).
+/// Checked before a producer id is used up. An idempotent producer needs no more than a topic to
+/// write to (KIP-679).
 fn check(access: &Access, asked: &InitProducerIdRequest) -> Result<(), ErrorCode> {
     let Some(id) = &asked.transactional_id else {
         return if access.allows_any(Operation::Write, ResourceType::Topic) {

@@ -13,7 +13,8 @@ use super::refusal;
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
-/// Answers. One partition that is not loaded yet is an error, because its transactions would be missing.
+/// Answers. One partition that is not loaded yet is an error, because its transactions would be
+/// missing.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: ListTransactionsRequest = match request.decode() {
         Ok(asked) => asked,

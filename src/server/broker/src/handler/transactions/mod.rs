@@ -16,8 +16,8 @@ use milena_types::ErrorCode;
 use crate::broker::Broker;
 use crate::coordinators::TransactionAnswer;
 
-/// Sends a request about `transactional_id` to its coordinator, if the client may do `operation` to that id. When this
-/// returns, the request is sent.
+/// Sends a request about `transactional_id` to its coordinator, if the client may do `operation` to
+/// that id. When this returns, the request is sent.
 async fn ask(
     broker: &Broker,
     (access, operation): (&Access, Operation),

@@ -19,12 +19,12 @@ use crate::broker::Broker;
 use crate::coordinators::marker_sender::new_marker;
 use crate::handler::undecodable;
 
-/// How long markers may take to be committed. The coordinator asks again for those that take longer, so that they do not
-/// hold up the others.
+/// How long markers may take to be committed. The coordinator asks again for those that take
+/// longer, so that they do not hold up the others.
 const COMMIT_WAIT: Duration = Duration::from_millis(500);
 
-/// The most markers of one request that are written, since each takes a task. The others time out, and the
-/// coordinator sends them again.
+/// The most markers of one request that are written, since each takes a task. The others time out,
+/// and the coordinator sends them again.
 const WRITES_MAX: usize = 10_000;
 
 /// Writes all markers at the same time, and answers when they are committed.
@@ -35,7 +35,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let ticket = request.ticket();
 
-    // operators abort hanging transactions with Alter (KIP-664); the audit log shows those, and not the markers of brokers
+    // operators abort hanging transactions with Alter (KIP-664); the audit log shows those, and not
+    // the markers of brokers
     let is_operator =
         !access.allows_cluster(Operation::ClusterAction) && access.allows_cluster(Operation::Alter);
     let allowed = access.check_cluster(if is_operator {
@@ -95,7 +96,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
 type Written = (i32, Result<oneshot::Receiver<ErrorCode>, ErrorCode>);
 
-/// Begins to write a marker to its partitions, if that is `allowed` and as long as writes are `left`.
+/// Begins to write a marker to its partitions, if that is `allowed` and as long as writes are
+/// `left`.
 fn begin(
     broker: &Arc<Broker>,
     allowed: Result<(), ErrorCode>,

@@ -1,5 +1,5 @@
-//! Builds both indexes of a segment, batch by batch, by Kafka's rules. Appending and recovery use the same
-//! code, so a rebuilt index is identical to the original.
+//! Builds both indexes of a segment, batch by batch, by Kafka's rules. Appending and recovery use
+//! the same code, so a rebuilt index is identical to the original.
 
 use milena_probe::always;
 use milena_types::{Offset, Timestamp};
@@ -45,9 +45,9 @@ impl IndexBuilder {
         }
     }
 
-    /// Restores the indexes of a closed segment of `size` bytes from its index files and the timestamp of its
-    /// first batch. The entry that `finish` added is removed, so that further appends give the same index as
-    /// without the interruption.
+    /// Restores the indexes of a closed segment of `size` bytes from its index files and the
+    /// timestamp of its first batch. The entry that `finish` added is removed, so that further
+    /// appends give the same index as without the interruption.
     pub fn resume(
         base: Offset,
         interval: u32,
@@ -61,8 +61,8 @@ impl IndexBuilder {
             .last()
             .map(|last| (last.timestamp, base.plus(i64::from(last.relative_offset))));
 
-        // a time entry that was written with an offset entry has no later offset than it; any other was added
-        // by `finish`
+        // a time entry that was written with an offset entry has no later offset than it; any other
+        // was added by `finish`
         let is_finish = |time: &TimeEntry| {
             offsets
                 .last()

@@ -1,7 +1,7 @@
-//! The index files of a rolled segment. A lookup searches them with a few reads; only the file handles are
-//! kept in memory. Entries of the offset index are hints that readers check against the batches, so a
-//! truncated or corrupted file costs time but never changes an answer. The time index is trusted, as in
-//! Kafka.
+//! The index files of a rolled segment. A lookup searches them with a few reads; only the file
+//! handles are kept in memory. Entries of the offset index are hints that readers check against the
+//! batches, so a truncated or corrupted file costs time but never changes an answer. The time index
+//! is trusted, as in Kafka.
 
 use std::sync::Arc;
 
@@ -85,7 +85,8 @@ impl<T: Entry> Entries<T> {
         }
     }
 
-    /// The entry at `index`, which must be below `len`. `UnexpectedEof` if the file has become shorter.
+    /// The entry at `index`, which must be below `len`. `UnexpectedEof` if the file has become
+    /// shorter.
     pub async fn get(&self, index: u32) -> io::Result<T> {
         always!(index < self.len);
         let mut bytes = [0; 16];
@@ -141,8 +142,8 @@ impl<T: Entry> Entries<T> {
 }
 
 impl IndexFiles {
-    /// Writes both index files of a complete segment and replaces their old content. The caller syncs the
-    /// files.
+    /// Writes both index files of a complete segment and replaces their old content. The caller
+    /// syncs the files.
     pub async fn write(
         disk: &Arc<dyn Disk>,
         dir: &str,
@@ -175,7 +176,8 @@ impl IndexFiles {
         })
     }
 
-    /// Uses the existing index files of the segment at `base`. `max` comes from the last time entry.
+    /// Uses the existing index files of the segment at `base`. `max` comes from the last time
+    /// entry.
     pub async fn adopt(
         base: Offset,
         offsets: Entries<OffsetEntry>,

@@ -1,5 +1,6 @@
-//! An append-only list with cheap snapshots, so that readers can search an index while the writer extends it.
-//! Full blocks are shared; the last, short block is copied only if a snapshot still uses it.
+//! An append-only list with cheap snapshots, so that readers can search an index while the writer
+//! extends it. Full blocks are shared; the last, short block is copied only if a snapshot still
+//! uses it.
 
 use std::sync::Arc;
 
@@ -70,8 +71,8 @@ impl<T: Copy> Growing<T> {
             .copied()
     }
 
-    /// The number of entries at the front for which `holds` is true. It must be true for a prefix of the
-    /// entries only.
+    /// The number of entries at the front for which `holds` is true. It must be true for a prefix
+    /// of the entries only.
     pub fn partition_point(&self, holds: impl Fn(T) -> bool) -> usize {
         let mut low = 0;
         let mut high = self.len();

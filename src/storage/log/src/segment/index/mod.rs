@@ -1,9 +1,10 @@
-//! The two sparse indexes of a segment: offset → position, and timestamp → offset. Pure, except for `files`.
+//! The two sparse indexes of a segment: offset → position, and timestamp → offset. Pure, except for
+//! `files`.
 //!
-//! The indexes are derived from the batches. Appending and recovery use the same code, so the results are
-//! identical. The indexes of the active segment are in memory. Kafka's index files are written when the
-//! segment is rolled or the log is closed, and are synced before the recovery point passes the segment. From
-//! then on, lookups read the files.
+//! The indexes are derived from the batches. Appending and recovery use the same code, so the
+//! results are identical. The indexes of the active segment are in memory. Kafka's index files are
+//! written when the segment is rolled or the log is closed, and are synced before the recovery
+//! point passes the segment. From then on, lookups read the files.
 
 mod build;
 mod files;
@@ -29,8 +30,8 @@ pub struct OffsetEntry {
     pub position: u32,
 }
 
-/// The largest timestamp up to `base + relative_offset` is `timestamp`, first reached by the batch that
-/// ends there.
+/// The largest timestamp up to `base + relative_offset` is `timestamp`, first reached by the batch
+/// that ends there.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimeEntry {
     /// The timestamp.
@@ -55,7 +56,8 @@ pub fn entry_for(
     base: Offset,
     offset: Offset,
 ) -> Option<OffsetEntry> {
-    // an entry has the last offset of its batch, so a batch with an entry up to `offset` starts no later
+    // an entry has the last offset of its batch, so a batch with an entry up to `offset` starts no
+    // later
     let before =
         entries.partition_point(|entry| base.plus(i64::from(entry.relative_offset)) <= offset);
     before.checked_sub(1).map(|last| entries.get(last))

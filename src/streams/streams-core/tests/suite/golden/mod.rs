@@ -1,5 +1,6 @@
-//! Replays what Kafka Streams' `TopologyTestDriver` did with random inputs: `tests/streams/golden/record` writes the
-//! file, and `Golden.java` there describes it. `STREAMS_GOLDEN` names another file than the one that is checked in.
+//! Replays what Kafka Streams' `TopologyTestDriver` did with random inputs:
+//! `tests/streams/golden/record` writes the file, and `Golden.java` there describes it.
+//! `STREAMS_GOLDEN` names another file than the one that is checked in.
 
 #![allow(clippy::disallowed_methods, reason = "the test reads its file")]
 
@@ -203,7 +204,8 @@ fn comparable(case: &str, topic: &str, mut records: Vec<Raw>) -> Vec<Raw> {
             record.headers.clear();
         }
 
-        // Java does not tell the buffer the old value when a session of one instant gets another record
+        // Java does not tell the buffer the old value when a session of one instant gets another
+        // record
         if buffer && case == "suppress_session" {
             record.value = record.value.as_ref().map(|value| value.slice(..16));
         }
@@ -262,8 +264,8 @@ fn outputs_repartition_records_and_changelogs_equal_those_of_kafka_streams() {
         let mut driver = driver(recording, topology, TaskOptions::default());
         replay(recording, &mut driver, |_| false)?;
 
-        // Java does not count null keys before repartition topics, counts outdated responses of foreign-key joins,
-        // and counts expired records only after a minute
+        // Java does not count null keys before repartition topics, counts outdated responses of
+        // foreign-key joins, and counts expired records only after a minute
         if topology
             .subtopologies()
             .iter()
@@ -294,7 +296,8 @@ fn restarts_and_pauses_change_no_output() {
 
         let period = (recording.steps.len() / 11).max(9);
 
-        // a restart moves wall-clock punctuations, so that case restarts only before the clock moves
+        // a restart moves wall-clock punctuations, so that case restarts only before the clock
+        // moves
         let first_wait = recording
             .steps
             .iter()
@@ -359,7 +362,8 @@ fn internal_topics_and_joined_topics_equal_those_of_kafka_streams() {
     });
 }
 
-/// The rows that a stream of updates leaves. An aggregate from which everything was subtracted counts as no row.
+/// The rows that a stream of updates leaves. An aggregate from which everything was subtracted
+/// counts as no row.
 fn rows(updates: impl IntoIterator<Item = Raw>) -> BTreeMap<Option<Bytes>, Option<Bytes>> {
     let mut rows =
         BTreeMap::from_iter(updates.into_iter().map(|update| (update.key, update.value)));

@@ -1,9 +1,9 @@
-//! The variables and defaults with which Bitnami's image secures a broker. They follow its scripts for Kafka 4.0,
-//! `kafka-env.sh` and `libkafka.sh`.
+//! The variables and defaults with which Bitnami's image secures a broker. They follow its scripts
+//! for Kafka 4.0, `kafka-env.sh` and `libkafka.sh`.
 //!
-//! The image exports defaults such as `KAFKA_TLS_CLIENT_AUTH=required` on every node, so a variable is read only
-//! if a listener uses it. The defaults apply if a `KAFKA_CFG_…` variable sets the listeners, or if one of the
-//! image's own variables for TLS or SASL is set.
+//! The image exports defaults such as `KAFKA_TLS_CLIENT_AUTH=required` on every node, so a variable
+//! is read only if a listener uses it. The defaults apply if a `KAFKA_CFG_…` variable sets the
+//! listeners, or if one of the image's own variables for TLS or SASL is set.
 
 mod sasl;
 mod tls;
@@ -72,7 +72,8 @@ struct Image<'a, 's> {
 }
 
 impl Image<'_, '_> {
-    /// The path of the configuration file `name`. A file that cannot be read counts, so that its error is shown.
+    /// The path of the configuration file `name`. A file that cannot be read counts, so that its
+    /// error is shown.
     fn find(&self, name: &str) -> Option<String> {
         let directories = [self.mounted.as_str(), "/opt/bitnami/kafka/config"];
         let mut paths = directories
@@ -81,7 +82,8 @@ impl Image<'_, '_> {
         paths.find(|path| self.variables.file(path) != Ok(None))
     }
 
-    /// The image takes all settings from a mounted file. Without it the node would lack the protection there.
+    /// The image takes all settings from a mounted file. Without it the node would lack the
+    /// protection there.
     fn refuse_unread_file(&self) -> Result<(), ConfigError> {
         let path = format!("{}/server.properties", self.mounted);
         if self.layers.has_file() || self.variables.file(&path) == Ok(None) {

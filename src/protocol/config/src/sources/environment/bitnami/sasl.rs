@@ -1,7 +1,8 @@
-//! Bitnami's variables for users and passwords. They become JAAS entries, and the SCRAM users of a new cluster.
+//! Bitnami's variables for users and passwords. They become JAAS entries, and the SCRAM users of a
+//! new cluster.
 //!
-//! Clients' users are valid on all broker listeners. The listeners between brokers and to controllers each have
-//! one user with which the nodes log in.
+//! Clients' users are valid on all broker listeners. The listeners between brokers and to
+//! controllers each have one user with which the nodes log in.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -135,7 +136,8 @@ impl Image<'_, '_> {
                 let with_default = users.clone().filter(|user| user.has_default_password());
                 left_at_default.extend(with_default.map(|user| (user.variable, user.name.clone())));
 
-                // SCRAM users are the same on all listeners, so the logins of nodes must not be overwritten.
+                // SCRAM users are the same on all listeners, so the logins of nodes must not be
+                // overwritten.
                 for user in users.filter(|_| mechanism != "PLAIN") {
                     let is_own = logins.own.as_ref().is_some_and(|own| own.name == user.name);
                     let key = (mechanism, user.name.clone());
@@ -163,10 +165,12 @@ impl Image<'_, '_> {
         Ok(users)
     }
 
-    /// Whether the node has no logins at all and needs some: users for PLAIN, or its own login to other nodes.
+    /// Whether the node has no logins at all and needs some: users for PLAIN, or its own login to
+    /// other nodes.
     ///
-    /// Everybody knows the default password, so only such a node gets it. Any other may have the users that its
-    /// operator has chosen: in JAAS entries, even under a misspelt listener, or as SCRAM users made by command.
+    /// Everybody knows the default password, so only such a node gets it. Any other may have the
+    /// users that its operator has chosen: in JAAS entries, even under a misspelt listener, or as
+    /// SCRAM users made by command.
     fn lacks_logins(&self) -> bool {
         let is_login = |key: &str| key.ends_with(JAAS) || key.contains("sasl.oauthbearer.");
         let has_logins = self.layers.all().any(|setting| is_login(&setting.key));
@@ -196,8 +200,8 @@ impl Image<'_, '_> {
         })
     }
 
-    /// The node's JAAS file, unless it has only sections for clients. A file that cannot be read counts, so that its
-    /// error is shown.
+    /// The node's JAAS file, unless it has only sections for clients. A file that cannot be read
+    /// counts, so that its error is shown.
     fn jaas_file_with_logins(&self) -> Option<String> {
         let path = self.layers.value(JAAS_FILE)?;
         let is_for_clients =
@@ -237,7 +241,8 @@ impl Image<'_, '_> {
             .any(|name| name == listener)
     }
 
-    /// The listener's mechanisms that have passwords. Unknown names are refused with the other settings.
+    /// The listener's mechanisms that have passwords. Unknown names are refused with the other
+    /// settings.
     fn mechanisms(&self, listener: &str) -> Vec<&'static str> {
         let own = self.layers.value(&format!("{}{ENABLED}", prefix(listener)));
         let names = own
@@ -267,7 +272,8 @@ impl Image<'_, '_> {
             .map(|user| (user.name.clone(), user))
             .collect();
         if let Some(own) = &mut own {
-            // Clients and brokers have the same default name. The default password must not replace a chosen one.
+            // Clients and brokers have the same default name. The default password must not replace
+            // a chosen one.
             if let Some(client) = admitted
                 .get(&own.name)
                 .filter(|_| own.has_default_password())
@@ -332,7 +338,8 @@ impl Image<'_, '_> {
             .unwrap_or_else(|| role.default_user.to_owned());
         let passwords = self.variables.read(role.passwords)?;
 
-        // The image exports its defaults, so they are no choice of the operator even if they are set.
+        // The image exports its defaults, so they are no choice of the operator even if they are
+        // set.
         let is_default = passwords
             .as_deref()
             .is_none_or(|text| text == DEFAULT_PASSWORD && users == role.default_user);
@@ -343,7 +350,8 @@ impl Image<'_, '_> {
             return Ok(Some((users, passwords)));
         }
 
-        // A secret that was not filled in, or that is under a wrong name, must not become the default password.
+        // A secret that was not filled in, or that is under a wrong name, must not become the
+        // default password.
         if self.variables.all().contains_key(role.passwords) {
             return Err(refuse(role.passwords, "it is empty"));
         }

@@ -17,7 +17,8 @@ pub(super) fn is_asked_for(variables: &Variables<'_>) -> bool {
 }
 
 impl Image<'_, '_> {
-    /// `KAFKA_TLS_NAME_CLIENT_AUTH` is no default of the image, so it counts also if there is no such listener.
+    /// `KAFKA_TLS_NAME_CLIENT_AUTH` is no default of the image, so it counts also if there is no
+    /// such listener.
     pub(super) fn set_client_auth_of_listeners(&mut self) {
         for (name, value) in self.variables.all().clone() {
             let listener = name
@@ -35,7 +36,8 @@ impl Image<'_, '_> {
     }
 
     pub(super) fn configure_tls(&mut self) -> Result<(), ConfigError> {
-        // The node's value does not apply to SASL_SSL listeners, so the default would only cause a warning there.
+        // The node's value does not apply to SASL_SSL listeners, so the default would only cause a
+        // warning there.
         let has_ssl_listener = self
             .network
             .protocols()
