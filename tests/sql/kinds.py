@@ -1,4 +1,4 @@
-"""The statements of ksqlDB's grammar, and the table in docs/sql-coverage.md that counts their passing cases."""
+"""The statements of ksqlDB's grammar, and the table in src/sql/sql/cases/coverage.md that counts their passing cases."""
 
 import os
 import re
@@ -31,4 +31,4 @@ def check_table(scripts):
             file.write(updated)
             file.truncate()
         elif table not in page:
-            sys.exit("FAILED: docs/sql-coverage.md is outdated: run this with SQL_COVERAGE=write")
+            sys.exit("FAILED: src/sql/sql/cases/coverage.md is outdated: run this with SQL_COVERAGE=write")

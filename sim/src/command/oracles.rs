@@ -12,10 +12,10 @@ use crate::oracle::rules;
 /// List the checks of every run.
 #[derive(Args)]
 pub(super) struct Oracles {
-    /// Write docs/guarantees.md and docs/museum.md.
+    /// Write docs/simulate/guarantees.md and docs/simulate/museum.md.
     #[arg(long)]
     write: bool,
-    /// Check that docs/guarantees.md and docs/museum.md are up to date.
+    /// Check that docs/simulate/guarantees.md and docs/simulate/museum.md are up to date.
     #[arg(long, conflicts_with = "write")]
     check: bool,
 }

@@ -1,4 +1,4 @@
-//! Every scenario has the output that its file expects, always the same, and `docs/tour.md` is made
+//! Every scenario has the output that its file expects, always the same, and `docs/simulate/tour.md` is made
 //! of the current scenarios.
 
 use std::fs;
@@ -109,9 +109,10 @@ fn the_tour_in_the_docs_is_up_to_date() {
         .output()
         .unwrap();
     let made = String::from_utf8(output.stdout).unwrap();
-    let kept = fs::read_to_string(root().join("docs/tour.md")).expect("docs/tour.md");
+    let kept =
+        fs::read_to_string(root().join("docs/simulate/tour.md")).expect("docs/simulate/tour.md");
     assert!(
         made == kept,
-        "cargo sim scenario --docs scenarios/tour > docs/tour.md"
+        "cargo sim scenario --docs scenarios/tour > docs/simulate/tour.md"
     );
 }

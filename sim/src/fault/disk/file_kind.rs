@@ -1,5 +1,5 @@
 //! Faults of one kind of file, since the effect of a bad sector, a full quota or a flipped bit
-//! depends on the file. `docs/disk-faults.md` says what must follow from each.
+//! depends on the file. `docs/simulate/disk-faults.md` says what must follow from each.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Runs one plan for each row of the table in `docs/disk-faults.md`, and compares the effect with
+//! Runs one plan for each row of the table in `docs/simulate/disk-faults.md`, and compares the effect with
 //! the table.
 
 mod transactions;
@@ -36,7 +36,7 @@ struct Row {
 }
 
 fn rows() -> Vec<Row> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/disk-faults.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/simulate/disk-faults.md");
     let text = fs::read_to_string(path).expect("the table is a text");
     let cells = |line: &str| -> Vec<String> {
         line.split('|').map(|cell| cell.trim().to_owned()).collect()

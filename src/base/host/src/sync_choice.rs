@@ -1,5 +1,5 @@
 //! Decides how a group of files is synced: each file separately, or the whole file system at once.
-//! Both ways are equally durable (docs/decisions/0006-group-commit.md). Pure.
+//! Both ways are equally durable (docs/internals/decisions/0006-group-commit.md). Pure.
 //!
 //! A few files are synced separately. Many files are synced together if the machine has little
 //! other dirty data and recent measurements show that this is faster. A way that was too slow is

@@ -47,7 +47,7 @@ fn actual(codec: Compression, bytes: &Bytes) -> [Result<(), BatchError>; 3] {
     ]
 }
 
-/// Payloads that Kafka accepts and Milena rejects, with Milena's error (see docs/deviations.toml).
+/// Payloads that Kafka accepts and Milena rejects, with Milena's error (see docs/reference/deviations.toml).
 const STRICTER: &[(&str, &str)] = &[
     (
         "lz4/empty-block-then-data",
@@ -64,7 +64,7 @@ const STRICTER: &[(&str, &str)] = &[
 ];
 
 /// Payloads that Kafka accepts and Milena can read, but other clients cannot: librdkafka fails,
-/// hangs or loses the second part, or the codecs of Go or Python fail (see docs/deviations.toml).
+/// hangs or loses the second part, or the codecs of Go or Python fail (see docs/reference/deviations.toml).
 /// With Milena's error when such a payload is produced.
 const JAVA_ONLY: &[(&str, &str)] = &[
     ("lz4/bytes-after-the-end", "bytes follow its frame"),

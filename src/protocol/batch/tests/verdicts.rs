@@ -309,7 +309,7 @@ const FAULTS: &[Fault] = &[
 ];
 
 /// Whether the difference is intended: Kafka accepts the batch or answers UNKNOWN_SERVER_ERROR, and
-/// Milena does not (see docs/deviations.toml).
+/// Milena does not (see docs/reference/deviations.toml).
 fn deviates(kafka: ErrorCode, error: Option<&BatchError>, case: &Case, way: Way) -> bool {
     use BatchError::*;
 

@@ -277,7 +277,7 @@ mod tests {
     #[test]
     fn every_served_api_has_documented_and_compared_permissions() {
         let words = |text: &'static str| text.split(|letter: char| !letter.is_ascii_alphanumeric());
-        let rows = include_str!("../../../../docs/acls.md")
+        let rows = include_str!("../../../../docs/operate/acls.md")
             .lines()
             .filter_map(|line| line.strip_prefix("| "));
         let documented: BTreeSet<&str> = rows
@@ -290,7 +290,7 @@ mod tests {
         for key in SERVED {
             assert!(
                 documented.contains(key.name()),
-                "docs/acls.md has no row for {}",
+                "docs/operate/acls.md has no row for {}",
                 key.name()
             );
             assert!(

@@ -17,7 +17,7 @@ use std::process::Command;
 use milena_definitions::Message;
 use text::snake_case;
 
-/// Writes or compares `src/protocol/wire/src/generated` and `docs/protocol.md`.
+/// Writes or compares `src/protocol/wire/src/generated` and `docs/reference/protocol.md`.
 pub fn run(root: &Path, check: bool) -> Result<(), String> {
     let wire = root.join("src/protocol/wire");
     let messages = read_definitions(&wire.join("schema"))?;
@@ -25,7 +25,7 @@ pub fn run(root: &Path, check: bool) -> Result<(), String> {
     let target = wire.join("src/generated");
     let present = read_tree(&target)?;
     let table = document::protocol(root, &messages)?;
-    let table_path = root.join("docs/protocol.md");
+    let table_path = root.join("docs/reference/protocol.md");
     let table_is_stale = fs::read_to_string(&table_path).ok().as_ref() != Some(&table);
     let mut stale: Vec<&PathBuf> = present
         .keys()

@@ -10,7 +10,7 @@ const SOURCES: [&str; 4] = ["src/", "sim/", "tests/", "scenarios/"];
 /// A message for every path in README.md and docs that does not exist.
 pub fn dead_paths(root: &Path) -> Vec<String> {
     let mut pages = vec![root.join("README.md")];
-    for folder in ["docs", "docs/decisions"] {
+    for folder in ["docs", "docs/internals/decisions"] {
         let entries = fs::read_dir(root.join(folder))
             .into_iter()
             .flatten()
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn missing_paths_are_reported_with_their_line() {
         let root = std::env::temp_dir().join(format!("milena-docs-{}", std::process::id()));
-        fs::create_dir_all(root.join("docs/decisions")).unwrap();
+        fs::create_dir_all(root.join("docs/internals/decisions")).unwrap();
         fs::write(
             root.join("README.md"),
             "[docs](docs)\n[gone](docs/gone.md) `src/gone.rs`\n",

@@ -62,7 +62,7 @@ pub fn problems(crates: &[Crate]) -> Vec<String> {
             report("a crate needs a description");
         }
         let Some(row) = member.row() else {
-            report("the crate is not in the folder of a layer (docs/architecture.md)");
+            report("the crate is not in the folder of a layer (docs/internals/architecture.md)");
             continue;
         };
 

@@ -19,7 +19,7 @@ usage: cargo xtask <tool>
   test                 installs the programs that the tests need, and runs all tests
   check [--no-tests]   the checks that every change must pass: format, tidy, codegen, clippy, tests, seeds
   tidy                 checks the layers of crates, loops between modules, and paths in docs
-  codegen [--check]    generates src/protocol/wire/src/generated and docs/protocol.md from src/protocol/wire/schema, or compares them
+  codegen [--check]    generates src/protocol/wire/src/generated and docs/reference/protocol.md from src/protocol/wire/schema, or compares them
   qualify [SECTION…]   longer tests and benchmarks; --help lists them, results are in target/qualify";
 
 fn main() -> ExitCode {

@@ -130,7 +130,7 @@ fn request(partition: i32, records: Vec<u8>) -> ProduceRequest {
 }
 
 /// A batch with this error, and Kafka's reply. Kafka accepts the last four, which librdkafka cannot
-/// read; for these it is the reply in docs/deviations.toml.
+/// read; for these it is the reply in docs/reference/deviations.toml.
 fn batch(fault: &str) -> (Vec<u8>, ErrorCode) {
     let (codec, key) = match fault {
         "gzip-twice" => (Compression::Gzip, Some(&b"malformed"[..])),

@@ -1,4 +1,4 @@
-//! Generates the table of functions in `docs/sql-reference.md` from ksqlDB's list and the passing
+//! Generates the table of functions in `docs/reference/sql-reference.md` from ksqlDB's list and the passing
 //! cases.
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use crate::cases::run_all;
 
 const PAGE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
-    "/../../../docs/sql-reference.md"
+    "/../../../docs/reference/sql-reference.md"
 );
 const MARK: &str =
     "<!-- The rest is generated: UPDATE_DOCS=1 cargo test -p milena-sql-core reference -->\n";
@@ -106,7 +106,7 @@ fn the_table_of_functions_is_current_and_every_function_has_a_case() {
     } else {
         assert!(
             page == current,
-            "docs/sql-reference.md is out of date: {MARK}"
+            "docs/reference/sql-reference.md is out of date: {MARK}"
         );
     }
 

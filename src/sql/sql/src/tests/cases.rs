@@ -1,5 +1,5 @@
 //! Runs the cases in `src/sql/sql/cases`, whose README describes them, and compares the table in
-//! `docs/sql-coverage.md`.
+//! `src/sql/sql/cases/coverage.md`.
 
 use std::path::{Path, PathBuf};
 
@@ -410,7 +410,7 @@ fn the_cases_pass_and_the_docs_count_them() {
     assert!(failed.is_empty(), "\n{failed}");
 
     if chosen.is_none() {
-        let path = root.join("../../../docs/sql-coverage.md");
+        let path = root.join("../../../src/sql/sql/cases/coverage.md");
         let page = std::fs::read_to_string(&path).unwrap();
         let updated = page[..page.find("| topic | passing").unwrap()].to_owned() + &table(&counts);
 
@@ -419,7 +419,7 @@ fn the_cases_pass_and_the_docs_count_them() {
         } else {
             assert!(
                 page == updated,
-                "docs/sql-coverage.md is outdated: run this test with SQL_COVERAGE=write"
+                "src/sql/sql/cases/coverage.md is outdated: run this test with SQL_COVERAGE=write"
             );
         }
     }

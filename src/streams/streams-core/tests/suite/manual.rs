@@ -1,4 +1,4 @@
-//! The examples of `docs/streams.md`.
+//! The examples of `docs/use/streams.md`.
 
 use std::time::Duration;
 
@@ -167,7 +167,7 @@ fn a_processor_passes_on_only_changes() -> Result<(), BoxError> {
 fn every_example_of_the_manual_is_in_this_file() {
     let squeeze = |text: &str| text.split_whitespace().collect::<String>();
     let (manual, here) = (
-        include_str!("../../../../../docs/streams.md"),
+        include_str!("../../../../../docs/use/streams.md"),
         squeeze(include_str!("manual.rs")),
     );
     let examples = Vec::from_iter(

@@ -1,4 +1,4 @@
-//! Generates `docs/protocol.md`, the table of APIs and versions, from Kafka's definitions and the
+//! Generates `docs/reference/protocol.md`, the table of APIs and versions, from Kafka's definitions and the
 //! list of served APIs in the broker's source.
 
 use std::fmt::Write;
