@@ -532,7 +532,7 @@ def assignment_casts():
 
 def recipe_keeps_nulls():
     """The two configurations of "Copy a database" in the manual, with the addresses of this server."""
-    manual = (Path(__file__).parents[2] / "docs" / "connect-postgres.md").read_text("utf-8")
+    manual = (Path(__file__).parents[2] / "docs" / "use" / "connect-postgres.md").read_text("utf-8")
     source, sink = (json.loads(block.split("```")[0])["config"] for block in manual.split("```json")[1:3])
     database("shop", "CREATE TABLE orders (id int PRIMARY KEY, paid timestamptz DEFAULT now(), state text DEFAULT 'new'); INSERT INTO orders VALUES (1, NULL, NULL)")
     database("shop_copy", "")

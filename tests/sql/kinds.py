@@ -23,7 +23,7 @@ def check_table(scripts):
         pattern = " ".join(".*" if word == "…" else f"(?:{word})" for word in kind.split())
         count = sum(bool(re.match(pattern + r"\b", statement)) for statement in statements) or sys.exit(f"FAILED: no case has {kind}")
         table += f"| `{kind.replace('|', '/')}` | {count} |\n"
-    with open(os.path.join(ROOT, "docs", "sql-coverage.md"), "r+", encoding="utf-8") as file:
+    with open(os.path.join(ROOT, "src/sql/sql/cases/coverage.md"), "r+", encoding="utf-8") as file:
         page = file.read()
         updated = re.sub(r"\| statement \|.*?\n\n", table + "\n", page, count=1, flags=re.S)
         if os.environ.get("SQL_COVERAGE") == "write":

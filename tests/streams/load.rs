@@ -260,7 +260,7 @@ async fn check_topic(client: &Client, topic: &TopicName, expected: &[i64]) -> Ou
                 }
 
                 seen[key] = value;
-                updates = updates + 1;
+                updates += 1;
                 last_update = clock.now();
             }
         }

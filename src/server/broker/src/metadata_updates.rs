@@ -477,10 +477,10 @@ impl Unpublished {
             match record {
                 MetadataRecord::Topic(topic) => drop(self.changed.insert(topic.topic_id)),
                 MetadataRecord::Partition(partition) => {
-                    drop(self.changed.insert(partition.topic_id))
+                    self.changed.insert(partition.topic_id);
                 }
                 MetadataRecord::PartitionChange(change) => {
-                    drop(self.changed.insert(change.topic_id))
+                    self.changed.insert(change.topic_id);
                 }
                 MetadataRecord::RemoveTopic(topic) => drop(self.changed.insert(topic.topic_id)),
                 // a setting of brokers can apply to all topics, and the record has no topic ids

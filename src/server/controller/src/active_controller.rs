@@ -331,7 +331,7 @@ fn is_atomic(request: &Request) -> bool {
 
 fn log_notes(notes: &[Note]) {
     for Note { line, is_warning } in notes {
-        if is_warning {
+        if *is_warning {
             tracing::warn!("{line}")
         } else {
             tracing::info!("{line}")

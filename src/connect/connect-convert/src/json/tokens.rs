@@ -18,8 +18,8 @@ pub fn integer(number: i64, out: &mut Vec<u8>) {
     let mut rest = number.unsigned_abs();
     while rest >= 100 {
         let pair = (rest % 100) as u8;
-        start = start - 2;
-        rest = rest / 100;
+        start -= 2;
+        rest /= 100;
         digits[start] = b'0' + pair / 10;
         digits[start + 1] = b'0' + pair % 10;
     }

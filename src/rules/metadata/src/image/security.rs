@@ -112,7 +112,7 @@ impl Security {
         match key {
             Key::Acl(id) => drop(self.acls.remove(*id)),
             Key::Credential(user, mechanism) => {
-                drop(self.credentials.remove(&(user.clone(), *mechanism)))
+                self.credentials.remove(&(user.clone(), *mechanism));
             }
             Key::Token(id) => drop(self.tokens.remove(id)),
             Key::Quota(parts, key) => {

@@ -135,7 +135,7 @@ impl Authorizer {
                         allowed.push(acl)
                     }
                     (Permission::Deny, PatternType::Literal) => {
-                        drop(denied_names.insert(acl.name.as_str()))
+                        denied_names.insert(acl.name.as_str());
                     }
                     (Permission::Deny, PatternType::Prefixed) => {
                         denied_prefixes.push(acl.name.as_str())

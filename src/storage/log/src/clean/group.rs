@@ -52,7 +52,7 @@ pub fn groups(segments: &[SegmentSize], limits: GroupLimits) -> Vec<usize> {
             }
 
             sum = joined;
-            taken = taken + 1;
+            taken += 1;
         }
 
         groups.push(taken);

@@ -121,7 +121,7 @@ fn the_cache_stays_within_its_limit() {
     for number in 0..3000 {
         process(&mut task, 0, record(&(number / 2).to_string(), "v", 1)).unwrap();
         most = task.cache_bytes().max(most);
-        outputs = outputs + task.drain().count();
+        outputs += task.drain().count();
     }
 
     assert!((15_000..=20_000).contains(&most), "{most}");

@@ -88,7 +88,7 @@ impl Merge {
             advance(cursor, &mut cursors).await?;
             steps += 1;
 
-            if steps % 4096 == 0 {
+            if steps.is_multiple_of(4096) {
                 directory.runtime.tasks.yield_now().await;
                 if is_cancelled() {
                     return Ok(Merged::Cancelled);

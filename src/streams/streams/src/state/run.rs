@@ -325,7 +325,7 @@ impl Cursor {
                     self.next_block = to;
                 }
                 Some(_) => {
-                    self.section = self.section + 1;
+                    self.section += 1;
                     self.index = None;
                     self.next_block = 0;
                 }

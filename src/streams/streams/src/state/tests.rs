@@ -173,7 +173,7 @@ async fn play(place: &Place, steps: Vec<Step>) {
                 }
                 Step::Commit => {
                     committed = working.clone();
-                    commits = commits + 1;
+                    commits += 1;
                     claim.apply(
                         view.take_changes().table.into_entries(),
                         0,
