@@ -61,6 +61,10 @@ impl Decoder<'_> {
         let bytes = self.input.take(size)?;
         match of.decimal() {
             Some((_, scale)) if size <= MAX_DECIMAL_BYTES => {
+                // Zero has no decimals. Java's spelling would be `0E-8`.
+                if bytes.iter().all(|byte| *byte == 0) {
+                    return self.put(0);
+                }
                 self.put(Decimal::from_be_bytes_unlimited(bytes, scale.into()).to_java_string())
             }
             _ => self.put(Quoted(&bytes.iter().copied().map(char::from).collect::<String>())),

@@ -15,8 +15,8 @@ pub enum Malformed {
     /// The input ends inside the element.
     #[error("the record ends too early")]
     Truncated,
-    /// A number does not end within ten bytes.
-    #[error("a number is longer than ten bytes")]
+    /// A number does not end within 64 bits.
+    #[error("a number is longer than 64 bits")]
     LongNumber,
     /// A length or an index is below zero.
     #[error("a length or an index is negative")]
@@ -62,6 +62,11 @@ impl<'a> Input<'a> {
         let mut shift = 0;
         while shift < u64::BITS {
             let [byte] = self.array()?;
+            // The tenth byte has room for one bit.
+            if shift == 63 && byte > 1 {
+                break;
+            }
+
             zigzag |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
                 return Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
@@ -104,8 +109,8 @@ impl<'a> Input<'a> {
     pub fn block(&mut self) -> Result<u64, Malformed> {
         let count = self.long()?;
         if count < 0 {
-            // The block's size in bytes follows. Like Java's reader, this one has no use for it.
-            self.long()?;
+            // The block's size in bytes follows. Only a reader that skips the block needs it.
+            self.size()?;
         }
         Ok(count.unsigned_abs())
     }

@@ -128,7 +128,7 @@ fn records_are_decoded_to_json() {
     let small = r#"{"type":"bytes","logicalType":"decimal","precision":20,"scale":8}"#;
     assert_eq!(
         [decode(small, &[100]), decode(small, &[99]), decode(small, &[])],
-        ["0.00000100", "9.9E-7", "0E-8"]
+        ["0.00000100", "9.9E-7", "0"]
     );
     assert_eq!(decode(r#""bytes""#, b"a\xff"), "\"aÿ\"");
     assert_eq!(decode(r#""string""#, b"\x08ab"), "the record ends too early");
@@ -150,6 +150,9 @@ fn longs_have_the_bytes_of_the_specification() {
     }
 
     assert_eq!(Input(&[0x80]).long(), Err(Malformed::Truncated));
+    let overflowing = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2];
+    assert_eq!(Input(&overflowing).long(), Err(Malformed::LongNumber));
+    assert_eq!(Input(&[1, 1]).block(), Err(Malformed::Negative));
     assert_eq!(Input(&[0x80; 11]).long(), Err(Malformed::LongNumber));
 }
 

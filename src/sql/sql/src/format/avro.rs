@@ -125,6 +125,7 @@ fn put(avro: &Avro, id: TypeId, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
         (Kind::Record { fields, .. }, Value::Struct(values), SqlType::Struct(columns)) => {
             put_record(avro, fields, values, columns, out)
         }
+        (Kind::Record { error: true, .. }, _, _) => Err("the value does not fit the Avro type error".into()),
         _ => put_simple(of, value, out)
             .ok_or_else(|| format!("the value does not fit the Avro type {}", of.kind.name()).into()),
     }
