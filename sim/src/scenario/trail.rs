@@ -39,7 +39,7 @@ pub(super) fn trail(cluster: &ScenarioCluster, record: &str) -> Output {
         chain.iter().rev().map(|index| &view.moments[*index]).filter(|moment| moment.layer != Layer::Log);
     let line = |moment: &crate::view::Moment| {
         let file = FILES.iter().find(|(kind, _)| *kind == moment.kind).map_or("", |(_, file)| file);
-        format!("{:<3} {:<13} {file:<34} {}", moment.node, moment.kind, moment.detail).trim_end().to_owned()
+        format!("{:<3} {:<13} {file:<44} {}", moment.node, moment.kind, moment.detail).trim_end().to_owned()
     };
     Ok(reported.map(line).collect::<Vec<_>>().join("\n"))
 }
