@@ -52,7 +52,7 @@ pub(super) fn trail(cluster: &ScenarioCluster, record: &str) -> Output {
             .find(|(kind, _)| *kind == moment.kind)
             .map_or("", |(_, file)| file);
         format!(
-            "{:<3} {:<13} {file:<34} {}",
+            "{:<3} {:<13} {file:<44} {}",
             moment.node, moment.kind, moment.detail
         )
         .trim_end()
