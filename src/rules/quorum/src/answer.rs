@@ -24,9 +24,10 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) {
         let leader = self.role.leader(self.local.id);
-        let endpoints = leader
-            .map(|leader| self.endpoints_of(leader).to_vec())
-            .unwrap_or_default();
+        let endpoints = match leader {
+            Some(leader) => self.endpoints_of(leader).to_vec(),
+            None => Vec::new(),
+        };
         let response = Response {
             error,
             epoch: self.epoch(),
@@ -52,11 +53,15 @@ impl Quorum {
         });
     }
 
+    /// The endpoints of `leader`. Those that a peer reported go before those of the voter set.
     pub(crate) fn endpoints_of(&self, leader: NodeId) -> &[Endpoint] {
+        if leader == self.local.id {
+            return &self.endpoints;
+        }
+
         match self.role.leader_endpoints() {
-            _ if leader == self.local.id => &self.endpoints,
             [] => self.voters.set.endpoints(leader),
-            known => known,
+            reported => reported,
         }
     }
 
@@ -87,6 +92,7 @@ impl Quorum {
             matches!(self.role, Role::Leader(_)),
             "only a leader parks fetches"
         );
+
         if self.parked.len() >= WAITING_MAX {
             reachable!("quorum: too many fetches wait for something new");
             return Err(parked);

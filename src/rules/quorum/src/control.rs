@@ -25,20 +25,16 @@ pub(crate) fn epoch_start(
     granting: impl Iterator<Item = NodeId>,
     voters: &Voters,
 ) -> Vec<ControlRecord> {
-    // Kafka's leaders write version 0 here, also under kraft.version 1
+    // Kafka's leaders write version 0 here, also under kraft.version 1.
     let voter = |id: NodeId| leader_change_message::Voter {
         voter_id: id.get(),
         ..leader_change_message::Voter::default()
     };
-
+    let voter_ids = voters.set.iter().map(|member| member.key.id);
     let mut records = vec![ControlRecord::LeaderChange(LeaderChangeMessage {
         version: 0,
         leader_id: leader.get(),
-        voters: voters
-            .set
-            .iter()
-            .map(|member| voter(member.key.id))
-            .collect(),
+        voters: voter_ids.map(voter).collect(),
         granting_voters: granting.map(voter).collect(),
         ..LeaderChangeMessage::default()
     })];

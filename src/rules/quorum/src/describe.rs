@@ -45,47 +45,48 @@ impl Quorum {
             return None;
         };
 
-        let voters = self.voters.set.iter().map(|voter| {
+        let mut voters = Vec::new();
+        for voter in self.voters.set.iter() {
             let key = voter.key;
             if key.id == self.local.id {
-                let end = Some(self.durable_end);
-                return ReplicaProgress {
+                voters.push(ReplicaProgress {
                     key,
-                    end,
+                    end: Some(self.durable_end),
                     fetched_at: Some(now),
                     caught_up_at: Some(now),
-                };
+                });
+                continue;
             }
 
             let progress = leader.progress_of(&self.voters.set, key.id);
-            ReplicaProgress {
+            voters.push(ReplicaProgress {
                 key,
                 end: progress.map(|progress| progress.end),
                 fetched_at: progress.map(|progress| progress.fetched_at),
                 caught_up_at: progress.and_then(|progress| progress.caught_up_at),
-            }
-        });
+            });
+        }
 
-        let observes = |key: &ReplicaKey, at: Instant| {
-            !self.voters.set.contains(*key) && now.since(at) < OBSERVER_SESSION
-        };
-        let observers = leader
-            .replicas()
-            .filter(|(key, progress)| observes(key, progress.fetched_at));
+        let mut observers = Vec::new();
+        for (&key, progress) in leader.replicas() {
+            let is_active = now.since(progress.fetched_at) < OBSERVER_SESSION;
+            if is_active && !self.voters.set.contains(key) {
+                observers.push(ReplicaProgress {
+                    key,
+                    end: Some(progress.end),
+                    fetched_at: Some(progress.fetched_at),
+                    caught_up_at: progress.caught_up_at,
+                });
+            }
+        }
+
         Some(Description {
             epoch: leader.epoch,
             high_watermark: leader.high_watermark(),
             kraft_version: self.voters.kraft_version,
             unready: self.unready(leader, self.kraft_versions.1, now),
-            voters: voters.collect(),
-            observers: observers
-                .map(|(key, progress)| ReplicaProgress {
-                    key: *key,
-                    end: Some(progress.end),
-                    fetched_at: Some(progress.fetched_at),
-                    caught_up_at: progress.caught_up_at,
-                })
-                .collect(),
+            voters,
+            observers,
         })
     }
 }

@@ -21,8 +21,9 @@ pub struct ElectionState {
 /// A stored election state that no replica can have written.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "the quorum state is not one that a replica writes (epoch {epoch}, leader {leader}, vote {voted}): restore \
-     the file `quorum-state` from where it was damaged; a node whose vote is lost must not vote again"
+    "the quorum state is not one that a replica writes (epoch {epoch}, leader {leader}, vote \
+     {voted}): restore the file `quorum-state` from where it was damaged; a node whose vote is \
+     lost must not vote again"
 )]
 pub struct InvalidElection {
     epoch: i32,
@@ -51,7 +52,6 @@ impl ElectionState {
 
     /// Decodes either data version.
     pub fn from_wire(data: &QuorumStateData) -> Result<ElectionState, InvalidElection> {
-        let id = |raw: i32| (raw != NodeId::NONE.get()).then_some(NodeId(raw));
         if data.leader_epoch < 0 || data.leader_id < -1 || data.voted_id < -1 {
             return Err(InvalidElection {
                 epoch: data.leader_epoch,
@@ -60,6 +60,7 @@ impl ElectionState {
             });
         }
 
+        let id = |raw: i32| (raw != NodeId::NONE.get()).then_some(NodeId(raw));
         Ok(ElectionState {
             epoch: LeaderEpoch(data.leader_epoch),
             leader: id(data.leader_id),
@@ -73,15 +74,14 @@ impl ElectionState {
     /// Whether a replica may replace the stored state `self` with `next`: epochs never fall, and
     /// within an epoch neither the leader nor the vote changes to a different replica.
     pub fn may_become(&self, next: &ElectionState) -> bool {
-        fn kept<T: PartialEq>(before: Option<T>, after: Option<T>) -> bool {
-            before.is_none() || before == after
+        if next.epoch != self.epoch {
+            return next.epoch > self.epoch;
         }
 
-        next.epoch > self.epoch
-            || (next.epoch == self.epoch
-                && kept(self.leader, next.leader)
-                && (kept(self.voted, next.voted)
-                    || (next.voted.is_none() && next.leader.is_some())))
+        let keeps_leader = self.leader.is_none() || self.leader == next.leader;
+        let keeps_vote = self.voted.is_none() || self.voted == next.voted;
+        let clears_vote_for_leader = next.voted.is_none() && next.leader.is_some();
+        keeps_leader && (keeps_vote || clears_vote_for_leader)
     }
 }
 

@@ -73,18 +73,17 @@ impl EpochStarts {
     /// The last epoch of the log that is not above `epoch`, and its end offset, in a log that ends
     /// at `log`. When `epoch` is above every epoch of the log, this is the end of the log.
     pub(crate) fn end_of(&self, epoch: LeaderEpoch, log: LogEnd) -> LogEnd {
-        let above = self.0.range(epoch.next()..).next();
-        match (self.0.range(..=epoch).next_back(), above) {
-            (_, None) if epoch > log.epoch => log,
-            (_, None) => LogEnd {
+        let Some((_, &next_start)) = self.0.range(epoch.next()..).next() else {
+            return LogEnd {
                 end: log.end,
-                epoch,
-            },
-            (Some((floor, _)), Some((_, start))) => LogEnd {
-                end: *start,
-                epoch: *floor,
-            },
-            (None, Some((_, start))) => LogEnd { end: *start, epoch },
+                epoch: epoch.min(log.epoch),
+            };
+        };
+
+        let floor = self.0.range(..=epoch).next_back();
+        LogEnd {
+            end: next_start,
+            epoch: floor.map_or(epoch, |(floor, _)| *floor),
         }
     }
 }

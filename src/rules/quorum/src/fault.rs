@@ -8,8 +8,9 @@ use milena_types::{LeaderEpoch, NodeId, Offset};
 pub enum Fault {
     /// Two nodes lead in the same epoch.
     #[error(
-        "node {claimed} claims to lead the metadata log in epoch {epoch}, but node {known} leads in that epoch: two voters \
-         have the same id, or a voter's disk was restored to an earlier state; stop the wrong node"
+        "node {claimed} claims to lead the metadata log in epoch {epoch}, but node {known} leads \
+         in that epoch: two voters have the same id, or a voter's disk was restored to an earlier \
+         state; stop the wrong node"
     )]
     TwoLeaders {
         /// The epoch.
@@ -21,7 +22,8 @@ pub enum Fault {
     },
     /// Another node with this replica's id leads, or sends requests to this replica while it leads.
     #[error(
-        "two nodes have node.id={id}: one of them leads the metadata log, so the other cannot follow it; change the id of one node"
+        "two nodes have node.id={id}: one of them leads the metadata log, so the other cannot \
+         follow it; change the id of one node"
     )]
     DuplicateNodeId {
         /// The shared id.
@@ -29,8 +31,9 @@ pub enum Fault {
     },
     /// The leader asks this replica to truncate committed records.
     #[error(
-        "the leader of epoch {epoch} asks this node to truncate the metadata log to offset {to}, but everything below \
-         {committed} is committed: the leader's disk lost records; restore that disk, or stop that node"
+        "the leader of epoch {epoch} asks this node to truncate the metadata log to offset {to}, \
+         but everything below {committed} is committed: the leader's disk lost records; restore \
+         that disk, or stop that node"
     )]
     TruncationOfCommitted {
         /// The leader's epoch.
@@ -42,8 +45,8 @@ pub enum Fault {
     },
     /// The leader's answer does not match the request.
     #[error(
-        "the leader of epoch {epoch} answered a fetch of the metadata log from offset {asked} with records from offset \
-         {got}: the versions of the two nodes may be incompatible"
+        "the leader of epoch {epoch} answered a fetch of the metadata log from offset {asked} with \
+         records from offset {got}: the versions of the two nodes may be incompatible"
     )]
     UnexpectedOffset {
         /// The leader's epoch.
@@ -55,7 +58,8 @@ pub enum Fault {
     },
     /// An epoch that is too high to be the result of elections.
     #[error(
-        "a peer reports epoch {epoch} of the metadata log, which is too high to be valid: the report is ignored"
+        "a peer reports epoch {epoch} of the metadata log, which is too high to be valid: the \
+         report is ignored"
     )]
     ImpossibleEpoch {
         /// The epoch.

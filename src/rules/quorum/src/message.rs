@@ -205,3 +205,10 @@ pub enum FetchOutcome {
     /// The requested offset is only available in a snapshot (KIP-630).
     Snapshot(SnapshotId),
 }
+
+impl FetchOutcome {
+    /// Whether the logs of leader and replica agree up to the fetch offset.
+    pub(crate) fn logs_agree(self) -> bool {
+        matches!(self, FetchOutcome::Nothing | FetchOutcome::Records { .. })
+    }
+}

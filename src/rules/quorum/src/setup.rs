@@ -58,8 +58,8 @@ pub enum SetupError {
     },
     /// The node is a voter, but with another directory id.
     #[error(
-        "node {} is a voter with the directory id {expected}, and this disk has the directory id {}: mount the \
-         disk on which the node voted, as a new disk has forgotten its votes",
+        "node {} is a voter with the directory id {expected}, and this disk has the directory id \
+         {}: mount the disk on which the node voted, as a new disk has forgotten its votes",
         local.id, local.directory
     )]
     OtherDisk {
@@ -114,7 +114,7 @@ impl Setup {
             return Ok(());
         }
 
-        match set.iter().find(|voter| voter.key.id == self.local.id) {
+        match set.get(self.local.id) {
             Some(voter) => Err(SetupError::OtherDisk {
                 local: self.local,
                 expected: voter.key.directory,

@@ -66,18 +66,19 @@ impl Timeouts {
     /// first does not wait, each further one waits twice as long as the one before it, and a voter
     /// that is not in the list waits as long as the last (KIP-595).
     pub(crate) fn succession(&self, position: usize, count: usize) -> Duration {
-        match position {
-            0 => Duration::ZERO,
-            position if position >= count => self.election_backoff_max,
-            position => {
-                let base = self.election_backoff_max / (1u32 << (count - 1).min(20));
-                exponential_backoff(
-                    base,
-                    self.election_backoff_max,
-                    (position - 1).min(20) as u32,
-                )
-            }
+        // Keeps the powers of two from overflowing.
+        const DOUBLINGS_MAX: usize = 20;
+
+        if position == 0 {
+            return Duration::ZERO;
         }
+        if position >= count {
+            return self.election_backoff_max;
+        }
+
+        let base = self.election_backoff_max / (1u32 << (count - 1).min(DOUBLINGS_MAX));
+        let doublings = (position - 1).min(DOUBLINGS_MAX) as u32;
+        exponential_backoff(base, self.election_backoff_max, doublings)
     }
 }
 

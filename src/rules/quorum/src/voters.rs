@@ -1,10 +1,10 @@
 //! The voter set (KIP-853). A voter is a node together with its directory id. All majorities are
 //! computed here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use milena_types::{DirectoryId, NodeId, Offset, Uuid};
+use milena_types::{DirectoryId, HighWatermark, NodeId, Offset, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::voters_record::{self, KRaftVersionFeature, VotersRecord};
 
@@ -89,6 +89,17 @@ pub struct Voters {
     pub origin: VotersOrigin,
 }
 
+impl Voters {
+    /// Whether this set is committed at `high_watermark`. A set without a record counts as
+    /// committed, because no truncation can drop it.
+    pub(crate) fn is_committed(&self, high_watermark: Option<HighWatermark>) -> bool {
+        match self.origin {
+            VotersOrigin::Bootstrap => true,
+            VotersOrigin::Log(at) => high_watermark.is_some_and(|hw| at < hw.offset()),
+        }
+    }
+}
+
 impl VoterSet {
     /// Checks `voters` by Kafka's rules.
     pub fn new(voters: Vec<Voter>) -> Result<VoterSet, InvalidVoters> {
@@ -136,24 +147,27 @@ impl VoterSet {
     /// How many voters differ between the two sets, where another directory id counts as a
     /// difference.
     pub(crate) fn difference(&self, other: &VoterSet) -> usize {
-        let lacks = |set: &VoterSet, voter: &Voter| {
-            set.get(voter.key.id)
-                .is_none_or(|member| member.key != voter.key)
-        };
-        let left: Vec<NodeId> = self
-            .iter()
-            .filter(|voter| lacks(other, voter))
-            .map(|voter| voter.key.id)
-            .collect();
-        let came = other
-            .iter()
-            .filter(|voter| lacks(self, voter) && !left.contains(&voter.key.id));
-        left.len() + came.count()
+        let mut changed = BTreeSet::new();
+        for (set, counterpart) in [(self, other), (other, self)] {
+            for voter in set.iter() {
+                let member = counterpart.get(voter.key.id);
+                if member.is_none_or(|member| member.key != voter.key) {
+                    changed.insert(voter.key.id);
+                }
+            }
+        }
+
+        changed.len()
     }
 
     /// The voters, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = &Voter> {
         self.0.values()
+    }
+
+    /// The voters other than node `id`, ordered by id.
+    pub(crate) fn except(&self, id: NodeId) -> impl Iterator<Item = &Voter> {
+        self.iter().filter(move |voter| voter.key.id != id)
     }
 
     /// The number of voters; 0 only while they are unknown.
@@ -190,54 +204,62 @@ impl VoterSet {
 
     /// Encodes the set for logs and snapshots.
     pub fn to_wire(&self) -> VotersRecord {
-        let voters = self.iter().map(|voter| voters_record::Voter {
-            voter_id: voter.key.id.get(),
-            voter_directory_id: voter.key.directory,
-            endpoints: voter
-                .endpoints
-                .iter()
-                .map(|endpoint| voters_record::Endpoint {
-                    name: Str::copy_from(&endpoint.name),
-                    host: Str::copy_from(&endpoint.host),
-                    port: endpoint.port,
-                    ..voters_record::Endpoint::default()
-                })
-                .collect(),
-            k_raft_version_feature: KRaftVersionFeature {
-                min_supported_version: voter.kraft_versions.0,
-                max_supported_version: voter.kraft_versions.1,
-                ..KRaftVersionFeature::default()
-            },
-            ..voters_record::Voter::default()
-        });
-
         VotersRecord {
             version: 0,
-            voters: voters.collect(),
+            voters: self.iter().map(Voter::to_wire).collect(),
             ..VotersRecord::default()
         }
     }
 
     /// Decodes a set from a log or snapshot.
     pub fn from_wire(record: &VotersRecord) -> Result<VoterSet, InvalidVoters> {
-        let endpoint = |endpoint: &voters_record::Endpoint| Endpoint {
+        VoterSet::new(record.voters.iter().map(Voter::from_wire).collect())
+    }
+}
+
+impl Voter {
+    fn to_wire(&self) -> voters_record::Voter {
+        let endpoints = self
+            .endpoints
+            .iter()
+            .map(|endpoint| voters_record::Endpoint {
+                name: Str::copy_from(&endpoint.name),
+                host: Str::copy_from(&endpoint.host),
+                port: endpoint.port,
+                ..voters_record::Endpoint::default()
+            });
+
+        voters_record::Voter {
+            voter_id: self.key.id.get(),
+            voter_directory_id: self.key.directory,
+            endpoints: endpoints.collect(),
+            k_raft_version_feature: KRaftVersionFeature {
+                min_supported_version: self.kraft_versions.0,
+                max_supported_version: self.kraft_versions.1,
+                ..KRaftVersionFeature::default()
+            },
+            ..voters_record::Voter::default()
+        }
+    }
+
+    fn from_wire(voter: &voters_record::Voter) -> Voter {
+        let endpoints = voter.endpoints.iter().map(|endpoint| Endpoint {
             name: endpoint.name.to_string(),
             host: endpoint.host.to_string(),
             port: endpoint.port,
-        };
+        });
 
-        let voter = |voter: &voters_record::Voter| Voter {
+        Voter {
             key: ReplicaKey {
                 id: NodeId(voter.voter_id),
                 directory: voter.voter_directory_id,
             },
-            endpoints: voter.endpoints.iter().map(endpoint).collect(),
+            endpoints: endpoints.collect(),
             kraft_versions: (
                 voter.k_raft_version_feature.min_supported_version,
                 voter.k_raft_version_feature.max_supported_version,
             ),
-        };
-        VoterSet::new(record.voters.iter().map(voter).collect())
+        }
     }
 }
 

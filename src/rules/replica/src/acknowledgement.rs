@@ -64,6 +64,7 @@ pub(crate) fn decide(replica: &Replica, leader: Option<&Leader>, wait: AckWait) 
     if wait.acks == Acks::None {
         return Acknowledgement::Done(ErrorCode::None);
     }
+
     let Some(leader) = leader.filter(|leader| wait.leader_epoch >= leader.leading_since()) else {
         sometimes!("leadership was lost before an acknowledgement");
         return Acknowledgement::Done(ErrorCode::NotLeaderOrFollower);
@@ -85,6 +86,7 @@ pub(crate) fn decide(replica: &Replica, leader: Option<&Leader>, wait: AckWait) 
     if reached < wait.required.offset() {
         return Acknowledgement::Wait;
     }
+
     if wait.acks == Acks::All && leader.is_under_min_isr(replica.config()) {
         sometimes!("the ISR fell below min.insync.replicas after an append");
         return Acknowledgement::Done(ErrorCode::NotEnoughReplicasAfterAppend);

@@ -46,13 +46,13 @@ pub enum Verdict {
     Append,
 }
 
-/// Evaluates the answer to `asked`, where `next` is the fetch that would be sent now.
+/// Evaluates the answer to the fetch `sent`, where `next` is the fetch that would be sent now.
 pub(crate) fn check_answer(
     next: Option<NextFetch>,
-    asked: NextFetch,
+    sent: NextFetch,
     answer: FetchAnswer,
 ) -> Verdict {
-    if next != Some(asked) {
+    if next != Some(sent) {
         sometimes!("a fetch response arrived after the follower's state had changed");
         return Verdict::Stale;
     }

@@ -27,9 +27,13 @@ pub(crate) fn with_joined(
 
     let follower = leader.follower(replica)?;
     let log_end = follower.log_end?;
-    let has_all = log_end.offset() >= high_watermark.offset() && log_end >= leader.epoch_start();
-    if !has_all || !is_eligible(active, replica, follower.broker_epoch) {
-        sometimes!("a caught-up follower was not eligible for the ISR", has_all);
+    let is_caught_up =
+        log_end.offset() >= high_watermark.offset() && log_end >= leader.epoch_start();
+    if !is_caught_up || !is_eligible(active, replica, follower.broker_epoch) {
+        sometimes!(
+            "a caught-up follower was not eligible for the ISR",
+            is_caught_up
+        );
         return None;
     }
 
@@ -51,12 +55,16 @@ pub(crate) fn without_lagging(
         return None;
     }
 
-    let keeps_up = |replica: &&NodeId| {
-        let follower = leader.follower(**replica);
-        **replica == node
-            || follower.is_some_and(|follower| follower.is_caught_up(log_end, now, lag_max))
-    };
-    let kept: Vec<NodeId> = isr.iter().filter(keeps_up).copied().collect();
+    let mut kept = Vec::new();
+    for &replica in isr {
+        let follower = leader.follower(replica);
+        let keeps_up =
+            follower.is_some_and(|follower| follower.is_caught_up(log_end, now, lag_max));
+        if replica == node || keeps_up {
+            kept.push(replica);
+        }
+    }
+
     always!(kept.contains(&node), "a leader always keeps up with itself");
     (kept.len() < isr.len()).then_some(kept)
 }
@@ -70,18 +78,20 @@ pub(crate) fn with_epochs(
     isr: Vec<NodeId>,
 ) -> Vec<(NodeId, BrokerEpoch)> {
     always!(isr.contains(&node), "a leader does not leave its own ISR");
-    let epoch_of = |replica: NodeId| {
-        if replica == node {
-            active.get(&node).copied().unwrap_or(UNKNOWN)
+
+    let mut members = Vec::with_capacity(isr.len());
+    for replica in isr {
+        let epoch = if replica == node {
+            active.get(&node).copied()
         } else {
             leader
                 .follower(replica)
-                .map_or(UNKNOWN, |follower| follower.broker_epoch)
-        }
-    };
-    isr.into_iter()
-        .map(|replica| (replica, epoch_of(replica)))
-        .collect()
+                .map(|follower| follower.broker_epoch)
+        };
+        members.push((replica, epoch.unwrap_or(UNKNOWN)));
+    }
+
+    members
 }
 
 /// The AlterPartition request for the proposed ISR.
@@ -122,19 +132,16 @@ pub(crate) fn judge(
     now: Instant,
     lag_max: Duration,
 ) -> Answer {
-    let may_arrive = leader
+    let current = leader.leadership();
+    let copy_may_arrive = leader
         .unknown_since()
         .is_some_and(|since| now <= since.after(lag_max));
 
     match outcome {
-        Ok(altered) if altered.leader_epoch != leader.leadership().leader_epoch => {
-            Answer::Overtaken
-        }
-        Ok(altered) if altered.partition_epoch < leader.leadership().partition_epoch => {
-            Answer::Overtaken
-        }
+        Ok(altered) if altered.leader_epoch != current.leader_epoch => Answer::Overtaken,
+        Ok(altered) if altered.partition_epoch < current.partition_epoch => Answer::Overtaken,
         Ok(altered) => Answer::Accepted(altered),
-        Err(ErrorCode::OperationNotAttempted | ErrorCode::IneligibleReplica) if may_arrive => {
+        Err(ErrorCode::OperationNotAttempted | ErrorCode::IneligibleReplica) if copy_may_arrive => {
             sometimes!(
                 "an ISR change was rejected while an earlier copy of the request may be accepted"
             );

@@ -65,9 +65,10 @@ impl Follower {
     fn fetched(&mut self, fetch: &FollowerFetch, leader_end: LogEndOffset, now: Instant) {
         let caught_up = match self.last_fetch {
             _ if fetch.log_end >= leader_end => Some(now),
-            Some((end, at)) if fetch.log_end >= end => Some(at),
+            Some((previous_end, fetched_at)) if fetch.log_end >= previous_end => Some(fetched_at),
             _ => None,
         };
+
         self.caught_up_at = self.caught_up_at.max(caught_up);
         self.last_fetch = Some((leader_end, now));
         self.log_end = Some(fetch.log_end);
@@ -133,16 +134,17 @@ impl Leader {
         leader
     }
 
+    /// Tracks exactly the other replicas of the registration.
     fn update_followers(&mut self, node: NodeId, now: Instant) {
         let Leadership { replicas, isr, .. } = &self.leadership;
         self.followers
             .retain(|replica, _| replicas.contains(replica));
 
         for replica in replicas.iter().filter(|replica| **replica != node) {
-            let in_sync = isr.contains(replica).then_some(now);
+            let caught_up_at = isr.contains(replica).then_some(now);
             self.followers
                 .entry(*replica)
-                .or_insert(Follower::new(in_sync));
+                .or_insert(Follower::new(caught_up_at));
         }
     }
 
@@ -160,12 +162,10 @@ impl Leader {
 
         // A replica that the controller removed may have lost its log. Its earlier progress must
         // not bring it back into the ISR.
-        for replica in before
-            .isr
-            .iter()
-            .filter(|replica| !self.leadership.isr.contains(replica))
-        {
-            self.followers.remove(replica);
+        for replica in &before.isr {
+            if !self.leadership.isr.contains(replica) {
+                self.followers.remove(replica);
+            }
         }
 
         self.update_followers(node, now);
@@ -209,12 +209,11 @@ impl Leader {
     /// may not join is forgotten: if its log directory has failed, it fetches no more, and would
     /// hold back the high watermark.
     pub(crate) fn withdraw(&mut self) {
-        for (replica, _) in self
-            .proposed
-            .take()
-            .into_iter()
-            .flat_map(|proposal| proposal.isr)
-        {
+        let Some(proposal) = self.proposed.take() else {
+            return;
+        };
+
+        for (replica, _) in proposal.isr {
             if let Some(follower) = self.followers.get_mut(&replica)
                 && !self.leadership.isr.contains(&replica)
             {
@@ -232,10 +231,9 @@ impl Leader {
 
     /// Whether `replica` is in the current or the proposed ISR (KIP-497).
     pub(crate) fn may_be_in_sync(&self, replica: NodeId) -> bool {
-        let is_proposed = |proposed: &[(NodeId, BrokerEpoch)]| {
-            proposed.iter().any(|(member, _)| *member == replica)
-        };
-        self.leadership.isr.contains(&replica) || self.proposed().is_some_and(is_proposed)
+        let proposed = self.proposed().unwrap_or_default();
+        self.leadership.isr.contains(&replica)
+            || proposed.iter().any(|(member, _)| *member == replica)
     }
 
     /// Records a fetch. Returns false if the sender is not a replica.
@@ -250,12 +248,11 @@ impl Leader {
             "a follower's log end is above the leader's: {fetch:?}"
         );
 
-        let follower = self.followers.get_mut(&fetch.replica);
-        if let Some(follower) = follower {
-            follower.fetched(fetch, leader_end, now);
-            return true;
-        }
-        false
+        let Some(follower) = self.followers.get_mut(&fetch.replica) else {
+            return false;
+        };
+        follower.fetched(fetch, leader_end, now);
+        true
     }
 
     /// All replicas except this node.

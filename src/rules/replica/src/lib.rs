@@ -120,16 +120,16 @@ impl Replica {
             "a log end offset is not negative"
         );
 
+        let high_watermark = log
+            .high_watermark
+            .offset()
+            .clamp(Offset::ZERO, log.log_end.offset());
         Replica {
             node,
             config,
             log_end: log.log_end,
             durable_end: log.log_end,
-            high_watermark: HighWatermark(
-                log.high_watermark
-                    .offset()
-                    .clamp(Offset::ZERO, log.log_end.offset()),
-            ),
+            high_watermark: HighWatermark(high_watermark),
             leader_epoch: LeaderEpoch::UNKNOWN,
             truncations: 0,
             role: Role::Idle,
@@ -180,15 +180,16 @@ impl Replica {
         let Role::Follows { leader, .. } = self.role else {
             return None;
         };
+        if self.own_end() != self.log_end {
+            return None;
+        }
 
-        let from = self.log_end.offset();
-        let fetch = NextFetch {
+        Some(NextFetch {
             leader,
             leader_epoch: self.leader_epoch,
-            from,
+            from: self.log_end.offset(),
             truncations: self.truncations,
-        };
-        (self.own_end() == self.log_end).then_some(fetch)
+        })
     }
 
     /// Whether all fetched records count as replicated, so that the next fetch can be sent. Always
@@ -197,9 +198,9 @@ impl Replica {
         !matches!(self.role, Role::Follows { .. }) || self.own_end() == self.log_end
     }
 
-    /// Decides what to do with the answer to the fetch `asked`.
-    pub fn check_answer(&self, asked: NextFetch, answer: FetchAnswer) -> Verdict {
-        follower::check_answer(self.next_fetch(), asked, answer)
+    /// Decides what to do with the answer to the fetch `sent`.
+    pub fn check_answer(&self, sent: NextFetch, answer: FetchAnswer) -> Verdict {
+        follower::check_answer(self.next_fetch(), sent, answer)
     }
 
     /// The current settings.
@@ -244,15 +245,19 @@ impl Replica {
         };
 
         let isr = &leader.leadership().isr;
-        let holds = |(replica, follower): (NodeId, &leader::Follower)| {
-            let log_end = follower.log_end.filter(|end| {
-                isr.contains(&replica)
-                    && follower.log_start.offset() <= offset
-                    && end.offset() >= offset
-            })?;
-            Some((replica, log_end))
-        };
-        leader.followers().filter_map(holds).collect()
+        let mut in_sync = Vec::new();
+        for (replica, follower) in leader.followers() {
+            let Some(log_end) = follower.log_end else {
+                continue;
+            };
+
+            let has_offset = follower.log_start.offset() <= offset && offset <= log_end.offset();
+            if has_offset && isr.contains(&replica) {
+                in_sync.push((replica, log_end));
+            }
+        }
+
+        in_sync
     }
 
     /// The low watermark (KIP-107): the lowest log start offset of all active replicas, where `own`
@@ -260,12 +265,15 @@ impl Replica {
     /// if this node does not lead.
     pub fn low_watermark(&self, own: LogStartOffset) -> Result<LogStartOffset, ErrorCode> {
         let leader = self.leader().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let living = leader
-            .followers()
-            .filter(|(replica, _)| self.active.contains_key(replica));
-        Ok(living
-            .map(|(_, follower)| follower.log_start)
-            .fold(own, LogStartOffset::min))
+
+        let mut lowest = own;
+        for (replica, follower) in leader.followers() {
+            if self.active.contains_key(&replica) {
+                lowest = lowest.min(follower.log_start);
+            }
+        }
+
+        Ok(lowest)
     }
 
     /// Like [`Replica::check_leader`], for a fetch by `replica` with `broker_epoch` (-1: unknown).
@@ -278,12 +286,14 @@ impl Replica {
         broker_epoch: BrokerEpoch,
     ) -> Result<(), ErrorCode> {
         self.check_leader(current)?;
-        let known = self
+
+        let is_known = self
             .leader()
             .is_some_and(|leader| leader.follower(replica).is_some());
-        if !known {
+        if !is_known {
             return Err(ErrorCode::UnknownLeaderEpoch);
         }
+
         eligible::check_fetcher(&self.active, replica, broker_epoch)
     }
 

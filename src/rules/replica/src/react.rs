@@ -26,26 +26,26 @@ impl Replica {
         let node = self.node;
         let log_end = self.log_end;
         let epoch = leadership.leader_epoch;
-        let newer = epoch > self.leader_epoch;
+        let is_new_epoch = epoch > self.leader_epoch;
 
         match &mut self.role {
-            Role::Leads(leader) if !newer => {
-                // a newer registration of the current epoch; metadata may arrive twice
-                // (KAFKA-12751)
+            Role::Leads(leader) if !is_new_epoch => {
+                // This may be a newer registration of the current epoch, or the same one again
+                // (KAFKA-12751).
                 if !leader.update(leadership, node, now) {
                     return;
                 }
             }
-            // the node already knows that it does not lead in this epoch
-            Role::Idle | Role::Follows { .. } if !newer => return,
+            // The node already knows that it does not lead in this epoch.
+            Role::Idle | Role::Follows { .. } if !is_new_epoch => return,
             role => {
                 let before = match std::mem::replace(role, Role::Idle) {
                     Role::Leads(before) => Some(*before),
                     Role::Idle | Role::Follows { .. } => None,
                 };
-                *role = Role::Leads(Box::new(Leader::start(
-                    leadership, before, node, log_end, now,
-                )));
+                let leader = Leader::start(leadership, before, node, log_end, now);
+                *role = Role::Leads(Box::new(leader));
+
                 self.leader_epoch = epoch;
                 actions.push(Action::AssignEpochStart {
                     leader_epoch: epoch,
@@ -69,9 +69,9 @@ impl Replica {
             return;
         }
 
-        let same = leader_epoch == self.leader_epoch;
-        if same && matches!(self.role, Role::Follows { leader: known, .. } if Some(known) == leader)
-        {
+        let is_same_leader =
+            matches!(self.role, Role::Follows { leader: known, .. } if Some(known) == leader);
+        if is_same_leader && leader_epoch == self.leader_epoch {
             sometimes!("a follower was told twice of its leader");
             return;
         }
@@ -97,6 +97,7 @@ impl Replica {
             "an append cannot shorten the log: {log_end:?} < {:?}",
             self.log_end
         );
+
         self.log_end = log_end;
         if self.advance(now, actions) {
             actions.push(Action::ReviewWaiters);
@@ -116,7 +117,7 @@ impl Replica {
         self.durable_end = log_end;
         let advanced = self.advance(now, actions);
 
-        // acks=1 waits only for the disk
+        // A request with acks=1 waits only for the disk, not for the high watermark.
         if advanced || (self.config.durable_acks && self.is_leader()) {
             actions.push(Action::ReviewWaiters);
         }
@@ -128,6 +129,7 @@ impl Replica {
             "a truncation cannot lengthen the log: {log_end:?}"
         );
         always!(!self.is_leader(), "L10: a leader never truncates its log");
+
         self.truncations += 1;
         self.log_end = log_end;
         self.durable_end = self.durable_end.min(log_end);
@@ -144,6 +146,7 @@ impl Replica {
             "a log restarts at or after its old end: {at:?}"
         );
         always!(!self.is_leader(), "a leader never restarts its log");
+
         self.truncations += 1;
         self.log_end = LogEndOffset(at);
         self.durable_end = self.log_end;
@@ -172,28 +175,31 @@ impl Replica {
             return;
         }
 
-        let log_end = LogEndOffset(
-            fetch
-                .log_end
-                .offset()
-                .clamp(Offset::ZERO, self.log_end.offset()),
-        );
-        let end = self.log_end;
+        let leader_end = self.log_end;
+        let follower_end = fetch
+            .log_end
+            .offset()
+            .clamp(Offset::ZERO, leader_end.offset());
+        let fetch = FollowerFetch {
+            log_end: LogEndOffset(follower_end),
+            ..fetch
+        };
+
         let high_watermark = self.high_watermark;
         let active = self.active.clone();
         let Some(leader) = self.leader_mut() else {
             return;
         };
 
-        let started = leader
+        let log_start_before = leader
             .follower(fetch.replica)
             .map(|follower| follower.log_start);
-        if !leader.fetched(&FollowerFetch { log_end, ..fetch }, end, now) {
+        if !leader.fetched(&fetch, leader_end, now) {
             return;
         }
 
-        if started < Some(fetch.log_start) {
-            // DeleteRecords waits until all replicas have deleted the records
+        if log_start_before < Some(fetch.log_start) {
+            // DeleteRecords waits until all replicas have deleted the records.
             actions.push(Action::ReviewWaiters);
         }
 
@@ -218,7 +224,7 @@ impl Replica {
             self.propose(kept, actions);
         }
 
-        // a lagging follower outside the ISR no longer holds back the high watermark
+        // A lagging follower outside the ISR no longer holds back the high watermark.
         if self.advance(now, actions) {
             actions.push(Action::ReviewWaiters);
         }
@@ -235,10 +241,8 @@ impl Replica {
 
     fn request_change(&self, actions: &mut Vec<Action>) {
         let leader = self.leader().expect("only a leader proposes an ISR");
-        let alteration = isr::alteration(leader);
-        actions.push(Action::AlterPartition(
-            alteration.expect("an ISR was proposed"),
-        ));
+        let alteration = isr::alteration(leader).expect("an ISR was proposed");
+        actions.push(Action::AlterPartition(alteration));
     }
 
     fn altered(
@@ -267,7 +271,7 @@ impl Replica {
                 self.advance(now, actions);
                 actions.push(Action::ReviewWaiters);
             }
-            // the metadata will contain the new registration
+            // The metadata will contain the new registration.
             Answer::Accepted(_) | Answer::Overtaken => {
                 sometimes!("an ISR change was overtaken by another registration");
             }
@@ -292,7 +296,8 @@ impl Replica {
         actions: &mut Vec<Action>,
     ) {
         self.active = active;
-        // brokers that are no longer active do not hold back the high watermark
+
+        // Brokers that are no longer active do not hold back the high watermark.
         if self.advance(now, actions) || self.is_leader() {
             actions.push(Action::ReviewWaiters);
         }
@@ -330,6 +335,7 @@ impl Replica {
         reached.is_some_and(|reached| self.raise(reached, actions))
     }
 
+    /// Raises the high watermark to `reached`, and returns whether it rose.
     fn raise(&mut self, reached: HighWatermark, actions: &mut Vec<Action>) -> bool {
         if reached <= self.high_watermark {
             return false;
@@ -350,9 +356,8 @@ impl Replica {
         }
 
         self.high_watermark = reached;
-        let leader_epoch = self.leader_epoch;
         actions.push(Action::AdvanceHighWatermark {
-            leader_epoch,
+            leader_epoch: self.leader_epoch,
             high_watermark: reached,
         });
         true
@@ -364,8 +369,10 @@ impl React for Replica {
     type Action = Action;
 
     fn on_event(&mut self, event: Event, now: Now, actions: &mut Vec<Action>) {
-        let before = (self.high_watermark, self.leader_epoch, self.next_fetch());
-        let is_cut = matches!(event, Event::Truncated { .. });
+        let high_watermark_before = self.high_watermark;
+        let epoch_before = self.leader_epoch;
+        let fetch_before = self.next_fetch();
+        let is_truncation = matches!(event, Event::Truncated { .. });
         let now = now.monotonic;
 
         match event {
@@ -391,19 +398,17 @@ impl React for Replica {
             Event::ConfigChanged(config) => self.config_changed(config, now, actions),
         }
 
-        if self.next_fetch() != before.2 {
+        if self.next_fetch() != fetch_before {
             actions.push(Action::ReviewFetch);
         }
 
         always!(
-            is_cut || self.high_watermark >= before.0,
-            "L6: the high watermark fell from {:?}",
-            before.0
+            is_truncation || self.high_watermark >= high_watermark_before,
+            "L6: the high watermark fell from {high_watermark_before:?}"
         );
         always!(
-            self.leader_epoch >= before.1,
-            "the leader epoch fell from {:?}",
-            before.1
+            self.leader_epoch >= epoch_before,
+            "the leader epoch fell from {epoch_before:?}"
         );
         always!(self.durable_end <= self.log_end);
         always!(self.high_watermark.offset() <= self.log_end.offset());

@@ -19,7 +19,7 @@ use invariants::Invariants;
 use network::Message;
 use node::Node;
 
-/// allows commits while one of three replicas is missing
+/// Allows commits while one of three replicas is missing.
 const MIN_ISR: usize = 2;
 const LAG_MAX: Duration = Duration::from_secs(10);
 const NODES: std::ops::RangeInclusive<i32> = 1..=3;
@@ -60,35 +60,26 @@ struct Simulation {
 
 impl Simulation {
     fn new(seed: u64, durable_acks: bool) -> Simulation {
-        let controller = Controller::new(NODES.map(NodeId).collect());
-        let now = Instant(1);
-        let nodes = NODES
-            .map(|id| Node::new(NodeId(id), durable_acks))
-            .collect();
-        let random = Random(SplitMix64::new(seed));
-        let invariants = Invariants::default();
-        let messages = Vec::new();
-        let values = 0;
-        let wiped = false;
+        let nodes = NODES.map(|id| Node::new(NodeId(id), durable_acks));
         let mut simulation = Simulation {
-            random,
-            now,
-            controller,
-            nodes,
-            messages,
-            invariants,
-            values,
+            random: Random(SplitMix64::new(seed)),
+            now: Instant(1),
+            controller: Controller::new(NODES.map(NodeId).collect()),
+            nodes: nodes.collect(),
+            messages: Vec::new(),
+            invariants: Invariants::default(),
+            values: 0,
             durable_acks,
-            wiped,
+            wiped: false,
         };
 
-        for at in 0..simulation.nodes.len() {
-            simulation.restart(at);
-            simulation.catch_up(at);
+        for index in 0..simulation.nodes.len() {
+            simulation.restart(index);
+            simulation.catch_up(index);
         }
 
-        for at in 0..simulation.nodes.len() {
-            simulation.heartbeat(at);
+        for index in 0..simulation.nodes.len() {
+            simulation.heartbeat(index);
         }
 
         simulation
@@ -101,7 +92,7 @@ impl Simulation {
         }
     }
 
-    fn at(&self, node: NodeId) -> usize {
+    fn index_of(&self, node: NodeId) -> usize {
         self.nodes
             .iter()
             .position(|candidate| candidate.id == node)
@@ -110,20 +101,20 @@ impl Simulation {
 
     /// Executes one random step.
     fn step(&mut self) {
-        let at = self.random.below(self.nodes.len());
+        let index = self.random.below(self.nodes.len());
         match self.random.below(1000) {
-            0..90 => self.produce(at),
-            90..240 => self.sync(at),
+            0..90 => self.produce(index),
+            90..240 => self.sync(index),
             240..640 => self.deliver(),
-            640..770 => self.apply_metadata(at),
-            770..890 => self.fetch(at),
+            640..770 => self.apply_metadata(index),
+            770..890 => self.fetch(index),
             890..920 => self.advance_time(),
-            920..926 => self.crash(at),
-            926..956 => self.restart(at),
-            956..994 => self.heartbeat(at),
-            994..997 => self.controller.fence(self.nodes[at].id),
-            997..999 => self.shut_down(at),
-            _ => self.wipe(at),
+            920..926 => self.crash(index),
+            926..956 => self.restart(index),
+            956..994 => self.heartbeat(index),
+            994..997 => self.controller.fence(self.nodes[index].id),
+            997..999 => self.shut_down(index),
+            _ => self.wipe(index),
         }
 
         self.check_invariants();
@@ -136,8 +127,8 @@ impl Simulation {
             Duration::from_millis(500)
         };
         self.now = self.now.after(span);
-        for at in 0..self.nodes.len() {
-            self.check_follower_lag(at);
+        for index in 0..self.nodes.len() {
+            self.check_follower_lag(index);
         }
     }
 }

@@ -25,8 +25,10 @@ pub fn divergence(
     if last_fetched.get() < 0 {
         return Ok(None);
     }
+
     let known = known.ok_or(ErrorCode::OffsetOutOfRange)?;
-    Ok((known.epoch < last_fetched || known.end < from).then_some(known))
+    let diverges = known.epoch < last_fetched || known.end < from;
+    Ok(diverges.then_some(known))
 }
 
 /// The offset to which a follower truncates its log. `leader` is the diverging epoch from the

@@ -35,7 +35,7 @@ pub(crate) fn reached(
         };
 
         if leader.may_be_in_sync(replica) {
-            // wait for its first fetch in this epoch
+            // The high watermark waits for this follower's first fetch in this epoch.
             lowest = lowest.min(follower.log_end?);
         } else if let Some(end) = follower.log_end
             && may_join()

@@ -96,22 +96,24 @@ impl ActiveController {
 
         match appended {
             Ok(()) => {}
-            // the request is at fault; nothing of an atomic decision was logged, and the logged
-            // parts of others are valid on their own
+            // The request is at fault. Nothing of an atomic decision was logged, and the logged
+            // parts of other decisions are valid on their own.
             Err(AppendFailed(AppendError::TooLarge { bytes, max })) => {
                 sometimes!("a request was rejected because its records exceed a batch");
                 let message = format!(
-                    "The request needs {bytes} bytes of metadata; the maximum for one request is {max}."
+                    "The request needs {bytes} bytes of metadata; the maximum for one request is \
+                     {max}."
                 );
                 reply = request.error_reply(&ApiError::new(ErrorCode::PolicyViolation, message));
             }
             Err(AppendFailed(AppendError::Record(cause))) => {
                 sometimes!("a request was rejected because a record cannot be encoded");
-                reply = request
-                    .error_reply(&ApiError::new(ErrorCode::InvalidRequest, cause.to_string()));
+                let error = ApiError::new(ErrorCode::InvalidRequest, cause.to_string());
+                reply = request.error_reply(&error);
             }
             Err(failed) => {
-                // answered with the other waiting requests, when the new leader is known
+                // No commit reaches this position, so the request is answered with the other
+                // waiting requests, when the new leader is known.
                 self.pending.push_back(PendingReply {
                     position: Offset(i64::MAX),
                     reply,
@@ -138,14 +140,15 @@ impl ActiveController {
 
     /// Handles everything that is due at `now`.
     pub(crate) async fn expire(&mut self, log: &dyn Log, now: Now) -> Result<(), AppendFailed> {
-        while let Some(deadline) = self
-            .next_deadline()
-            .filter(|deadline| *deadline <= now.monotonic)
+        while let Some(deadline) = self.next_deadline()
+            && deadline <= now.monotonic
         {
             let outcome = self.metadata.expire(now);
-            let is_done = !outcome.records.is_empty() || self.next_deadline() != Some(deadline);
-            always!(is_done, "nothing was due at a deadline");
+            let made_progress =
+                !outcome.records.is_empty() || self.next_deadline() != Some(deadline);
+            always!(made_progress, "nothing was due at a deadline");
             always!(outcome.replies.is_empty(), "a reply without a request");
+
             log_notes(&outcome.jobs);
             self.append_all(log, outcome.records).await?;
         }
@@ -160,17 +163,17 @@ impl ActiveController {
         ended: Ended,
         now: Now,
     ) -> Result<(), AppendFailed> {
-        let Ended {
-            broker,
-            epoch,
-            since,
-        } = ended;
-        if !self.metadata.process_ended(broker, epoch, since) {
+        let broker = ended.broker;
+        if !self
+            .metadata
+            .process_ended(broker, ended.epoch, ended.since)
+        {
             return Ok(());
         }
 
         tracing::info!(
-            "the process of broker {broker} seems to have ended: its connection was closed and new ones are refused"
+            "the process of broker {broker} seems to have ended: its connection was closed and new \
+             ones are refused"
         );
         self.expire(log, now).await
     }
@@ -181,11 +184,12 @@ impl ActiveController {
         self.metadata.skip_to(next);
 
         while let Some(first) = self.pending.pop_front_if(|first| first.position <= next) {
-            // the caller may have stopped waiting
-            let _ = first.answer.send(Ok(CommittedReply {
+            let reply = CommittedReply {
                 reply: first.reply,
                 visible_at: first.position,
-            }));
+            };
+            // The caller may have stopped waiting.
+            let _ = first.answer.send(Ok(reply));
         }
 
         if next == self.metadata.image().next_offset() {
@@ -225,6 +229,7 @@ impl ActiveController {
             .append(self.epoch, records.clone())
             .await
             .map_err(AppendFailed)?;
+
         let base = last.plus(1 - records.len() as i64);
         always!(
             base >= self.metadata.image().next_offset(),
@@ -261,17 +266,16 @@ impl ActiveController {
         let supports_transactions = self.metadata.image().supports_transactions();
         let mut rest = VecDeque::from([records]);
         if supports_transactions {
-            let name = Some(Str::from("Decision in parts"));
             let begin = BeginTransactionRecord {
-                name,
+                name: Some(Str::from("Decision in parts")),
                 ..Default::default()
             };
+            let end = EndTransactionRecord::default();
             rest.push_front(vec![MetadataRecord::BeginTransaction(begin)]);
-            rest.push_back(vec![MetadataRecord::EndTransaction(
-                EndTransactionRecord::default(),
-            )]);
+            rest.push_back(vec![MetadataRecord::EndTransaction(end)]);
         }
 
+        // A part that is too large is halved until it fits.
         while let Some(mut part) = rest.pop_front() {
             match self.append(log, part.clone()).await {
                 Err(AppendFailed(AppendError::TooLarge { .. })) if part.len() > 1 => {
@@ -282,9 +286,8 @@ impl ActiveController {
                     error @ (AppendError::TooLarge { .. } | AppendError::Record(_)),
                 )) if supports_transactions => {
                     sometimes!("a decision in several batches was aborted");
-                    let reason = Some(Str::from("a record cannot be written"));
                     let abort = AbortTransactionRecord {
-                        reason,
+                        reason: Some(Str::from("a record cannot be written")),
                         ..Default::default()
                     };
                     self.append(log, vec![MetadataRecord::AbortTransaction(abort)])

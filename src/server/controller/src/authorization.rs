@@ -31,14 +31,18 @@ impl Authorization {
     /// `high_watermark`.
     pub(crate) fn admit(
         &mut self,
-        (image, high_watermark): (&Image, Option<Offset>),
-        (requester, key): (&Requester, ApiKey),
+        image: &Image,
+        high_watermark: Option<Offset>,
+        requester: &Requester,
+        key: ApiKey,
         now: Instant,
     ) -> Result<Access, ApiError> {
         self.is_loaded |= high_watermark.is_some_and(|end| image.next_offset() >= end);
+
         let caller = requester.caller(key);
         if !self.is_loaded && !self.authorizer.is_super_user(&caller.principal) {
-            let message = "This controller has not read the ACLs yet, and admits only super.users until then.";
+            let message = "This controller has not read the ACLs yet, and admits only super.users \
+                           until then.";
             audit(
                 &caller,
                 Outcome::Denied(&self.early_denials, now),
@@ -49,7 +53,8 @@ impl Authorization {
 
         let access = Access::new(&self.authorizer, image.acls(), caller, now);
 
-        // the decision writes an allowed request to the audit log
+        // An allowed request for a decision is left to that decision, which writes it to the audit
+        // log.
         let is_checked_later = milena_metadata::Request::KEYS.contains(&key)
             && cluster_operation(key).is_none_or(|operation| access.allows_cluster(operation));
         if !is_checked_later {
@@ -98,7 +103,7 @@ mod tests {
             client_id: String::new(),
             version: 0,
         };
-        let admitted = authorization.admit((image, end.map(Offset)), (&requester, key), Instant(1));
+        let admitted = authorization.admit(image, end.map(Offset), &requester, key, Instant(1));
         admitted.map(drop).map_err(|error| error.code)
     }
 

@@ -23,6 +23,8 @@ const REFUSALS: u32 = 16;
 const RETRY_MIN: Duration = Duration::from_millis(12);
 /// The longest time between two attempts, after repeated failures or short connections.
 const RETRY_MAX: Duration = Duration::from_secs(1);
+/// The time between two attempts after the process was reported as ended.
+const RETRY_REPORTED: Duration = RETRY_MIN.saturating_mul(8);
 /// The maximum time for an attempt.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
@@ -73,31 +75,28 @@ impl BrokerLiveness {
             serves
         });
 
-        for broker in image
-            .brokers()
-            .filter(|broker| !broker.fenced && broker.id != self.own)
-        {
-            // the listener between brokers; other listeners may have addresses like localhost that
-            // lead to another process here
+        for broker in image.brokers() {
+            if broker.fenced || broker.id == self.own || self.watched.contains_key(&broker.id) {
+                continue;
+            }
+
+            // The first listener is the one between brokers. Others may have addresses like
+            // localhost, which lead to another process here.
             let Some(endpoint) = broker.endpoints.first() else {
                 continue;
             };
 
-            self.watched.entry(broker.id).or_insert_with(|| {
-                let watcher = Watcher {
-                    runtime: self.runtime.clone(),
-                    broker: broker.id,
-                    epoch: broker.epoch,
-                    endpoint: endpoint.clone(),
-                    ended: self.ended.clone(),
-                };
-
-                (
-                    broker.epoch,
-                    self.runtime
-                        .spawn(Lane::Control, "broker liveness", watcher.run()),
-                )
-            });
+            let watcher = Watcher {
+                runtime: self.runtime.clone(),
+                broker: broker.id,
+                epoch: broker.epoch,
+                endpoint: endpoint.clone(),
+                ended: self.ended.clone(),
+            };
+            let task = self
+                .runtime
+                .spawn(Lane::Control, "broker liveness", watcher.run());
+            self.watched.insert(broker.id, (broker.epoch, task));
         }
     }
 }
@@ -127,14 +126,16 @@ impl Watcher {
             let opened = self.runtime.clock.now();
             until_closed(&mut connection).await;
             drop(connection);
-            tracing::debug!(broker = %self.broker, "the liveness connection to a broker was closed");
+            tracing::debug!(
+                broker = %self.broker,
+                "the liveness connection to a broker was closed"
+            );
 
-            // a process that is ending may still accept connections; if a host accepts and closes
-            // them again and again, the attempts become rarer
+            // A process that is ending may still accept connections. If a host accepts and closes
+            // them again and again, the attempts become rarer.
             if self.runtime.clock.now().since(opened) < RETRY_MAX {
-                self.runtime
-                    .sleep(exponential_backoff(RETRY_MIN, RETRY_MAX, short_connections))
-                    .await;
+                let pause = exponential_backoff(RETRY_MIN, RETRY_MAX, short_connections);
+                self.runtime.sleep(pause).await;
                 short_connections = short_connections.saturating_add(1);
             } else {
                 short_connections = 0;
@@ -146,11 +147,14 @@ impl Watcher {
 
     /// Waits for the first successful connection.
     async fn connect_first(&self) -> Connection {
-        let mut tried = 0;
+        let mut failures = 0;
         loop {
             match self.connect().await {
                 Ok(connection) => {
-                    tracing::debug!(broker = %self.broker, "a liveness connection to a broker was opened");
+                    tracing::debug!(
+                        broker = %self.broker,
+                        "a liveness connection to a broker was opened"
+                    );
                     return connection;
                 }
                 Err(error) => {
@@ -158,10 +162,9 @@ impl Watcher {
                 }
             }
 
-            self.runtime
-                .sleep(exponential_backoff(RETRY_MIN, RETRY_MAX, tried))
-                .await;
-            tried = tried.saturating_add(1);
+            let pause = exponential_backoff(RETRY_MIN, RETRY_MAX, failures);
+            self.runtime.sleep(pause).await;
+            failures = failures.saturating_add(1);
         }
     }
 
@@ -191,14 +194,14 @@ impl Watcher {
                     epoch: self.epoch,
                     since,
                 };
-                // reported repeatedly, because this node may become the active controller later; a
-                // full queue already has such reports
+                // The report is repeated, because this node may become the active controller later.
+                // A full queue already has such reports.
                 let _ = self.ended.try_send(ended);
             }
 
             let is_reported = refusals > REFUSALS;
             let pause = if is_reported {
-                RETRY_MIN * 8
+                RETRY_REPORTED
             } else {
                 exponential_backoff(RETRY_MIN, RETRY_MAX, failures)
             };
@@ -207,12 +210,11 @@ impl Watcher {
     }
 
     async fn connect(&self) -> Result<Connection, ErrorKind> {
-        let to = &self.endpoint;
-        match self
+        let connecting = self
             .runtime
-            .timeout(CONNECT_MAX, self.runtime.network.connect(&to.host, to.port))
-            .await
-        {
+            .network
+            .connect(&self.endpoint.host, self.endpoint.port);
+        match self.runtime.timeout(CONNECT_MAX, connecting).await {
             Ok(connected) => connected.map_err(|error| error.kind()),
             Err(_) => Err(ErrorKind::TimedOut),
         }
@@ -222,10 +224,10 @@ impl Watcher {
 /// Waits until the connection is closed. Received bytes are ignored.
 async fn until_closed(connection: &mut Connection) {
     let mut ignored = [0; 64];
-    while connection
-        .read
-        .read(&mut ignored)
-        .await
-        .is_ok_and(|read| read > 0)
-    {}
+    loop {
+        match connection.read.read(&mut ignored).await {
+            Ok(0) | Err(_) => return,
+            Ok(_) => {}
+        }
+    }
 }

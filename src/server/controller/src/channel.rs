@@ -157,13 +157,12 @@ impl Channel {
         metalog: Arc<dyn LeaderInfo>,
         local: Option<Arc<dyn LocalController>>,
     ) -> Channel {
-        let (runtime, connections) = (runtime.clone(), runtime.shared(BTreeMap::new()));
         Channel(Arc::new(Inner {
-            runtime,
+            runtime: runtime.clone(),
             config,
             metalog,
             local,
-            connections,
+            connections: runtime.shared(BTreeMap::new()),
         }))
     }
 
@@ -176,26 +175,25 @@ impl Channel {
         patience: Duration,
     ) -> Result<CommittedReply, Unreachable> {
         let deadline = self.0.runtime.now().monotonic.after(patience);
-        let (reply, visible_at) = match self
-            .call(&Query::Decide(Box::new(request), client), deadline)
-            .await?
-        {
-            QueryAnswer::Decided(reply, visible_at) => (*reply, visible_at),
-            QueryAnswer::Forwarded(_) | QueryAnswer::HighWatermark(_) => {
-                unreachable!("invariant broken: a decision got another answer")
-            }
+        let query = Query::Decide(Box::new(request), client);
+        let QueryAnswer::Decided(reply, visible_at) = self.call(&query, deadline).await? else {
+            unreachable!("invariant broken: a decision got another answer")
         };
 
         let visible_at = match visible_at {
             Some(known) => known,
-            // the controller that decided is unreachable, but every later leader has what it
-            // committed
+            // The controller that decided is unreachable, but every later leader has what it
+            // committed.
             None => match self.call(&Query::HighWatermark, deadline).await {
                 Ok(QueryAnswer::HighWatermark(end)) => end,
                 _ => Offset(i64::MAX),
             },
         };
-        Ok(CommittedReply { reply, visible_at })
+
+        Ok(CommittedReply {
+            reply: *reply,
+            visible_at,
+        })
     }
 
     /// Forwards a client's request to the active controller and waits up to `patience` for the
@@ -220,11 +218,12 @@ impl Channel {
         let inner = self.0.clone();
         let leadership = self.0.metalog.leadership();
 
-        // looked up now, because the connection may break before the future is polled
+        // The connection is looked up now, because it may break before the future is polled.
         let known = inner
             .connections
             .with_now(|all| all.get(&Purpose::Liveness).cloned());
         let known = known.filter(|known| known.client.broken().is_none());
+
         async move {
             let broken = async {
                 match known {
@@ -239,6 +238,7 @@ impl Channel {
         }
     }
 
+    /// Repeats `query` until the active controller answers, or `deadline` has passed.
     async fn call(&self, query: &Query, deadline: Instant) -> Result<QueryAnswer, Unreachable> {
         let inner = &self.0;
         let mut tries = 0_u64;
@@ -248,6 +248,7 @@ impl Channel {
                 Ok(answer) => return Ok(answer),
                 Err(reason) => reason,
             };
+
             tries += 1;
             sometimes!("a request to the controller was sent again", tries > 1);
             tracing::debug!(%reason, tries, "the active controller did not answer");
@@ -265,7 +266,7 @@ impl Channel {
             let changed = inner.metalog.until_leadership_changes(leadership);
             select! {
                 () = inner.runtime.sleep_until(deadline.min(now.after(PAUSE))) => {}
-                // a node whose metadata log has stopped will never know another leader
+                // A node whose metadata log has stopped will never know another leader.
                 changed = changed => changed.map_err(|_| Unreachable::Stopped)?,
             }
         }
@@ -280,7 +281,7 @@ impl Inner {
         leadership: Leadership,
         deadline: Instant,
     ) -> Result<QueryAnswer, CallError> {
-        let late = || RpcError::TimedOut {
+        let timed_out = || RpcError::TimedOut {
             what: "no answer".to_owned(),
         };
 
@@ -288,7 +289,7 @@ impl Inner {
             let local = self.local.as_ref().ok_or(CallError::NotController)?;
             return select! {
                 answer = self.call_local(local.as_ref(), query) => answer,
-                () = self.runtime.sleep_until(deadline) => Err(late().into()),
+                () = self.runtime.sleep_until(deadline) => Err(timed_out().into()),
             };
         }
 
@@ -299,7 +300,7 @@ impl Inner {
         select! {
             answer = self.call_remote(query) => answer,
             _ = self.metalog.until_leadership_changes(leadership) => Err(CallError::NotController),
-            () = self.runtime.sleep_until(deadline) => Err(late().into()),
+            () = self.runtime.sleep_until(deadline) => Err(timed_out().into()),
         }
     }
 
@@ -308,15 +309,13 @@ impl Inner {
             Query::Decide(request, requester) => (request.as_ref(), requester.as_ref()),
             Query::Forward(request) => {
                 let client = self.client(Purpose::Clients).await?;
-                return call::forward(&client, request)
-                    .await
-                    .map(QueryAnswer::Forwarded);
+                let reply = call::forward(&client, request).await?;
+                return Ok(QueryAnswer::Forwarded(reply));
             }
             Query::HighWatermark => {
                 let client = self.client(Purpose::Clients).await?;
-                return call::high_watermark(&client)
-                    .await
-                    .map(QueryAnswer::HighWatermark);
+                let high_watermark = call::high_watermark(&client).await?;
+                return Ok(QueryAnswer::HighWatermark(high_watermark));
             }
         };
 
@@ -329,8 +328,9 @@ impl Inner {
         };
         let client = self.client(purpose).await?;
         let reply = call::call(&client, request, requester).await?;
+
         let visible_at = if is_forwarded(request.key()) {
-            // the high watermark now covers everything that the reply depends on
+            // The high watermark now covers everything that the reply depends on.
             call::high_watermark(&client).await.ok()
         } else {
             Some(Offset::ZERO)
@@ -346,28 +346,29 @@ impl Inner {
     ) -> Result<QueryAnswer, CallError> {
         match query {
             Query::Decide(request, requester) => {
-                let answer = local
+                match local
                     .decide(Request::clone(request), requester.clone())
-                    .await;
-                answer
-                    .map(|CommittedReply { reply, visible_at }| {
-                        QueryAnswer::Decided(Box::new(reply), Some(visible_at))
-                    })
-                    .map_err(|_| CallError::NotController)
+                    .await
+                {
+                    Ok(CommittedReply { reply, visible_at }) => {
+                        Ok(QueryAnswer::Decided(Box::new(reply), Some(visible_at)))
+                    }
+                    Err(_) => Err(CallError::NotController),
+                }
             }
             Query::Forward(request) => match local.outcome(request.clone()).await {
                 Outcome::Reply(reply) => Ok(QueryAnswer::Forwarded(reply)),
                 Outcome::NotController(_) => Err(CallError::NotController),
             },
-            Query::HighWatermark => {
-                let high_watermark = self.metalog.committed().await;
-                high_watermark
-                    .map(QueryAnswer::HighWatermark)
-                    .ok_or(CallError::NotController)
-            }
+            Query::HighWatermark => match self.metalog.committed().await {
+                Some(high_watermark) => Ok(QueryAnswer::HighWatermark(high_watermark)),
+                None => Err(CallError::NotController),
+            },
         }
     }
 
+    /// The connection to the leader for `purpose`. It is opened anew when it broke, or when the
+    /// leader has another endpoint now.
     async fn client(&self, purpose: Purpose) -> Result<RpcClient, CallError> {
         let endpoints = self.metalog.leader_endpoints();
         let named = endpoints
@@ -377,6 +378,7 @@ impl Inner {
             .or(endpoints.first())
             .cloned()
             .ok_or(CallError::NoLeader)?;
+
         let known = self
             .connections
             .with(|all| all.get(&purpose).cloned())
@@ -399,6 +401,7 @@ impl Inner {
             ..RpcConfig::new(&self.config.client_id)
         };
         let client = RpcClient::connect_with(&self.runtime, &to.host, to.port, &config).await?;
+
         let connected = Connected {
             to,
             client: client.clone(),

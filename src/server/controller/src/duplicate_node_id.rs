@@ -31,22 +31,25 @@ pub(crate) async fn register(
     let incarnation = registration.incarnation_id;
     let request = Request::RegisterController(registration.clone());
 
-    let listeners = registration.listeners.iter();
-    let endpoints: Vec<(String, u16)> =
-        listeners.map(|at| (at.host.to_string(), at.port)).collect();
-    let has_other_endpoints = controller.read_summary(move |image| {
-        let known = image
-            .controllers()
-            .find(|one| one.id == id && one.incarnation != incarnation);
-        known.is_some_and(|known| {
-            !known
-                .endpoints
-                .iter()
-                .map(|at| (&at.host, at.port))
-                .eq(endpoints.iter().map(|(host, port)| (host, *port)))
-        })
+    let has_other_endpoints = controller.read_summary(|image| {
+        let mut controllers = image.controllers();
+        let Some(known) =
+            controllers.find(|known| known.id == id && known.incarnation != incarnation)
+        else {
+            return false;
+        };
+
+        let registered = known
+            .endpoints
+            .iter()
+            .map(|endpoint| (endpoint.host.as_str(), endpoint.port));
+        let requested = registration
+            .listeners
+            .iter()
+            .map(|listener| (listener.host.as_str(), listener.port));
+        !registered.eq(requested)
     });
-    if !has_other_endpoints.await || !are_two(metalog, id).await {
+    if !has_other_endpoints.await || !has_two_live_replicas(metalog, id).await {
         return controller.call(request, requester).await;
     }
 
@@ -56,29 +59,29 @@ pub(crate) async fn register(
     );
     tracing::warn!("a controller cannot register: {message}");
 
-    let reply = request.error_reply(&ApiError::new(
-        ErrorCode::DuplicateBrokerRegistration,
-        message,
-    ));
+    let error = ApiError::new(ErrorCode::DuplicateBrokerRegistration, message);
+    let reply = request.error_reply(&error);
     let visible_at = controller.read_summary(|image| image.next_offset()).await;
     Ok(CommittedReply { reply, visible_at })
 }
 
 /// Whether replicas with that id and two directory ids fetch at the same time.
-async fn are_two(metalog: &MetaLog, id: NodeId) -> bool {
+async fn has_two_live_replicas(metalog: &MetaLog, id: NodeId) -> bool {
     let Some(described) = metalog.describe().await else {
         return false;
     };
 
     let now = described.at.monotonic;
-    let replicas = described
-        .description
-        .voters
-        .iter()
-        .chain(&described.description.observers);
-    let follows = |at| now.since(at) < FETCHED_WITHIN;
-    replicas
-        .filter(|one| one.key.id == id && one.fetched_at.is_some_and(follows))
-        .count()
-        > 1
+    let quorum = &described.description;
+    let mut live = 0;
+    for replica in quorum.voters.iter().chain(&quorum.observers) {
+        let is_fetching = replica
+            .fetched_at
+            .is_some_and(|fetched_at| now.since(fetched_at) < FETCHED_WITHIN);
+        if replica.key.id == id && is_fetching {
+            live += 1;
+        }
+    }
+
+    live > 1
 }

@@ -16,19 +16,23 @@ pub(crate) fn new_level(request: &Request) -> Option<(&UpdateFeaturesRequest, i1
     let Request::UpdateFeatures(request) = request else {
         return None;
     };
+    if request.validate_only {
+        return None;
+    }
 
     let update = request
         .feature_updates
         .iter()
         .find(|update| update.feature == *KRAFT_VERSION)?;
-    (!request.validate_only).then_some((request, update.max_version_level))
+    Some((request, update.max_version_level))
 }
 
 /// Performs the request.
 pub(crate) async fn update(
     controller: &Controller,
     metalog: &MetaLog,
-    (update, level): (&UpdateFeaturesRequest, i16),
+    update: &UpdateFeaturesRequest,
+    level: i16,
     requester: Option<Requester>,
 ) -> Result<CommittedReply, NotController> {
     let validation = UpdateFeaturesRequest {
@@ -43,23 +47,25 @@ pub(crate) async fn update(
     }
 
     let request = Request::UpdateFeatures(update.clone());
-    let upgraded = metalog.upgrade(level).await;
-    if upgraded == Err(ErrorCode::NotLeaderOrFollower) {
-        return Err(NotController {
-            leader: metalog.leadership().leader,
-        });
-    }
-
-    if let Err(code) = upgraded {
-        let message =
-            "The quorum has not changed the level of kraft.version, or not in time; try again.";
-        let reply = request.error_reply(&ApiError::new(code, message));
-        return Ok(CommittedReply { reply, ..validated });
+    match metalog.upgrade(level).await {
+        Ok(()) => {}
+        Err(ErrorCode::NotLeaderOrFollower) => {
+            return Err(NotController {
+                leader: metalog.leadership().leader,
+            });
+        }
+        Err(code) => {
+            let message = "The quorum has not changed the level of kraft.version, or not in \
+                               time; try again.";
+            let reply = request.error_reply(&ApiError::new(code, message));
+            return Ok(CommittedReply { reply, ..validated });
+        }
     }
 
     let answered = controller.call(request, requester).await?;
 
-    // the level is not in the image: a node knows it after it has read the quorum's control records
+    // The level is not in the image. A node knows it after it has read the quorum's control
+    // records.
     let known = metalog
         .known_high_watermark()
         .map_or(answered.visible_at, HighWatermark::offset);

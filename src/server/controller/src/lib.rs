@@ -137,17 +137,14 @@ impl Controller {
         requester: Option<Requester>,
     ) -> Result<CommittedReply, NotController> {
         let (answer, answered) = oneshot::channel();
-        let request = Box::new(request);
-        let stopped = NotController { leader: None };
-        self.calls
-            .send(Call::Decide {
-                request,
-                requester,
-                answer,
-            })
-            .await
-            .map_err(|_| stopped)?;
+        let call = Call::Decide {
+            request: Box::new(request),
+            requester,
+            answer,
+        };
 
+        let stopped = NotController { leader: None };
+        self.calls.send(call).await.map_err(|_| stopped)?;
         answered.await.unwrap_or(Err(stopped))
     }
 
@@ -158,7 +155,7 @@ impl Controller {
         read: impl FnOnce(&Image) -> R + Send + 'static,
     ) -> Option<R> {
         let (sender, result) = oneshot::channel();
-        // the caller may have stopped waiting
+        // The caller may have stopped waiting.
         let call = move |image: &Image| drop(sender.send(read(image)));
         self.calls.send(Call::Read(Box::new(call))).await.ok()?;
         result.await.ok()

@@ -57,7 +57,7 @@ pub(crate) fn encode(ticket: Ticket, reply: Reply) -> Sent {
         Reply::ReplaceConfigs(response) => Sent::of(ticket, &response),
         Reply::CreatePartitions(response) => Sent::of(ticket, &response),
         Reply::ElectLeaders(mut response) => {
-            // version 0 has errors only for partitions
+            // Version 0 has errors only for partitions.
             if ticket.version == 0 {
                 response.error_code = ErrorCode::None.code();
             }
@@ -81,7 +81,7 @@ pub(crate) fn encode(ticket: Ticket, reply: Reply) -> Sent {
         Reply::AlterClientQuotas(response) => Sent::of(ticket, &response),
         Reply::AlterScramCredentials(response) => Sent::of(ticket, &response),
         Reply::CreateToken(mut response) => {
-            // the requester is new in version 3
+            // The requester is new in version 3.
             if ticket.version < 3 {
                 response.token_requester_principal_type = Str::new();
                 response.token_requester_principal_name = Str::new();
@@ -103,9 +103,9 @@ fn without_results(version: i16, mut response: UpdateFeaturesResponse) -> Update
 
 /// Versions before 3 have INVALID_REQUEST instead of TOPIC_DELETION_DISABLED.
 fn with_old_errors(version: i16, mut response: DeleteTopicsResponse) -> DeleteTopicsResponse {
-    for one in &mut response.responses {
-        if version < 3 && one.error_code == ErrorCode::TopicDeletionDisabled.code() {
-            one.error_code = ErrorCode::InvalidRequest.code();
+    for topic in &mut response.responses {
+        if version < 3 && topic.error_code == ErrorCode::TopicDeletionDisabled.code() {
+            topic.error_code = ErrorCode::InvalidRequest.code();
         }
     }
     response

@@ -65,7 +65,10 @@ impl LeaderInfo for MetaLog {
     }
 
     fn committed(&self) -> BoxFuture<'_, Option<Offset>> {
-        Box::pin(async move { Some(self.describe().await?.description.high_watermark?.offset()) })
+        Box::pin(async move {
+            let description = self.describe().await?.description;
+            Some(description.high_watermark?.offset())
+        })
     }
 }
 

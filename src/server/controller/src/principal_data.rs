@@ -44,10 +44,12 @@ pub(crate) fn encode_address(address: IpAddr) -> Bytes {
 }
 
 pub(crate) fn decode_address(bytes: &[u8]) -> Option<IpAddr> {
-    let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-    short
-        .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
-        .ok()
+    if let Ok(octets) = <[u8; 4]>::try_from(bytes) {
+        return Some(IpAddr::from(octets));
+    }
+
+    let octets = <[u8; 16]>::try_from(bytes).ok()?;
+    Some(IpAddr::from(octets))
 }
 
 #[cfg(test)]

@@ -41,49 +41,60 @@ pub struct Registration {
 /// this node follows `metalog`, so that the leader knows its directory id, which distinguishes two
 /// nodes with the same id.
 pub fn register(runtime: &Runtime, channel: Channel, metalog: MetaLog, registration: Registration) {
-    let own = runtime.clone();
-    runtime.spawn(Lane::Control, "controller-registration", async move {
-        let request = request(&registration);
-        for _ in 0..CHECKS_MAX {
-            if metalog.known_high_watermark().is_some() {
-                break;
-            }
-            own.sleep(CHECK).await;
+    let task = keep_registered(runtime.clone(), channel, metalog, registration);
+    runtime.spawn(Lane::Control, "controller-registration", task);
+}
+
+async fn keep_registered(
+    runtime: Runtime,
+    channel: Channel,
+    metalog: MetaLog,
+    registration: Registration,
+) {
+    for _ in 0..CHECKS_MAX {
+        if metalog.known_high_watermark().is_some() {
+            break;
+        }
+        runtime.sleep(CHECK).await;
+    }
+
+    let request = Request::RegisterController(request(&registration));
+    loop {
+        let sent = channel.send(request.clone(), None, PATIENCE).await;
+        if sent == Err(Unreachable::Stopped) {
+            return;
         }
 
-        loop {
-            let sent = channel.send(Request::RegisterController(request.clone()), None, PATIENCE).await;
-            if sent == Err(Unreachable::Stopped) {
-                return;
+        if let Ok(committed) = sent
+            && let Reply::RegisterController(reply) = committed.reply
+        {
+            if reply.error_code == ErrorCode::None.code() {
+                runtime.sleep(REPEAT).await;
+                continue;
             }
 
-            if let Ok(milena_metadata::CommittedReply { reply: Reply::RegisterController(reply), .. }) = sent
-            {
-                if reply.error_code == ErrorCode::None.code() {
-                    own.sleep(REPEAT).await;
-                    continue;
-                }
-
-                let message = reply.error_message.as_deref().unwrap_or_default();
-                tracing::warn!(
-                    message,
-                    "the active controller rejects the registration of this controller; trying again"
-                );
-            }
-
-            own.sleep(PAUSE).await;
+            let message = reply.error_message.as_deref().unwrap_or_default();
+            tracing::warn!(
+                message,
+                "the active controller rejects the registration of this controller; trying again"
+            );
         }
-    });
+
+        runtime.sleep(PAUSE).await;
+    }
 }
 
 fn request(registration: &Registration) -> ControllerRegistrationRequest {
-    let listener = |(name, host, port, security_protocol): &(String, String, u16, i16)| Listener {
-        name: Str::copy_from(name),
-        host: Str::copy_from(host),
-        port: *port,
-        security_protocol: *security_protocol,
-        ..Default::default()
-    };
+    let mut listeners = Vec::new();
+    for (name, host, port, security_protocol) in &registration.listeners {
+        listeners.push(Listener {
+            name: Str::copy_from(name),
+            host: Str::copy_from(host),
+            port: *port,
+            security_protocol: *security_protocol,
+            ..Default::default()
+        });
+    }
 
     let features = supported_features().iter().map(|(name, levels)| Feature {
         name: Str::from(*name),
@@ -96,7 +107,7 @@ fn request(registration: &Registration) -> ControllerRegistrationRequest {
         controller_id: registration.node_id.get(),
         incarnation_id: registration.incarnation,
         zk_migration_ready: false,
-        listeners: registration.listeners.iter().map(listener).collect(),
+        listeners,
         features: features.collect(),
         ..Default::default()
     }

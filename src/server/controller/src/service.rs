@@ -43,7 +43,7 @@ impl ControllerService {
         let authorization = config
             .authorizer
             .clone()
-            .map(|it| runtime.shared(Authorization::new(it)));
+            .map(|authorizer| runtime.shared(Authorization::new(authorizer)));
 
         Arc::new(ControllerService {
             config,
@@ -77,8 +77,9 @@ impl ControllerService {
         }
 
         match kraft_version::new_level(&request) {
-            Some(update) => {
-                kraft_version::update(&self.controller, &self.metalog, update, requester).await
+            Some((update, level)) => {
+                kraft_version::update(&self.controller, &self.metalog, update, level, requester)
+                    .await
             }
             None => self.controller.call(request, requester).await,
         }
@@ -110,13 +111,16 @@ impl ControllerService {
         };
 
         let requester = client.cloned().unwrap_or_else(|| requester_of(request));
-        let end = self
+        let high_watermark = self
             .metalog
             .known_high_watermark()
             .map(HighWatermark::offset);
         let now = self.runtime.clock.now();
+
         let admitted = self.controller.read_summary(|image| {
-            authorization.with_now(|it| it.admit((image, end), (&requester, request.key), now))
+            authorization.with_now(|authorization| {
+                authorization.admit(image, high_watermark, &requester, request.key, now)
+            })
         });
         admitted.await.map_err(|error| match error.code {
             ErrorCode::NotController => Outcome::NotController(refusal(request, &error)),
@@ -127,6 +131,7 @@ impl ControllerService {
     /// Answers `request`, whose API and version must be supported, and which must not be an
     /// Envelope. `client` is its sender if a broker has forwarded it.
     pub(crate) async fn outcome(&self, request: Request, client: Option<Requester>) -> Outcome {
+        // These requests need no permission.
         match request.key {
             ApiKey::ApiVersions => {
                 let reply = handler::api_versions::answer(
@@ -175,10 +180,15 @@ impl ControllerService {
                 Outcome::Reply(reply.await)
             }
             key if Decision::KEYS.contains(&key) => self.decide(&request, client).await,
-            key if apis::is_leaders(key) && !self.leads() => Outcome::NotController(
-                milena_metalog::serve(&self.metalog, &self.port, request).await,
-            ),
-            _ => Outcome::Reply(milena_metalog::serve(&self.metalog, &self.port, request).await),
+            key => {
+                let is_misdirected = apis::is_leaders(key) && !self.leads();
+                let reply = milena_metalog::serve(&self.metalog, &self.port, request).await;
+                if is_misdirected {
+                    Outcome::NotController(reply)
+                } else {
+                    Outcome::Reply(reply)
+                }
+            }
         }
     }
 
@@ -188,47 +198,38 @@ impl ControllerService {
 
         let decoded = match messages::decode(request) {
             Ok(decoded) => decoded,
-            Err(error) => {
-                return Outcome::Reply(Reply::Close {
-                    reason: error.to_string(),
-                });
-            }
+            Err(error) => return Outcome::Reply(handler::undecodable(error)),
         };
 
-        // for a forwarded request, the broker has checked its client's connection
+        // For a forwarded request, the broker has checked its client's connection.
         if is_direct && is_about_tokens(request.key) && !is_authenticated(request) {
             let message = "Delegation tokens need an authenticated connection.";
             let error = ApiError::new(ErrorCode::DelegationTokenRequestNotAllowed, message);
             return Outcome::Reply(messages::encode(ticket, decoded.error_reply(&error)));
         }
 
-        match self
-            .call(
-                decoded.clone(),
-                Some(client.unwrap_or_else(|| requester_of(request))),
-            )
-            .await
-        {
-            Ok(answered) => {
-                let throttle = u64::try_from(answered.reply.throttle_time_ms()).unwrap_or(0);
-
-                // a broker throttles its client itself
-                if is_direct && throttle > 0 {
-                    request.connection.mute_until(
-                        self.runtime
-                            .clock
-                            .now()
-                            .after(Duration::from_millis(throttle)),
-                    );
-                }
-
-                Outcome::Reply(messages::encode(ticket, answered.reply))
-            }
+        let requester = client.unwrap_or_else(|| requester_of(request));
+        let reply = match self.call(decoded.clone(), Some(requester)).await {
+            Ok(committed) => committed.reply,
             Err(not_controller) => {
                 let error = ApiError::new(ErrorCode::NotController, not_controller.to_string());
-                Outcome::NotController(messages::encode(ticket, decoded.error_reply(&error)))
+                return Outcome::NotController(messages::encode(
+                    ticket,
+                    decoded.error_reply(&error),
+                ));
             }
+        };
+
+        // A broker that forwards a request throttles its client itself.
+        let throttle_ms = u64::try_from(reply.throttle_time_ms()).unwrap_or(0);
+        if is_direct && throttle_ms > 0 {
+            let now = self.runtime.clock.now();
+            request
+                .connection
+                .mute_until(now.after(Duration::from_millis(throttle_ms)));
         }
+
+        Outcome::Reply(messages::encode(ticket, reply))
     }
 
     async fn reply(self: Arc<Self>, request: Request) -> Reply {
@@ -239,12 +240,13 @@ impl ControllerService {
         if let Err(refused) = self.admit(&request, None).await {
             return refused.reply();
         }
-        match handler::envelope::unwrap(&request) {
-            Ok((inner, client)) => {
-                handler::envelope::wrap(&request, self.outcome(inner, Some(client)).await)
-            }
-            Err(reply) => reply,
-        }
+        let (inner, client) = match handler::envelope::unwrap(&request) {
+            Ok(unwrapped) => unwrapped,
+            Err(reply) => return reply,
+        };
+
+        let outcome = self.outcome(inner, Some(client)).await;
+        handler::envelope::wrap(&request, outcome)
     }
 }
 
@@ -285,8 +287,8 @@ impl Service for Served {
         let key = request.key;
         let reply: ReplyFuture = Box::pin(self.0.clone().reply(request));
 
-        // decisions are made in the order of the requests, but their replies may wait for commits
-        // at the same time
+        // Decisions are made in the order of the requests, but their replies may wait for commits
+        // at the same time.
         let is_decided = Decision::KEYS.contains(&key) || key == ApiKey::Envelope;
         let call = if is_decided {
             Call::pipelined(reply)

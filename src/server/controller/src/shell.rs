@@ -29,6 +29,7 @@ pub(crate) struct Shell {
     liveness: BrokerLiveness,
     /// The last reported leader.
     leader: Option<NodeId>,
+    /// The only timer, and the deadline that it was set for.
     timer: Option<(Instant, BoxFuture<'static, ()>)>,
 }
 
@@ -48,12 +49,11 @@ impl Shell {
         summary: Shared<Image>,
         liveness: BrokerLiveness,
     ) -> Shell {
-        let committed = Image::new();
         Shell {
             runtime,
             log,
             settings,
-            committed,
+            committed: Image::new(),
             summary,
             active: None,
             liveness,
@@ -71,19 +71,19 @@ impl Shell {
         let mut subscription = self.log.subscribe();
         loop {
             self.set_timer();
-            let done = match self
+            let wake = self
                 .wait(subscription.as_mut(), &mut calls, &mut ended)
-                .await
-            {
+                .await;
+            let handled = match wake {
                 Wake::Event(Some(event)) => self.handle_event(event).await,
                 Wake::Call(Some(call)) => self.handle_call(call).await,
                 Wake::Ended(ended) => self.process_ended(ended).await,
                 Wake::Deadline => self.expire().await,
-                // without any handle left, the controller still fences brokers and follows the log
+                // Without any handle left, the controller still fences brokers and follows the log.
                 Wake::Call(None) => Ok(()),
                 Wake::Event(None) => break,
             };
-            if let Err(failed) = done {
+            if let Err(failed) = handled {
                 self.append_failed(&failed);
             }
         }
@@ -126,15 +126,18 @@ impl Shell {
     /// Sets the only timer. If the deadline has moved to a later time, it is checked when the old
     /// timer fires.
     fn set_timer(&mut self) {
-        let Some(deadline) = self
-            .active
-            .as_ref()
-            .and_then(ActiveController::next_deadline)
-        else {
+        let Some(active) = &self.active else {
+            return;
+        };
+        let Some(deadline) = active.next_deadline() else {
             return;
         };
 
-        if self.timer.as_ref().is_none_or(|(at, _)| deadline < *at) {
+        if self
+            .timer
+            .as_ref()
+            .is_none_or(|(set_for, _)| deadline < *set_for)
+        {
             self.timer = Some((deadline, self.runtime.sleep_until(deadline)));
         }
     }
@@ -142,14 +145,11 @@ impl Shell {
     async fn handle_event(&mut self, event: MetaEvent) -> Result<(), AppendFailed> {
         match event {
             MetaEvent::Snapshot { id, records, .. } => {
-                // only a node that starts or is far behind gets a snapshot, so it does not lead
+                // Only a node that starts or is far behind gets a snapshot, so it does not lead.
                 self.resign();
                 self.committed = Image::restore(&records, id.end);
                 self.liveness.update(&self.committed);
-                let committed = &self.committed;
-                self.summary
-                    .with(|summary| committed.copy_summary(summary))
-                    .await;
+                self.publish_summary().await;
                 Ok(())
             }
             MetaEvent::Committed {
@@ -163,10 +163,10 @@ impl Shell {
                     base_offset >= self.committed.next_offset(),
                     "a batch was applied twice: {base_offset:?}"
                 );
+
                 for (i, record) in records.iter().enumerate() {
                     self.committed.apply(record, base_offset.plus(i as i64));
                 }
-
                 self.committed.skip_to(last_offset.next());
                 milena_probe::expensive!(
                     self.committed.check().is_ok(),
@@ -174,15 +174,12 @@ impl Shell {
                     self.committed.check()
                 );
 
-                let committed = &self.committed;
-                self.summary
-                    .with(|summary| committed.copy_summary(summary))
-                    .await;
+                self.publish_summary().await;
                 if let Some(active) = &mut self.active {
                     active.release(&self.committed);
                 }
 
-                // control batches do not change the image
+                // Control batches do not change the image.
                 if !records.is_empty() && !self.committed.in_transaction() {
                     self.liveness.update(&self.committed);
                     self.log.offer_snapshot(&self.committed, append_time);
@@ -192,11 +189,11 @@ impl Shell {
             }
             MetaEvent::Leadership(leadership) => {
                 self.leader = leadership.leader;
-                let stays = self
+                let is_active_in_epoch = self
                     .active
                     .as_ref()
                     .is_some_and(|active| active.epoch == leadership.epoch);
-                if stays && leadership.is_self {
+                if is_active_in_epoch && leadership.is_self {
                     return Ok(());
                 }
 
@@ -217,6 +214,14 @@ impl Shell {
                 active.activate(self.log.as_ref(), self.runtime.now()).await
             }
         }
+    }
+
+    /// Copies the summary of the committed image to where other tasks read it.
+    async fn publish_summary(&mut self) {
+        let committed = &self.committed;
+        self.summary
+            .with(|summary| committed.copy_summary(summary))
+            .await;
     }
 
     async fn handle_call(&mut self, call: Call) -> Result<(), AppendFailed> {
@@ -252,26 +257,26 @@ impl Shell {
             entropy,
             quorum,
         };
+
         active
             .decide(self.log.as_ref(), input, self.runtime.now(), answer)
             .await?;
 
-        // a reply that depends on nothing uncommitted can be sent at once
+        // A reply that depends on nothing uncommitted can be sent at once.
         active.release(&self.committed);
         Ok(())
     }
 
     /// Handles the report that a broker's process has ended.
     async fn process_ended(&mut self, ended: Ended) -> Result<(), AppendFailed> {
-        match &mut self.active {
-            Some(active) => {
-                active
-                    .process_ended(self.log.as_ref(), ended, self.runtime.now())
-                    .await
-            }
-            // the active controller on another node notices it as well
-            None => Ok(()),
-        }
+        // If the active controller is on another node, it notices the end as well.
+        let Some(active) = &mut self.active else {
+            return Ok(());
+        };
+
+        active
+            .process_ended(self.log.as_ref(), ended, self.runtime.now())
+            .await
     }
 
     async fn expire(&mut self) -> Result<(), AppendFailed> {
@@ -286,10 +291,12 @@ impl Shell {
         match &failed.0 {
             AppendError::NotLeader(error) => {
                 sometimes!("a controller's append was refused");
-                self.leader = error
-                    .leadership
-                    .leader
-                    .filter(|_| !error.leadership.is_self);
+                let leadership = error.leadership;
+                self.leader = if leadership.is_self {
+                    None
+                } else {
+                    leadership.leader
+                };
             }
             AppendError::TooLarge { .. } | AppendError::Record(_) => {
                 tracing::error!(

@@ -45,11 +45,8 @@ pub(crate) fn encode(record: &MetadataRecord) -> Result<Bytes, EncodeError> {
 
 /// The maximum size of a batch of `values`.
 pub(crate) fn size_max(values: &[Bytes]) -> usize {
-    HEADER_LEN
-        + values
-            .iter()
-            .map(|value| value.len() + RECORD_OVERHEAD_MAX)
-            .sum::<usize>()
+    let records = values.iter().map(|value| value.len() + RECORD_OVERHEAD_MAX);
+    HEADER_LEN + records.sum::<usize>()
 }
 
 /// Builds a batch with the records of one decision, starting at `base`.
@@ -137,8 +134,6 @@ fn read<M: Message>(value: Bytes) -> Result<M, DecodeError> {
     let version = value
         .first_chunk::<2>()
         .map_or(0, |bytes| i16::from_be_bytes(*bytes));
-    milena_wire::decode(
-        value,
-        version.clamp(*M::VERSIONS.start(), *M::VERSIONS.end()),
-    )
+    let version = version.clamp(*M::VERSIONS.start(), *M::VERSIONS.end());
+    milena_wire::decode(value, version)
 }

@@ -30,7 +30,7 @@ pub(crate) async fn store(
     now: Timestamp,
 ) -> io::Result<()> {
     if records.is_empty() {
-        // formatting syncs this directory later
+        // Formatting syncs this directory later.
         return match disk.remove(names::BOOTSTRAP_RECORDS).await {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
@@ -50,16 +50,18 @@ pub(crate) async fn store(
 /// Reads the records that formatting stored for the first controller. Empty if there are none.
 pub async fn bootstrap_records(disk: &Arc<dyn Disk>) -> Result<Vec<MetadataRecord>, MetaLogError> {
     let mut records = Vec::new();
-    for path in [
+    let paths = [
         names::BOOTSTRAP_RECORDS.to_owned(),
         names::bootstrap_checkpoint(),
-    ] {
+    ];
+    for path in paths {
         let failed =
             |error: io::Error| MetaLogError::io(disk.path(), format!("reading `{path}`"), &error);
-        let bad = |reason| MetaLogError::BootstrapRecords {
+        let invalid = |reason| MetaLogError::BootstrapRecords {
             path: format!("{}/{path}", disk.path()),
             reason,
         };
+
         let file = match disk.open(&path, Open::Read).await {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -67,12 +69,13 @@ pub async fn bootstrap_records(disk: &Arc<dyn Disk>) -> Result<Vec<MetadataRecor
         };
         let len = file.len().await.map_err(failed)?;
         if len > BYTES_MAX {
-            return Err(bad(format!("it has {len} bytes")));
+            return Err(invalid(format!("it has {len} bytes")));
         }
 
         let mut bytes = vec![0; len as usize];
         file.read_exact_at(0, &mut bytes).await.map_err(failed)?;
-        records.extend(contents::decode(EMPTY, bytes.into()).map_err(bad)?.records);
+        let contents = contents::decode(EMPTY, bytes.into()).map_err(invalid)?;
+        records.extend(contents.records);
     }
 
     Ok(records)

@@ -48,7 +48,8 @@ impl MetaLogConfig {
                 id: node_id,
                 directory: directory_id,
             },
-            // snapshots cover all deleted segments, so only readers with open files still need them
+            // Snapshots cover all deleted segments, so only readers with open files still need
+            // them.
             log: LogConfig {
                 file_delete_delay_ms: 0,
                 ..LogConfig::default()

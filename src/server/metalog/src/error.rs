@@ -12,7 +12,8 @@ use milena_wire::EncodeError;
 pub enum MetaLogError {
     /// The directory has no metadata log.
     #[error(
-        "`{directory}` has a `meta.properties` but no metadata log: restore `__cluster_metadata-0`, or start with an empty directory"
+        "`{directory}` has a `meta.properties` but no metadata log: restore \
+         `__cluster_metadata-0`, or start with an empty directory"
     )]
     NotFormatted {
         /// The log directory.
@@ -20,7 +21,8 @@ pub enum MetaLogError {
     },
     /// The directory is formatted. Formatting it again would overwrite a node's data.
     #[error(
-        "`{directory}` is already formatted; nothing was changed. To start over, give the node an empty directory"
+        "`{directory}` is already formatted; nothing was changed. To start over, give the node an \
+         empty directory"
     )]
     AlreadyFormatted {
         /// The log directory.
@@ -29,8 +31,9 @@ pub enum MetaLogError {
     /// The directory holds the metadata of a cluster. Formatting it would start another cluster
     /// over it.
     #[error(
-        "`{directory}` has no `meta.properties`, but its metadata log holds records (`{path}`), so it already belongs to a \
-         cluster. Nothing was changed; restore `meta.properties`, or give the node an empty directory"
+        "`{directory}` has no `meta.properties`, but its metadata log holds records (`{path}`), so \
+         it already belongs to a cluster. Nothing was changed; restore `meta.properties`, or give \
+         the node an empty directory"
     )]
     HoldsRecords {
         /// The log directory.
@@ -54,8 +57,9 @@ pub enum MetaLogError {
     },
     /// A small file of the log is invalid.
     #[error(
-        "`{path}` of the metadata log is invalid: {reason}. Nothing was changed. Restore it from a backup; the \
-         partition.metadata of this log has two lines, `version: 0` and `topic_id: AAAAAAAAAAAAAAAAAAAAAQ`"
+        "`{path}` of the metadata log is invalid: {reason}. Nothing was changed. Restore it from a \
+         backup; the partition.metadata of this log has two lines, `version: 0` and \
+         `topic_id: AAAAAAAAAAAAAAAAAAAAAQ`"
     )]
     BadFile {
         /// The file.
@@ -65,8 +69,8 @@ pub enum MetaLogError {
     },
     /// The file with the cluster's first records is invalid.
     #[error(
-        "`{path}` holds the first records of the cluster, and it is invalid: {reason}. Nothing was changed; the node has not \
-         run yet, so empty its directory and format it again"
+        "`{path}` holds the first records of the cluster, and it is invalid: {reason}. Nothing was \
+         changed; the node has not run yet, so empty its directory and format it again"
     )]
     BootstrapRecords {
         /// The file.
@@ -76,8 +80,9 @@ pub enum MetaLogError {
     },
     /// The disk failed.
     #[error(
-        "the metadata log in `{directory}` cannot be used any more: {what}: {cause}. The node stops because it \
-         cannot know what is on the disk: check the disk, then start the node again"
+        "the metadata log in `{directory}` cannot be used any more: {what}: {cause}. The node \
+         stops because it cannot know what is on the disk: check the disk, then start the node \
+         again"
     )]
     Io {
         /// The log directory.
@@ -89,10 +94,11 @@ pub enum MetaLogError {
     },
     /// The log or a checkpoint is corrupted.
     #[error(
-        "the metadata log `{directory}/__cluster_metadata-0` is damaged at offset {offset}: {reason}. Nothing was \
-         changed, and a restart does not help: the node cannot run without this log. Restore that folder from a \
-         backup. Without a backup, give the node empty log directories and create the topics again; keep \
-         `{directory}`, because kafka-dump-log can read the records of topics there"
+        "the metadata log `{directory}/__cluster_metadata-0` is damaged at offset {offset}: \
+         {reason}. Nothing was changed, and a restart does not help: the node cannot run without \
+         this log. Restore that folder from a backup. Without a backup, give the node empty log \
+         directories and create the topics again; keep `{directory}`, because kafka-dump-log can \
+         read the records of topics there"
     )]
     Damaged {
         /// The log directory.
@@ -113,7 +119,8 @@ pub enum AppendError {
     /// The records of one decision exceed the maximum batch size. A retry cannot succeed: the
     /// decision must be smaller.
     #[error(
-        "{bytes} bytes of records do not fit into one metadata batch ({max} bytes): request fewer changes at once"
+        "{bytes} bytes of records do not fit into one metadata batch ({max} bytes): request fewer \
+         changes at once"
     )]
     TooLarge {
         /// The size of the records.
@@ -143,30 +150,27 @@ impl MetaLogError {
     /// The log could not be opened. Corruption is distinguished from a disk error, which a retry
     /// may fix.
     pub(crate) fn log(directory: &str, what: &str, cause: &LogError) -> MetaLogError {
-        if let LogError::Damaged {
-            offset,
-            recovery_point,
-            reason,
-            ..
-        } = cause
-        {
-            let reason = format!(
-                "{reason}, although everything below offset {recovery_point} had been synced"
-            );
-            return MetaLogError::damaged(directory, offset.get(), reason);
-        }
-
-        if let LogError::BadFile { path, reason } = cause {
-            return MetaLogError::BadFile {
+        match cause {
+            LogError::Damaged {
+                offset,
+                recovery_point,
+                reason,
+                ..
+            } => {
+                let reason = format!(
+                    "{reason}, although everything below offset {recovery_point} had been synced"
+                );
+                MetaLogError::damaged(directory, offset.get(), reason)
+            }
+            LogError::BadFile { path, reason } => MetaLogError::BadFile {
                 path: path.clone(),
                 reason: reason.clone(),
-            };
-        }
-
-        MetaLogError::Io {
-            directory: directory.to_owned(),
-            what: what.into(),
-            cause: cause.to_string(),
+            },
+            _ => MetaLogError::Io {
+                directory: directory.to_owned(),
+                what: what.into(),
+                cause: cause.to_string(),
+            },
         }
     }
 

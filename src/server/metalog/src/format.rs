@@ -54,19 +54,16 @@ pub async fn format(
         Some(VoterSet::new(format.voters)?)
     };
 
-    let own = voters
-        .as_ref()
-        .and_then(|voters| voters.get(format.node_id));
-    if let Some(own) = own.filter(|own| own.key.directory != format.directory_id) {
+    if let Some(voters) = &voters
+        && let Some(own) = voters.get(format.node_id)
+        && own.key.directory != format.directory_id
+    {
         let local = ReplicaKey {
             id: format.node_id,
             directory: format.directory_id,
         };
-        return Err(SetupError::OtherDisk {
-            local,
-            expected: own.key.directory,
-        }
-        .into());
+        let expected = own.key.directory;
+        return Err(SetupError::OtherDisk { local, expected }.into());
     }
 
     match disk.create_dir(names::DIR).await {
@@ -101,6 +98,8 @@ pub async fn format(
     bootstrap_records::store(disk, &format.bootstrap_records, rt.now().wall)
         .await
         .map_err(|error| failed("writing `bootstrap.checkpoint`", &error))?;
+
+    // This file comes last, because it marks the directory as formatted.
     let properties = MetaProperties {
         cluster_id: format.cluster_id,
         node_id: format.node_id,
@@ -119,7 +118,8 @@ async fn remove_voters(disk: &Arc<dyn Disk>) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error),
     }
-    // even if the file is missing, its removal may not be durable yet
+
+    // Even if the file is missing, its removal may not be durable yet.
     disk.sync_dir(names::DIR).await
 }
 
@@ -133,7 +133,7 @@ async fn first_with_records(disk: &Arc<dyn Disk>) -> Result<Option<String>, Meta
     let failed =
         |error: io::Error| MetaLogError::io(disk.path(), "looking for a metadata log", &error);
     let entries = match disk.list(names::DIR).await {
-        // Kafka's formatter creates no such directory for a broker
+        // Kafka's formatter creates no such directory for a broker.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         entries => entries.map_err(failed)?,
     };

@@ -50,10 +50,11 @@ impl MetaLog {
     /// Waits until this node leads.
     pub async fn until_leader(&self) -> Result<Leadership, Stopped> {
         self.published
-            .wait(|state| match state {
-                state if state.has_ended() => Some(Err(Stopped)),
-                state if state.leadership.is_self => Some(Ok(state.leadership)),
-                _ => None,
+            .wait(|state| {
+                if state.has_ended() {
+                    return Some(Err(Stopped));
+                }
+                state.leadership.is_self.then_some(Ok(state.leadership))
             })
             .await
     }
@@ -66,9 +67,11 @@ impl MetaLog {
     /// Waits until the leader or its epoch differs from `known`.
     pub async fn until_leadership_changes(&self, known: Leadership) -> Result<(), Stopped> {
         self.published
-            .wait(|state| match state {
-                state if state.has_ended() => Some(Err(Stopped)),
-                state => (state.leadership != known).then_some(Ok(())),
+            .wait(|state| {
+                if state.has_ended() {
+                    return Some(Err(Stopped));
+                }
+                (state.leadership != known).then_some(Ok(()))
             })
             .await
     }
@@ -95,10 +98,8 @@ impl MetaLog {
     /// The state of all replicas. `None` if this node does not lead.
     pub async fn describe(&self) -> Option<QuorumDescription> {
         let (reply, answer) = oneshot::channel();
-        self.incoming
-            .send(Incoming::Describe { reply })
-            .await
-            .ok()?;
+        let message = Incoming::Describe { reply };
+        self.incoming.send(message).await.ok()?;
         answer.await.ok()?
     }
 
@@ -107,10 +108,8 @@ impl MetaLog {
     pub(crate) async fn may_add(&self, key: ReplicaKey) -> Result<(), ErrorCode> {
         let (reply, answer) = oneshot::channel();
         let stopped = ErrorCode::NotLeaderOrFollower;
-        self.incoming
-            .send(Incoming::MayAdd { key, reply })
-            .await
-            .map_err(|_| stopped)?;
+        let message = Incoming::MayAdd { key, reply };
+        self.incoming.send(message).await.map_err(|_| stopped)?;
         answer.await.unwrap_or(Err(stopped))
     }
 
@@ -119,15 +118,14 @@ impl MetaLog {
     pub async fn upgrade(&self, kraft_version: i16) -> Result<(), ErrorCode> {
         let (reply, answer) = oneshot::channel();
         let stopped = ErrorCode::NotLeaderOrFollower;
-        self.incoming
-            .send(Incoming::Upgrade {
-                kraft_version,
-                reply,
-            })
-            .await
-            .map_err(|_| stopped)?;
+        let message = Incoming::Upgrade {
+            kraft_version,
+            reply,
+        };
+        self.incoming.send(message).await.map_err(|_| stopped)?;
 
-        match answer.await.map_err(|_| stopped)?.response.error {
+        let reply = answer.await.map_err(|_| stopped)?;
+        match reply.response.error {
             ErrorCode::None => Ok(()),
             error => Err(error),
         }
@@ -135,12 +133,9 @@ impl MetaLog {
 
     /// The `kraft.version` in force here, committed or not.
     pub fn kraft_version(&self) -> i16 {
-        self.published.read_now(|state| {
-            state
-                .quorum
-                .voters
-                .as_ref()
-                .map_or(0, |voters| voters.kraft_version)
+        self.published.read_now(|state| match &state.quorum.voters {
+            Some(voters) => voters.kraft_version,
+            None => 0,
         })
     }
 
@@ -158,6 +153,7 @@ impl MetaLog {
         records: Vec<MetadataRecord>,
     ) -> Result<Offset, AppendError> {
         always!(!records.is_empty(), "an append needs at least one record");
+
         let values: Vec<Bytes> = records
             .iter()
             .map(batches::encode)
@@ -169,16 +165,12 @@ impl MetaLog {
         }
 
         let (reply, answer) = oneshot::channel();
-        if self
-            .appends
-            .send(Append {
-                epoch,
-                values,
-                reply,
-            })
-            .await
-            .is_err()
-        {
+        let append = Append {
+            epoch,
+            values,
+            reply,
+        };
+        if self.appends.send(append).await.is_err() {
             return Err(self.not_leader(epoch));
         }
 
@@ -192,10 +184,8 @@ impl MetaLog {
     /// return. `None` if there will be no answer. Dropping the future does not cancel the request.
     pub async fn ask(&self, request: Request) -> Option<Reply> {
         let (reply, answer) = oneshot::channel();
-        self.incoming
-            .send(Incoming::Request { request, reply })
-            .await
-            .ok()?;
+        let message = Incoming::Request { request, reply };
+        self.incoming.send(message).await.ok()?;
         answer.await.ok()
     }
 
@@ -208,12 +198,10 @@ impl MetaLog {
 
     /// Subscribes to all committed records from `from`, in order, and to leadership changes.
     pub fn subscribe(&self, from: Offset) -> MetaSubscription {
-        let published = self.published.clone();
-        let directory = self.directory.clone();
         MetaSubscription::new(
-            published,
+            self.published.clone(),
             self.disk.clone(),
-            directory,
+            self.directory.clone(),
             from,
             self.config.read_bytes_max,
         )
@@ -234,7 +222,7 @@ impl MetaLog {
         newest: Timestamp,
         records: impl FnOnce() -> Vec<MetadataRecord> + Send + 'static,
     ) {
-        // if the driver is busy or stopped, a later offer serves as well
+        // If the driver is busy or stopped, a later offer serves as well.
         let _ = self.incoming.try_send(Incoming::Snapshot {
             end,
             newest,
@@ -265,9 +253,9 @@ impl MetaLog {
             .await
     }
 
-    fn not_leader(&self, asked: LeaderEpoch) -> AppendError {
+    fn not_leader(&self, epoch: LeaderEpoch) -> AppendError {
         AppendError::NotLeader(NotLeader {
-            asked,
+            asked: epoch,
             leadership: self.leadership(),
         })
     }

@@ -2,6 +2,7 @@
 //! log. The newest voter set is in force, committed or not. When its record is truncated, the
 //! previous one is in force again (KIP-853).
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,8 +10,7 @@ use milena_batch::Batch;
 use milena_log::LogView;
 use milena_probe::always;
 use milena_quorum::{ControlRecord, VoterSet, Voters, VotersOrigin};
-use milena_runtime::Disk;
-use milena_runtime::io;
+use milena_runtime::{Disk, Open, io};
 use milena_types::Offset;
 
 use crate::{MetaLogError, batches, names, snapshot};
@@ -18,9 +18,8 @@ use crate::{MetaLogError, batches, names, snapshot};
 /// The maximum size of a bootstrap checkpoint; enough for thousands of voters.
 const CHECKPOINT_BYTES_MAX: u64 = 1 << 20;
 
-/// Returns all voter sets, oldest first and at least one, and how many bytes were read. `before` is
-/// the set in force before the log. The log is read from `from`; `view` is `None` if there is no
-/// log yet.
+/// Returns all voter sets, oldest first, and how many bytes were read. `before` is the set in force
+/// before the log. The log is read from `from`; `view` is `None` if there is no log yet.
 pub(crate) async fn voters(
     disk: &Arc<dyn Disk>,
     view: Option<&LogView>,
@@ -32,44 +31,33 @@ pub(crate) async fn voters(
     let mut bytes_read: u64 = 0;
     let mut kraft_version = voters.last().map_or(0, |voters| voters.kraft_version);
 
-    let not_formatted = || MetaLogError::NotFormatted {
-        directory: disk.path().to_owned(),
-    };
-    let non_empty = |voters: Vec<Voters>, bytes| {
-        if voters.is_empty() {
-            Err(not_formatted())
-        } else {
-            Ok((voters, bytes))
-        }
-    };
     let Some(view) = view else {
-        return non_empty(voters, 0);
+        return Ok((voters, 0));
     };
 
-    let mut at = from.max(view.log_start_offset.offset());
-    while at < view.log_end_offset.offset() {
-        let before = at;
-        let damaged = |reason: String| MetaLogError::damaged(disk.path(), before.get(), reason);
-        let mut bytes = read_batches(view, at, view.log_end_offset.offset(), read_bytes_max)
+    let end = view.log_end_offset.offset();
+    let mut next = from.max(view.log_start_offset.offset());
+    while next < end {
+        let start = next;
+        let damaged =
+            |reason: &dyn Display| MetaLogError::damaged(disk.path(), start.get(), reason);
+        let mut bytes = read_batches(view, start, end, read_bytes_max)
             .await
-            .map_err(|error| MetaLogError::read(disk.path(), before, &error))?;
-        while let Some(batch) =
-            Batch::split_first(&mut bytes).map_err(|error| damaged(error.to_string()))?
-        {
-            at = batch.header.next_offset();
+            .map_err(|error| MetaLogError::read(disk.path(), start, &error))?;
+
+        while let Some(batch) = Batch::split_first(&mut bytes).map_err(|error| damaged(&error))? {
+            next = batch.header.next_offset();
             bytes_read += batch.header.total_len() as u64;
             if !batch.header.attributes.is_control() {
                 continue;
             }
 
-            let records =
-                batches::read_control_batch(&batch).map_err(|error| damaged(error.to_string()))?;
+            let records = batches::read_control_batch(&batch).map_err(|error| damaged(&error))?;
             for (offset, record) in records {
                 match record {
                     ControlRecord::KRaftVersion(record) => kraft_version = record.k_raft_version,
                     ControlRecord::Voters(record) => {
-                        let set = VoterSet::from_wire(&record)
-                            .map_err(|error| damaged(error.to_string()))?;
+                        let set = VoterSet::from_wire(&record).map_err(|error| damaged(&error))?;
                         voters.push(Voters {
                             set,
                             kraft_version,
@@ -81,22 +69,17 @@ pub(crate) async fn voters(
             }
         }
 
-        if at == before {
-            return Err(damaged(
-                "a batch is shorter than its header says".to_owned(),
-            ));
+        if next == start {
+            return Err(damaged(&"a batch is shorter than its header says"));
         }
     }
+    always!(next >= end, "part of the log was not read");
 
-    always!(
-        at >= view.log_end_offset.offset(),
-        "part of the log was not read"
-    );
     if let Some(newest) = voters.last_mut() {
         newest.kraft_version = kraft_version;
     }
 
-    non_empty(voters, bytes_read)
+    Ok((voters, bytes_read))
 }
 
 /// Reads whole batches below `below`, starting with the one that contains `from`.
@@ -114,26 +97,21 @@ pub(crate) async fn read_batches(
 pub(crate) async fn bootstrap_voters(disk: &Arc<dyn Disk>) -> Result<Option<Voters>, MetaLogError> {
     let path = names::bootstrap_checkpoint();
     let failed =
-        |error: &io::Error| MetaLogError::io(disk.path(), format!("reading `{path}`"), error);
-    let file = match disk.open(&path, milena_runtime::Open::Read).await {
+        |error: io::Error| MetaLogError::io(disk.path(), format!("reading `{path}`"), &error);
+    let file = match disk.open(&path, Open::Read).await {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(failed(&error)),
+        Err(error) => return Err(failed(error)),
     };
 
-    let len = file.len().await.map_err(|error| failed(&error))?;
+    let len = file.len().await.map_err(failed)?;
     if len > CHECKPOINT_BYTES_MAX {
-        return Err(MetaLogError::damaged(
-            disk.path(),
-            0,
-            format!("`{path}` has {len} bytes"),
-        ));
+        let reason = format!("`{path}` has {len} bytes");
+        return Err(MetaLogError::damaged(disk.path(), 0, reason));
     }
 
     let mut bytes = vec![0; len as usize];
-    file.read_exact_at(0, &mut bytes)
-        .await
-        .map_err(|error| failed(&error))?;
+    file.read_exact_at(0, &mut bytes).await.map_err(failed)?;
     snapshot::read_bootstrap(bytes.into())
         .map_err(|reason| MetaLogError::damaged(disk.path(), 0, format!("`{path}`: {reason}")))
 }

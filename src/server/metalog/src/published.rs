@@ -134,14 +134,16 @@ impl Published {
     pub(crate) async fn change(&self, change: impl FnOnce(&mut State)) {
         self.state
             .with(|state| {
-                let before = (state.leadership.epoch, state.high_watermark);
+                let epoch_before = state.leadership.epoch;
+                let high_watermark_before = state.high_watermark;
                 change(state);
+
                 always!(
-                    state.leadership.epoch >= before.0,
+                    state.leadership.epoch >= epoch_before,
                     "the published epoch fell"
                 );
                 always!(
-                    state.high_watermark >= before.1,
+                    state.high_watermark >= high_watermark_before,
                     "the published high watermark fell"
                 );
                 always!(

@@ -49,24 +49,29 @@ pub fn encode(state: ElectionState) -> String {
 
 /// Decodes the file.
 pub fn decode(text: &str) -> Result<ElectionState, MetaLogError> {
-    let bad = |reason: String| MetaLogError::QuorumState {
+    let invalid = |reason: String| MetaLogError::QuorumState {
         path: QUORUM_STATE.to_owned(),
         reason,
     };
-    let line: Line = serde_json::from_str(text.lines().next().unwrap_or_default()).map_err(|error| {
-        bad(format!(
-            "the file is not the expected JSON ({error}); restore it, because a node must not vote twice"
+
+    let first_line = text.lines().next().unwrap_or_default();
+    let line: Line = serde_json::from_str(first_line).map_err(|error| {
+        invalid(format!(
+            "the file is not the expected JSON ({error}); restore it, because a node must not vote \
+             twice"
         ))
     })?;
+
     if !(0..=1).contains(&line.data_version) {
-        return Err(bad(format!(
-            "data_version {} was written by a newer version (supported: 0 and 1); start the node with that version",
+        return Err(invalid(format!(
+            "data_version {} was written by a newer version (supported: 0 and 1); start the node \
+             with that version",
             line.data_version
         )));
     }
 
     if line.leader_epoch > EPOCH_MAX.get() {
-        return Err(bad(format!(
+        return Err(invalid(format!(
             "no quorum can reach leaderEpoch {}, so the file was edited or corrupted; restore the \
              file",
             line.leader_epoch
@@ -75,8 +80,8 @@ pub fn decode(text: &str) -> Result<ElectionState, MetaLogError> {
 
     let directory = match &line.voted_directory_id {
         Some(text) => text
-            .parse()
-            .map_err(|error: milena_types::InvalidUuid| bad(error.to_string()))?,
+            .parse::<Uuid>()
+            .map_err(|error| invalid(error.to_string()))?,
         None => Uuid::ZERO,
     };
 
@@ -93,7 +98,8 @@ pub fn decode(text: &str) -> Result<ElectionState, MetaLogError> {
 /// Reads the election state; `None` if there is none.
 pub async fn read(disk: &Arc<dyn Disk>) -> Result<Option<ElectionState>, MetaLogError> {
     match checkpoint::read_text(disk, QUORUM_STATE).await {
-        Ok(text) => text.as_deref().map(decode).transpose(),
+        Ok(Some(text)) => decode(&text).map(Some),
+        Ok(None) => Ok(None),
         Err(error) => Err(MetaLogError::io(
             disk.path(),
             "reading `quorum-state`",

@@ -86,66 +86,69 @@ enum RequestError {
 impl RpcPort {
     /// Creates a port without connections.
     pub fn new(runtime: &Runtime, config: RpcPortConfig) -> RpcPort {
-        let (runtime, peers) = (runtime.clone(), runtime.shared(BTreeMap::new()));
         RpcPort(Arc::new(Inner {
-            runtime,
+            runtime: runtime.clone(),
             config,
-            peers,
+            peers: runtime.shared(BTreeMap::new()),
         }))
     }
-}
 
-impl RpcPort {
     /// Cluster and listener of the messages.
     pub(crate) fn context(&self) -> Context<'_> {
         self.0.context()
     }
 
     /// Asks `voter` which versions of `kraft.version` it supports. Fails if it does not answer or
-    /// if another replica answers at its address. `leader` is this node with its epoch. The
+    /// if another replica answers at its address. `leader` is this node, which leads `epoch`. The
     /// connection is not kept.
     pub(crate) async fn kraft_versions(
         &self,
         voter: &Voter,
-        leader: (NodeId, LeaderEpoch),
+        leader: NodeId,
+        epoch: LeaderEpoch,
     ) -> Result<(i16, i16), ErrorCode> {
-        let endpoint = self
-            .0
+        let inner = &self.0;
+        let endpoint = inner
             .preferred(&voter.endpoints)
             .ok_or(ErrorCode::InvalidRequest)?;
         let Endpoint { host, port, .. } = endpoint;
-        let request = async {
-            let client = self.0.connect(endpoint).await?;
-            let versions = client.call(&api_versions_request()).await?;
-            Ok((versions, self.0.is_voter(&client, voter.key, leader).await?))
-        };
-        let answer = self
-            .0
-            .runtime
-            .timeout(self.0.config.request_timeout, request)
-            .await;
 
-        let (versions, is_voter) = match answer {
+        let request = async {
+            let client = inner.connect(endpoint).await?;
+            let versions = client.call(&api_versions_request()).await?;
+            let is_voter = inner.is_voter(&client, voter.key, leader, epoch).await?;
+            Ok::<_, RequestError>((versions, is_voter))
+        };
+        let answer = inner.runtime.timeout(inner.config.request_timeout, request);
+        let (versions, is_voter) = match answer.await {
             Ok(Ok(answer)) => answer,
-            Ok(Err::<_, RequestError>(error)) => {
-                tracing::debug!(host, port, %error, "a controller that should become a voter does not answer");
+            Ok(Err(error)) => {
+                tracing::debug!(
+                    host,
+                    port,
+                    %error,
+                    "a controller that should become a voter does not answer"
+                );
                 return Err(ErrorCode::RequestTimedOut);
             }
             Err(_) => return Err(ErrorCode::RequestTimedOut),
         };
 
         if !is_voter {
-            tracing::warn!(host, port, voter = %voter.key.id, "another node answers at the address of a new voter");
+            tracing::warn!(
+                host,
+                port,
+                voter = %voter.key.id,
+                "another node answers at the address of a new voter"
+            );
             return Err(ErrorCode::InvalidVoterKey);
         }
 
-        let feature = versions
-            .supported_features
-            .iter()
-            .find(|feature| feature.name == *KRAFT_VERSION);
-        feature
-            .map(|feature| (feature.min_version, feature.max_version))
-            .ok_or(ErrorCode::InvalidRequest)
+        let mut features = versions.supported_features.iter();
+        match features.find(|feature| feature.name == *KRAFT_VERSION) {
+            Some(feature) => Ok((feature.min_version, feature.max_version)),
+            None => Err(ErrorCode::InvalidRequest),
+        }
     }
 }
 
@@ -167,10 +170,10 @@ impl QuorumPort for RpcPort {
         let inner = self.0.clone();
         Box::pin(async move {
             let endpoint = inner.preferred(&endpoints).cloned();
-            let answer = inner.runtime.timeout(
-                inner.config.request_timeout,
-                inner.ask(endpoint.as_ref(), request),
-            );
+            let timeout = inner.config.request_timeout;
+            let answer = inner
+                .runtime
+                .timeout(timeout, inner.ask(endpoint.as_ref(), request));
 
             let (error, reason) = match answer.await {
                 Ok(Ok(reply)) => return Ok(reply),
@@ -178,10 +181,7 @@ impl QuorumPort for RpcPort {
                     (SendError::Refused, error.to_string())
                 }
                 Ok(Err(error)) => (SendError::Lost, error.to_string()),
-                Err(_) => (
-                    SendError::Lost,
-                    format!("no answer within {:?}", inner.config.request_timeout),
-                ),
+                Err(_) => (SendError::Lost, format!("no answer within {timeout:?}")),
             };
             inner.log_failure(endpoint.as_ref(), &reason).await;
             Err(error)
@@ -244,7 +244,8 @@ impl Inner {
         }
 
         let client = self.connect(endpoint).await?;
-        if let Some(PeerState::Failing) = self.peers.with(|peers| peers.remove(&address)).await {
+        let before = self.peers.with(|peers| peers.remove(&address)).await;
+        if let Some(PeerState::Failing) = before {
             tracing::info!(
                 host = endpoint.host,
                 port = endpoint.port,
@@ -290,11 +291,8 @@ impl Inner {
         let reply = self.ask_over(&client, request).await;
 
         if client.broken().is_none() {
-            self.remember(
-                (endpoint.host.clone(), endpoint.port),
-                PeerState::Connected(client),
-            )
-            .await;
+            let address = (endpoint.host.clone(), endpoint.port);
+            self.remember(address, PeerState::Connected(client)).await;
         }
 
         reply
@@ -305,25 +303,25 @@ impl Inner {
         let response = match request {
             Request::Vote(request) => self.vote(client, &request).await?,
             Request::BeginQuorumEpoch(request) => {
-                let request =
+                let to_wire =
                     |version| wire::begin_epoch::request_to_wire(context, version, &request);
-                wire::begin_epoch::response_from_wire(context, &call(client, request).await?)?
+                let response = call(client, to_wire).await?;
+                wire::begin_epoch::response_from_wire(context, &response)?
             }
             Request::EndQuorumEpoch(request) => {
-                let request =
+                let to_wire =
                     |version| wire::end_epoch::request_to_wire(context, version, &request);
-                wire::end_epoch::response_from_wire(context, &call(client, request).await?)?
+                let response = call(client, to_wire).await?;
+                wire::end_epoch::response_from_wire(context, &response)?
             }
             Request::Fetch(request) => return self.fetch(client, &request).await,
             Request::FetchSnapshot(request) => {
                 let max_bytes = self.config.fetch_limits.max_bytes;
-                let request = |version| {
+                let to_wire = |version| {
                     wire::fetch_snapshot::request_to_wire(context, version, &request, max_bytes)
                 };
-                return Ok(wire::fetch_snapshot::response_from_wire(
-                    context,
-                    call(client, request).await?,
-                )?);
+                let response = call(client, to_wire).await?;
+                return Ok(wire::fetch_snapshot::response_from_wire(context, response)?);
             }
             Request::ChangeVoters(request) => self.change_voters(client, &request).await?,
         };
@@ -345,10 +343,8 @@ impl Inner {
         }
 
         let request = wire::vote::request_to_wire(self.context(), version, request);
-        Ok(wire::vote::response_from_wire(
-            self.context(),
-            &client.call_at(version, &request).await?,
-        )?)
+        let response = client.call_at(version, &request).await?;
+        Ok(wire::vote::response_from_wire(self.context(), &response)?)
     }
 
     /// Whether the peer is `voter`. Sends a pre-vote request that cannot change anything: a replica
@@ -358,7 +354,8 @@ impl Inner {
         &self,
         client: &RpcClient,
         voter: ReplicaKey,
-        (leader, epoch): (NodeId, LeaderEpoch),
+        leader: NodeId,
+        epoch: LeaderEpoch,
     ) -> Result<bool, RequestError> {
         let request = VoteRequest {
             voter: Some(voter),
@@ -377,12 +374,12 @@ impl Inner {
         match self.vote(client, &request).await {
             Ok(response) => match response.error {
                 ErrorCode::None => Ok(true),
-                // a leader answers a request that is meant for another replica with the latter
+                // A leader answers a request that is meant for another replica with the latter.
                 ErrorCode::InvalidVoterKey | ErrorCode::InvalidRequest => Ok(false),
                 other => Err(RequestError::Unidentified(other)),
             },
             Err(RequestError::NoPreVote(_)) => Ok(true),
-            // a listener for clients
+            // The address is that of a listener for clients.
             Err(RequestError::Rpc(RpcError::Unsupported { .. })) => Ok(false),
             Err(error) => Err(error),
         }
@@ -400,10 +397,8 @@ impl Inner {
 
         let request =
             fetch::request_to_wire(self.context(), version, request, self.config.fetch_limits);
-        Ok(fetch::response_from_wire(
-            self.context(),
-            client.call_at(version, &request).await?,
-        )?)
+        let response = client.call_at(version, &request).await?;
+        Ok(fetch::response_from_wire(self.context(), response)?)
     }
 
     async fn change_voters(
@@ -413,32 +408,31 @@ impl Inner {
     ) -> Result<Response, RequestError> {
         let timeout_ms = i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
 
-        // the responses to Add and Remove have no epoch
+        // The responses to Add and Remove have no epoch.
         let epoch = request.epoch.unwrap_or(LeaderEpoch(0));
-        Ok(
-            match wire::voters::request_to_wire(self.context(), request, timeout_ms) {
-                wire::voters::WireRequest::Add(request) => {
-                    wire::voters::response_from_wire(client.call(&request).await?.error_code, epoch)
-                }
-                wire::voters::WireRequest::Remove(request) => {
-                    wire::voters::response_from_wire(client.call(&request).await?.error_code, epoch)
-                }
-                wire::voters::WireRequest::Update(request) => {
-                    wire::voters::update_response_from_wire(
-                        self.context(),
-                        &client.call(&request).await?,
-                    )
-                }
-            },
-        )
+        let response = match wire::voters::request_to_wire(self.context(), request, timeout_ms) {
+            wire::voters::WireRequest::Add(request) => {
+                let response = client.call(&request).await?;
+                wire::voters::response_from_wire(response.error_code, epoch)
+            }
+            wire::voters::WireRequest::Remove(request) => {
+                let response = client.call(&request).await?;
+                wire::voters::response_from_wire(response.error_code, epoch)
+            }
+            wire::voters::WireRequest::Update(request) => {
+                let response = client.call(&request).await?;
+                wire::voters::update_response_from_wire(self.context(), &response)
+            }
+        };
+        Ok(response)
     }
 }
 
 /// Sends a request in the newest version that both ends support.
 async fn call<R: WireRequest>(
     client: &RpcClient,
-    request: impl FnOnce(i16) -> R,
+    to_wire: impl FnOnce(i16) -> R,
 ) -> Result<R::Response, RpcError> {
     let version = client.versions().pick::<R>()?;
-    client.call_at(version, &request(version)).await
+    client.call_at(version, &to_wire(version)).await
 }

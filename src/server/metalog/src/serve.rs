@@ -8,6 +8,7 @@ use milena_rpc::{Reply as RpcReply, Request, Ticket};
 use milena_types::ErrorCode;
 use milena_wire::messages::add_raft_voter_request::AddRaftVoterRequest;
 use milena_wire::messages::describe_quorum_request::DescribeQuorumRequest;
+use milena_wire::messages::describe_quorum_response::DescribeQuorumResponse;
 use milena_wire::messages::fetch_snapshot_request::FetchSnapshotRequest;
 use milena_wire::{ApiKey, DecodeError, Message, Request as WireRequest};
 
@@ -47,6 +48,7 @@ async fn answer(
     let version = request.version;
     let ticket = request.ticket();
     let context = port.context();
+
     Ok(match request.key {
         ApiKey::Vote => {
             let request = vote::request_from_wire(context, &decode(request)?);
@@ -105,18 +107,14 @@ async fn answer(
             let request: AddRaftVoterRequest = decode(request)?;
             let request = add_voter_request(metalog, port, &request).await;
             let respond = |error| voters::add_response(error, voters::error_message(error));
-            exchange(metalog, ticket, request, respond, |reply| {
-                respond(reply.response.error)
-            })
-            .await
+            let to_wire = |reply: Reply| respond(reply.response.error);
+            exchange(metalog, ticket, request, respond, to_wire).await
         }
         ApiKey::RemoveRaftVoter => {
             let request = voters::remove_from_wire(context, &decode(request)?);
             let respond = |error| voters::remove_response(error, voters::error_message(error));
-            exchange(metalog, ticket, request, respond, |reply| {
-                respond(reply.response.error)
-            })
-            .await
+            let to_wire = |reply: Reply| respond(reply.response.error);
+            exchange(metalog, ticket, request, respond, to_wire).await
         }
         ApiKey::UpdateRaftVoter => {
             let request = voters::update_from_wire(context, &decode(request)?);
@@ -140,7 +138,7 @@ async fn describe(
     metalog: &MetaLog,
     request: &DescribeQuorumRequest,
     version: i16,
-) -> milena_wire::messages::describe_quorum_response::DescribeQuorumResponse {
+) -> DescribeQuorumResponse {
     if let Err(error) = describe_quorum::check_request(request) {
         return describe_quorum::error_response(request, error);
     }
@@ -172,9 +170,8 @@ async fn add_voter_request(
     };
 
     metalog.may_add(voter.key).await?;
-    let versions = port
-        .kraft_versions(voter, (metalog.node_id(), metalog.leadership().epoch))
-        .await?;
+    let epoch = metalog.leadership().epoch;
+    let versions = port.kraft_versions(voter, metalog.node_id(), epoch).await?;
     voters::add_from_wire(port.context(), request, versions)
 }
 
@@ -191,17 +188,16 @@ async fn exchange<M: Message>(
     error_response: impl FnOnce(ErrorCode) -> M,
     to_wire: impl FnOnce(Reply) -> M,
 ) -> RpcReply {
-    let message = match request {
-        Err(error) => error_response(error),
-        Ok(request) => match metalog.ask(request).await {
-            Some(reply) => to_wire(reply),
-            // no error code fits, so the sender must retry here or at another replica
-            None => {
-                return RpcReply::Close {
-                    reason: "the metadata log does not answer".to_owned(),
-                };
-            }
-        },
+    let request = match request {
+        Ok(request) => request,
+        Err(error) => return RpcReply::of(ticket, &error_response(error)),
     };
-    RpcReply::of(ticket, &message)
+
+    match metalog.ask(request).await {
+        Some(reply) => RpcReply::of(ticket, &to_wire(reply)),
+        // No error code fits, so the sender must retry here or at another replica.
+        None => RpcReply::Close {
+            reason: "the metadata log does not answer".to_owned(),
+        },
+    }
 }

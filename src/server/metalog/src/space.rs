@@ -16,6 +16,7 @@ pub(crate) async fn make_room(rt: &Runtime, reserve: &Reserve) {
         sometimes!("metalog: the reserve kept the metadata log going");
         return;
     }
+
     sometimes!("metalog: a write waited for space");
     rt.sleep(RETRY).await;
 }

@@ -57,7 +57,7 @@ impl MetaLog {
         mut config: MetaLogConfig,
         peers: Option<Peers>,
     ) -> Result<MetaLog, MetaLogError> {
-        // log segments are deleted only when a snapshot covers them
+        // Log segments are deleted only when a snapshot covers them.
         config.log.retention = Retention {
             delete: false,
             ms: -1,
@@ -82,21 +82,27 @@ impl MetaLog {
             }
         };
         let quorum = Quorum::new(setup);
+
+        // All checks have passed, so from here on the disk may change.
         if peers.is_some() {
             make_directory(disk).await?;
         }
 
         let mut log = open(rt, disk, points, &config).await?;
-        let failed = |what| move |error| MetaLogError::log(disk.path(), what, &error);
+        let failed = |what: &str, error: LogError| MetaLogError::log(disk.path(), what, &error);
         if let Some(end) = restart_at {
             restart_at_snapshot(rt, points, &mut log, end)
                 .await
-                .map_err(failed("moving the log to the end of a snapshot"))?;
+                .map_err(|error| failed("moving the log to the end of a snapshot", error))?;
         }
 
-        check_end(&log, expected_end).map_err(failed("reading the log"))?;
+        check_end(&log, expected_end).map_err(|error| failed("reading the log", error))?;
         if let Err(error) = snapshot::files::remove(disk, &obsolete).await {
-            tracing::warn!(%error, "unfinished or obsolete metadata snapshots could not be deleted; the next start tries again");
+            tracing::warn!(
+                %error,
+                "unfinished or obsolete metadata snapshots could not be deleted; the next start \
+                 tries again"
+            );
         }
 
         let trigger = SnapshotTrigger::new(bytes_since, rt.now().monotonic);
@@ -109,7 +115,7 @@ impl MetaLog {
         ));
 
         let inbox = Inbox::new(rt);
-        let (sender, appends) = sync::mpsc::channel(APPENDS_WAITING_MAX);
+        let (appends_sender, appends) = sync::mpsc::channel(APPENDS_WAITING_MAX);
         let (incoming_sender, incoming) = sync::mpsc::channel(INCOMING_WAITING_MAX);
         let driver = Driver {
             rt: rt.clone(),
@@ -137,18 +143,14 @@ impl MetaLog {
         };
         rt.spawn(Lane::Control, "metalog", driver.run());
 
-        let directory = disk.path().into();
-        let incoming = incoming_sender;
-        let config = Arc::new(config);
-        let disk = disk.clone();
         Ok(MetaLog {
             published,
-            appends: sender,
-            incoming,
+            appends: appends_sender,
+            incoming: incoming_sender,
             inbox,
-            config,
-            disk,
-            directory,
+            config: Arc::new(config),
+            disk: disk.clone(),
+            directory: disk.path().into(),
         })
     }
 }
@@ -182,33 +184,24 @@ async fn inspect(
     match disk.list(names::DIR).await {
         Ok(_) => {}
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            // like Kafka's formatter, ours creates no metadata log directory when it names no
-            // voters
+            // Like Kafka's formatter, ours creates no metadata log directory when it names no
+            // voters.
             let Some(voters) = configured else {
                 return Err(MetaLogError::NotFormatted { directory });
             };
 
-            let setup = Setup::new(config.local, voters.clone());
-            let snapshots = Vec::new();
-            let obsolete = Vec::new();
-            let restart_at = None;
-            let voters = vec![voters];
-            let bytes_since = 0;
             return Ok(DiskState {
-                setup,
-                snapshots,
-                obsolete,
-                restart_at,
-                voters,
-                bytes_since,
+                setup: Setup::new(config.local, voters.clone()),
+                snapshots: Vec::new(),
+                obsolete: Vec::new(),
+                restart_at: None,
+                voters: vec![voters],
+                bytes_since: 0,
             });
         }
         Err(error) => {
-            return Err(MetaLogError::io(
-                &directory,
-                "listing `__cluster_metadata-0`",
-                &error,
-            ));
+            let what = "listing `__cluster_metadata-0`";
+            return Err(MetaLogError::io(&directory, what, &error));
         }
     }
 
@@ -216,14 +209,13 @@ async fn inspect(
     let view = Log::inspect(disk, names::DIR, config.log)
         .await
         .map_err(|error| MetaLogError::log(&directory, "reading the log", &error))?;
-    let own_start = view
+
+    let segments_start = view
         .as_ref()
         .map_or(Offset::ZERO, |view| view.log_start_offset.offset());
-    let start = points
-        .log_starts()
-        .get(names::DIR)
-        .unwrap_or(Offset::ZERO)
-        .max(own_start);
+    let stored_start = points.log_starts().get(names::DIR).unwrap_or(Offset::ZERO);
+    let start = stored_start.max(segments_start);
+
     let ValidSnapshots {
         snapshots,
         obsolete,
@@ -232,18 +224,18 @@ async fn inspect(
     let newest = snapshots.last().map(|snapshot| snapshot.id);
     let mut log = log_end(view.as_ref(), start, &snapshots);
 
-    // after a crash, the log may end before a snapshot that the leader sent (KIP-630)
+    // After a crash, the log may end before a snapshot that the leader sent (KIP-630). That
+    // snapshot then replaces the log, so nothing in the log counts.
     let ahead = newest.filter(|id| (id.epoch, id.end) > (log.epoch, log.end));
+
     let before = match snapshot_voters {
         Some(voters) => Some(voters),
         None => log_reader::bootstrap_voters(disk).await?.or(configured),
     };
-    let (readable, from) = match ahead {
-        Some(_) => (None, Offset::ZERO),
-        None => (view.as_ref(), newest.map_or(start, |id| id.end)),
-    };
-    let (voters, bytes_since) =
-        log_reader::voters(disk, readable, from, config.read_bytes_max, before).await?;
+    let log_to_read = if ahead.is_some() { None } else { view.as_ref() };
+    let from = newest.map_or(start, |id| id.end);
+    let history = log_reader::voters(disk, log_to_read, from, config.read_bytes_max, before);
+    let (voters, bytes_since) = history.await?;
 
     let mut epochs = epochs(view.as_ref(), start, log.end);
     let mut log_start = start;
@@ -261,18 +253,14 @@ async fn inspect(
         return Err(MetaLogError::NotFormatted { directory });
     };
 
-    let snapshot_range = snapshots
-        .first()
-        .zip(snapshots.last())
-        .map(|(oldest, newest)| (oldest.id, newest.id));
-
+    let oldest = snapshots.first().map(|snapshot| snapshot.id);
     let setup = Setup {
         saved,
         log,
         log_start,
         epochs,
         earlier_voters,
-        snapshots: snapshot_range,
+        snapshots: oldest.zip(newest),
         ..Setup::new(config.local, newest_voters)
     };
 
@@ -313,11 +301,10 @@ async fn valid_snapshots(
             continue;
         }
 
-        match snapshot::files::read(disk, &path, id)
-            .await
-            .map_err(failed)?
-        {
+        let read = snapshot::files::read(disk, &path, id).await;
+        match read.map_err(failed)? {
             Ok((snapshot, contents)) => {
+                // The snapshots are read newest first.
                 if snapshots.is_empty() {
                     voters = contents.voters;
                 }
@@ -373,19 +360,11 @@ async fn make_directory(disk: &Arc<dyn Disk>) -> Result<(), MetaLogError> {
 }
 
 fn with_peers(setup: Setup, peers: &Peers, rt: &Runtime) -> Setup {
-    let Peers {
-        endpoints,
-        bootstrap,
-        timeouts,
-        auto_join,
-        ..
-    } = peers.clone();
-
     Setup {
-        endpoints,
-        bootstrap,
-        timeouts,
-        auto_join,
+        endpoints: peers.endpoints.clone(),
+        bootstrap: peers.bootstrap.clone(),
+        timeouts: peers.timeouts,
+        auto_join: peers.auto_join,
         seed: rt.entropy.next_u64(),
         ..setup
     }
@@ -415,21 +394,20 @@ fn check_end(log: &Log, expected: LogEnd) -> Result<(), LogError> {
     let view = log.view();
     let end = view.log_end_offset.offset();
 
-    // a log without batches ends in the epoch of its snapshot
-    let own = view
-        .latest_epoch()
-        .filter(|_| view.log_start_offset.offset() < end);
-    let opened = LogEnd {
-        end,
-        epoch: own.unwrap_or(expected.epoch),
+    // A log without batches ends in the epoch of its snapshot.
+    let has_batches = view.log_start_offset.offset() < end;
+    let epoch = match view.latest_epoch() {
+        Some(epoch) if has_batches => epoch,
+        _ => expected.epoch,
     };
+    let opened = LogEnd { end, epoch };
     if opened == expected {
         return Ok(());
     }
 
     if opened.end < expected.end {
-        // the kernel may serve pages whose write failed until it drops them: those records were
-        // never on the disk
+        // The kernel may serve pages whose write failed until it drops them. Those records were
+        // never on the disk.
         let error = io::Error::other(
             "the end of the log has disappeared since the last read: the disk did not store it",
         );
@@ -448,11 +426,12 @@ fn check_end(log: &Log, expected: LogEnd) -> Result<(), LogError> {
     })
 }
 
+/// The epochs that have records between `start` and `end`.
 fn epochs(view: Option<&LogView>, start: Offset, end: Offset) -> EpochStarts {
     let mut known = view.map(|view| view.epochs().clone()).unwrap_or_default();
     known.truncate_from_start(start);
 
-    // without batches, the snapshot is the only source of epochs
+    // Without batches, the snapshot is the only source of epochs.
     known.truncate_from_end(end);
     EpochStarts::new(
         known
@@ -468,16 +447,21 @@ fn log_end(view: Option<&LogView>, start: Offset, snapshots: &[StoredSnapshot]) 
     let end = view
         .map_or(Offset::ZERO, |view| view.log_end_offset.offset())
         .max(start);
-    let covered = snapshots
-        .iter()
-        .find(|snapshot| snapshot.id.end == end)
-        .map(|snapshot| snapshot.id.epoch);
-    let own = view
-        .filter(|view| view.log_end_offset.offset() == end)
-        .and_then(LogView::latest_epoch);
+
+    if let Some(snapshot) = snapshots.iter().find(|snapshot| snapshot.id.end == end) {
+        return LogEnd {
+            end,
+            epoch: snapshot.id.epoch,
+        };
+    }
+
+    let epoch = match view {
+        Some(view) if view.log_end_offset.offset() == end => view.latest_epoch(),
+        _ => None,
+    };
     LogEnd {
         end,
-        epoch: covered.or(own).unwrap_or(LeaderEpoch(0)),
+        epoch: epoch.unwrap_or(LeaderEpoch(0)),
     }
 }
 
@@ -491,6 +475,7 @@ async fn open(
 ) -> Result<Log, MetaLogError> {
     loop {
         match recover(rt, disk, points, config).await {
+            Ok(log) => return Ok(log),
             Err((_, LogError::Io { error, .. })) if milena_log::is_no_space(&error) => {
                 sometimes!("metalog: a start met a full disk");
                 tracing::warn!(
@@ -499,14 +484,12 @@ async fn open(
                 );
                 space::make_room(rt, points.reserve()).await;
             }
-            opened => {
-                return opened
-                    .map_err(|(what, error)| MetaLogError::log(disk.path(), what, &error));
-            }
+            Err((what, error)) => return Err(MetaLogError::log(disk.path(), what, &error)),
         }
     }
 }
 
+/// One attempt of [`open`]. The error comes with the step that failed.
 async fn recover(
     rt: &Runtime,
     disk: &Arc<dyn Disk>,

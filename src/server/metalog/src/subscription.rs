@@ -132,7 +132,7 @@ impl MetaSubscription {
                         self.next = id.end;
                         return Some(event);
                     }
-                    // it was deleted, and a newer one is published
+                    // The snapshot was deleted, and a newer one is published.
                     Ok(None) => {}
                     Err(cause) => published.fail(cause).await,
                 },
@@ -150,13 +150,19 @@ impl MetaSubscription {
     /// The current leadership, if it must be reported now.
     fn unreported(&self, state: &State) -> Option<Leadership> {
         let now = state.leadership;
+        if state.has_ended() || self.reported == Some(now) {
+            return None;
+        }
+
+        // This node's own leadership waits until the subscriber has passed the start of the epoch.
         let is_due = match state.epoch_start {
             Some(start) if now.is_self => self.next > start,
             _ => true,
         };
-        (is_due && self.reported != Some(now) && !state.has_ended()).then_some(now)
+        is_due.then_some(now)
     }
 
+    /// What to do next; `None` if the subscriber must wait.
     fn step(&self, state: &State) -> Option<Step> {
         if state.has_ended() {
             return Some(Step::End);
@@ -167,50 +173,45 @@ impl MetaSubscription {
 
         let committed = state.committed();
         let is_deleted = state.is_deleted(self.next);
-        if is_deleted || self.next == Offset::ZERO {
-            let ahead = state
-                .snapshot
-                .filter(|id| id.end > self.next && id.end <= committed);
-            if ahead.is_some() || is_deleted {
-                return ahead.map(Step::LoadSnapshot);
-            }
+        let usable_snapshot = state
+            .snapshot
+            .filter(|id| id.end > self.next && id.end <= committed);
+        if let Some(id) = usable_snapshot
+            && (is_deleted || self.next == Offset::ZERO)
+        {
+            return Some(Step::LoadSnapshot(id));
+        }
+        if is_deleted || committed <= self.next {
+            return None;
         }
 
-        (committed > self.next).then(|| Step::Read(state.view.clone(), committed))
+        Some(Step::Read(state.view.clone(), committed))
     }
 
     /// Reads the snapshot `id`. `None` if it was deleted.
     async fn load(&self, id: SnapshotId) -> Result<Option<MetaEvent>, MetaLogError> {
         let path = names::checkpoint(id.end, id.epoch);
         match snapshot::files::read(&self.disk, &path, id).await {
-            Ok(Ok((_, contents))) => {
-                let records = contents.records;
-                let append_time = contents.newest;
-                Ok(Some(MetaEvent::Snapshot {
-                    id,
-                    records,
-                    append_time,
-                }))
+            Ok(Ok((_, contents))) => Ok(Some(MetaEvent::Snapshot {
+                id,
+                records: contents.records,
+                append_time: contents.newest,
+            })),
+            Ok(Err(reason)) => {
+                let reason = format!("`{path}`: {reason}");
+                Err(MetaLogError::damaged(&self.directory, id.end.get(), reason))
             }
-            Ok(Err(reason)) => Err(MetaLogError::damaged(
-                &self.directory,
-                id.end.get(),
-                format!("`{path}`: {reason}"),
-            )),
-            Err(error)
-                if error.kind() == io::ErrorKind::NotFound
-                    && self
-                        .published
-                        .read(|state| state.snapshot != Some(id))
-                        .await =>
-            {
-                Ok(None)
+            Err(error) => {
+                // A file is deleted only after a newer snapshot is published.
+                let is_replaced = |state: &State| state.snapshot != Some(id);
+                if error.kind() == io::ErrorKind::NotFound && self.published.read(is_replaced).await
+                {
+                    return Ok(None);
+                }
+
+                let what = format!("reading `{path}`");
+                Err(MetaLogError::io(&self.directory, what, &error))
             }
-            Err(error) => Err(MetaLogError::io(
-                &self.directory,
-                format!("reading `{path}`"),
-                &error,
-            )),
         }
     }
 
@@ -223,7 +224,7 @@ impl MetaSubscription {
         let damaged =
             |reason: String| MetaLogError::damaged(&self.directory, self.next.get(), reason);
 
-        // a read may return any number of batches, even a single one
+        // A read may return any number of batches, even a single one.
         let max_bytes = if buggify!("metalog: a small read") {
             1
         } else {
@@ -233,11 +234,13 @@ impl MetaSubscription {
         let mut bytes = log_reader::read_batches(view, self.next, below, max_bytes)
             .await
             .map_err(|error| MetaLogError::read(&self.directory, self.next, &error))?;
+
         let mut ready = VecDeque::new();
         while let Some(batch) =
             Batch::split_first(&mut bytes).map_err(|error| damaged(error.to_string()))?
         {
-            if batch.header.next_offset() <= self.next {
+            let end = batch.header.next_offset();
+            if end <= self.next {
                 continue;
             }
 
@@ -245,18 +248,17 @@ impl MetaSubscription {
                 .check_crc()
                 .map_err(|error| damaged(error.to_string()))?;
 
-            // no checksum covers the base offset of a batch
-            if batch.header.next_offset() > below {
-                let end = batch.header.next_offset();
+            // No checksum covers the base offset of a batch.
+            if end > below {
                 return Err(damaged(format!(
                     "a batch ends at {end}, after the high watermark {below}"
                 )));
             }
 
-            ready.push_back(
-                self.event(&batch)
-                    .map_err(|error| damaged(error.to_string()))?,
-            );
+            let event = self
+                .event(&batch)
+                .map_err(|error| damaged(error.to_string()))?;
+            ready.push_back(event);
         }
 
         if ready.is_empty() {
@@ -275,7 +277,7 @@ impl MetaSubscription {
             batches::read_data(batch)?
         };
 
-        // the first batch may start before `next`
+        // The first batch may start before `next`.
         let skipped = self.next.since(header.base_offset).max(0);
         records.drain(..(skipped as usize).min(records.len()));
 

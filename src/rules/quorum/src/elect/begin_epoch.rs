@@ -3,7 +3,7 @@
 //! for its election timeout.
 
 use milena_machine::{Now, exponential_backoff};
-use milena_types::{ErrorCode, NodeId};
+use milena_types::ErrorCode;
 
 use crate::role::Role;
 use crate::{Action, BeginQuorumEpochRequest, Body, Quorum, Request};
@@ -17,15 +17,17 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) {
         let mut error = self.learn_leader(
-            (request.epoch, request.leader),
+            request.epoch,
+            request.leader,
             &request.endpoints,
             now,
             actions,
         );
-        let is_other = request
+
+        let is_for_other_replica = request
             .voter
             .is_some_and(|voter| !voter.is_same(self.local));
-        if !error.is_error() && is_other {
+        if !error.is_error() && is_for_other_replica {
             error = ErrorCode::InvalidVoterKey;
         }
 
@@ -45,20 +47,16 @@ impl Quorum {
 
         leader.begin_deadline = now.monotonic.after(leader.begin_pause);
         leader.begin_pause = exponential_backoff(leader.begin_pause, period, 1);
-        let epoch = leader.epoch;
-        let is_silent = |id: NodeId| {
-            leader
-                .progress_of(&self.voters.set, id)
-                .is_none_or(|progress| now.monotonic.since(progress.fetched_at) >= period)
-        };
-        let others = self
-            .voters
-            .set
-            .iter()
-            .map(|voter| voter.key)
-            .filter(|key| key.id != self.local.id);
 
-        let silent: Vec<_> = others.filter(|key| is_silent(key.id)).collect();
+        let epoch = leader.epoch;
+        let mut silent = Vec::new();
+        for voter in self.voters.set.except(self.local.id) {
+            let progress = leader.progress_of(&self.voters.set, voter.key.id);
+            if progress.is_none_or(|progress| now.monotonic.since(progress.fetched_at) >= period) {
+                silent.push(voter.key);
+            }
+        }
+
         for voter in silent {
             let request = Request::BeginQuorumEpoch(BeginQuorumEpochRequest {
                 voter: Some(voter),

@@ -1,6 +1,8 @@
 //! EndQuorumEpoch (KIP-595): a leader that resigned announces it and lists its preferred
 //! successors. Voters with a longer log come first and start their election sooner.
 
+use std::cmp::Reverse;
+
 use milena_machine::Now;
 use milena_types::NodeId;
 
@@ -16,7 +18,8 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) {
         let error = self.learn_leader(
-            (request.epoch, request.leader),
+            request.epoch,
+            request.leader,
             &request.endpoints,
             now,
             actions,
@@ -58,7 +61,6 @@ impl Quorum {
 
         let epoch = resigned.epoch;
         let preferred = resigned.preferred.clone();
-
         let voters = resigned.unacknowledged.clone();
         for voter in voters {
             let request = Request::EndQuorumEpoch(EndQuorumEpochRequest {
@@ -77,19 +79,14 @@ impl Quorum {
             return Vec::new();
         };
 
-        let others = self
-            .voters
-            .set
-            .iter()
-            .map(|voter| voter.key)
-            .filter(|key| key.id != self.local.id);
-        let mut successors: Vec<ReplicaKey> = others.collect();
-        let end = |key: &ReplicaKey| {
-            leader
-                .progress_of(&self.voters.set, key.id)
-                .map(|progress| progress.end)
+        let log_end = |key: &ReplicaKey| {
+            let progress = leader.progress_of(&self.voters.set, key.id);
+            progress.map(|progress| progress.end)
         };
-        successors.sort_by(|a, b| end(b).cmp(&end(a)).then(a.cmp(b)));
+
+        let others = self.voters.set.except(self.local.id);
+        let mut successors: Vec<ReplicaKey> = others.map(|voter| voter.key).collect();
+        successors.sort_by_key(|key| (Reverse(log_end(key)), *key));
         successors
     }
 }

@@ -11,7 +11,7 @@ use crate::role::Role;
 pub(crate) fn is_given(role: &Role, is_up_to_date: bool, now: Instant) -> bool {
     match role {
         Role::Leader(_) => false,
-        // before its first fetch the follower cannot know whether the leader is alive
+        // Before its first fetch the follower cannot know whether the leader is alive.
         Role::Follower(follower) => !follower.has_live_leader(now) && is_up_to_date,
         Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_) | Role::Resigned(_) => {
             is_up_to_date

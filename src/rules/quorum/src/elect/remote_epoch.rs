@@ -27,68 +27,73 @@ impl Quorum {
             return Ok(());
         }
 
-        let known = self.needed_state().leader;
-        let endpoints = match leader {
-            Some(leader) if endpoints.is_empty() => self.voters.set.endpoints(leader).to_vec(),
-            _ => endpoints.to_vec(),
+        let is_new_epoch = epoch > self.epoch();
+        let Some(leader) = leader else {
+            if is_new_epoch {
+                self.become_unattached(epoch, None, now, actions);
+            }
+            return Ok(());
         };
 
-        match leader {
-            Some(leader) if leader == self.local.id => {
-                if epoch > self.epoch() {
-                    // This replica has led an epoch that it no longer remembers. It must not lead
-                    // or vote in that epoch again.
-                    reachable!(
-                        "quorum: a replica was told that it led an epoch that it does not remember"
-                    );
+        let endpoints = if endpoints.is_empty() {
+            self.voters.set.endpoints(leader).to_vec()
+        } else {
+            endpoints.to_vec()
+        };
 
-                    if !endpoints.is_empty() && !endpoints.iter().any(|one| self.has_endpoint(one))
-                    {
-                        actions.push(Action::ReportFault(Fault::DuplicateNodeId { id: leader }));
-                    }
-                    self.resign_from(epoch, now, actions);
-                }
+        if leader == self.local.id {
+            if is_new_epoch {
+                // This replica has led an epoch that it no longer remembers. It must not lead
+                // or vote in that epoch again.
+                reachable!(
+                    "quorum: a replica was told that it led an epoch that it does not remember"
+                );
 
-                Ok(())
-            }
-            Some(leader) if epoch == self.epoch() && known.is_some_and(|known| known != leader) => {
-                Err(Fault::TwoLeaders {
-                    epoch,
-                    known: known.unwrap_or(NodeId::NONE),
-                    claimed: leader,
-                })
-            }
-            Some(leader) => {
-                let is_new = epoch > self.epoch()
-                    || known.is_none()
-                    || endpoints.len() > self.role.leader_endpoints().len();
-                if is_new && !endpoints.is_empty() {
-                    self.become_follower(epoch, leader, endpoints, now, actions);
-                } else if is_new && (epoch > self.epoch() || known.is_none()) {
-                    self.become_unattached(epoch, Some(leader), now, actions);
+                let is_own_address = endpoints.iter().any(|endpoint| self.has_endpoint(endpoint));
+                if !endpoints.is_empty() && !is_own_address {
+                    actions.push(Action::ReportFault(Fault::DuplicateNodeId { id: leader }));
                 }
-                Ok(())
+                self.resign_from(epoch, now, actions);
             }
-            None => {
-                if epoch > self.epoch() {
-                    self.become_unattached(epoch, None, now, actions);
-                }
-                Ok(())
-            }
+            return Ok(());
         }
+
+        let known_leader = self.needed_state().leader;
+        if !is_new_epoch
+            && let Some(known) = known_leader
+            && known != leader
+        {
+            return Err(Fault::TwoLeaders {
+                epoch,
+                known,
+                claimed: leader,
+            });
+        }
+
+        let is_new_leader = is_new_epoch || known_leader.is_none();
+        let has_more_endpoints = endpoints.len() > self.role.leader_endpoints().len();
+        if is_new_leader && endpoints.is_empty() {
+            self.become_unattached(epoch, Some(leader), now, actions);
+        } else if is_new_leader || has_more_endpoints {
+            self.become_follower(epoch, leader, endpoints, now, actions);
+        }
+
+        Ok(())
     }
 
-    fn has_endpoint(&self, place: &Endpoint) -> bool {
+    /// Whether this replica listens at the host and port of `endpoint`, under any listener name.
+    fn has_endpoint(&self, endpoint: &Endpoint) -> bool {
         self.endpoints
             .iter()
-            .any(|own| (&own.host, own.port) == (&place.host, place.port))
+            .any(|own| own.host == endpoint.host && own.port == endpoint.port)
     }
 
     /// Processes a request in which the sender claims to lead `epoch`. Returns the error to answer
     /// when the claim is rejected.
     pub(crate) fn learn_leader(
         &mut self,
-        (epoch, leader): (LeaderEpoch, NodeId),
+        epoch: LeaderEpoch,
+        leader: NodeId,
         endpoints: &[Endpoint],
         now: Now,
         actions: &mut Vec<Action>,
@@ -109,11 +114,11 @@ impl Quorum {
         }
     }
 
+    /// Enters `epoch` as its resigned leader, with no voter to notify.
     fn resign_from(&mut self, epoch: LeaderEpoch, now: Now, actions: &mut Vec<Action>) {
-        let deadline = self.resigned_deadline(now.monotonic);
         let role = Resigned {
             epoch,
-            deadline,
+            deadline: self.resigned_deadline(now.monotonic),
             unacknowledged: std::collections::BTreeSet::new(),
             preferred: Vec::new(),
         };

@@ -1,12 +1,12 @@
 //! The role changes of a replica:
 //!
 //! ```text
-//!                       fetch timeout                 vote durable      leadership durable
-//! follower ───────────────► prospective ─► candidate ───────► leader ───────► first batch appended: leads
-//!   ▲   ▲  ◄─ pre-vote lost ─┘   ▲  ▲ (pre-vote) │ epoch + 1      │
-//!   │   │                        │  └── timeout ──┘                │ cut off from the majority, or the node stops
-//!   │   └── a leader is known ── unattached ◄── epoch + 1 ── resigned
-//!   └────────── a leader is known, from every role but leader ───────┘
+//!                       fetch timeout               vote durable     leadership durable
+//! follower ───────────────► prospective ─► candidate ───────► leader ───► first batch: leads
+//!   ▲   ▲  ◄─ pre-vote lost ─┘   ▲  ▲ (pre-vote) │ epoch + 1     │
+//!   │   │                        │  └── timeout ─┘               │ cut off from the majority,
+//!   │   └── a leader is known ── unattached ◄── epoch + 1 ── resigned      or the node stops
+//!   └────────── a leader is known, from every role but leader ───┘
 //! ```
 //!
 //! From every role a replica becomes unattached when it learns of a higher epoch. Two steps raise
@@ -53,27 +53,33 @@ impl Quorum {
         actions: &mut Vec<Action>,
     ) {
         always!(epoch > self.epoch() || self.role.leader_endpoints().is_empty());
-        let waits_on = match &self.role {
+
+        let keeps_deadline = match &self.role {
             Role::Prospective(role) => !role.tally.is_lost(&self.voters.set),
             Role::Unattached(_) | Role::Candidate(_) | Role::Resigned(_) => true,
             Role::Leader(_) | Role::Follower(_) => false,
         };
-        let fresh = self.election_deadline(now.monotonic);
+        let new_deadline = self.election_deadline(now.monotonic);
         let deadline = match self.role.election_deadline() {
-            Some(deadline) if waits_on && self.may_be_candidate() => Some(deadline),
-            _ => fresh,
+            Some(deadline) if keeps_deadline && self.may_be_candidate() => Some(deadline),
+            _ => new_deadline,
         };
-        let voted = if epoch == self.epoch() {
-            self.needed_state().voted
-        } else {
-            None
-        };
+
         let election = ElectionState {
             epoch,
             leader,
-            voted,
+            voted: self.vote_in(epoch),
         };
         self.become_role(Role::Unattached(Unattached { election, deadline }), actions);
+    }
+
+    /// This replica's vote in `epoch`. A vote does not carry over into a new epoch.
+    fn vote_in(&self, epoch: LeaderEpoch) -> Option<ReplicaKey> {
+        if epoch == self.epoch() {
+            self.needed_state().voted
+        } else {
+            None
+        }
     }
 
     /// Votes for `candidate` in the current epoch and restarts the election timeout, to give the
@@ -101,11 +107,13 @@ impl Quorum {
 
         let next = match &self.role {
             Role::Unattached(_) => Role::Unattached(Unattached { election, deadline }),
-            Role::Prospective(_) => {
-                let local = self.local;
-                let set = &self.voters.set;
-                Role::Prospective(Prospective::new(election, Vec::new(), local, set, deadline))
-            }
+            Role::Prospective(_) => Role::Prospective(Prospective::new(
+                election,
+                Vec::new(),
+                self.local,
+                &self.voters.set,
+                deadline,
+            )),
             other => unreachable!("invariant broken: a vote granted by {other:?}"),
         };
         self.become_role(next, actions);
@@ -120,21 +128,14 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        let voted = if epoch == self.epoch() {
-            self.needed_state().voted
-        } else {
-            None
-        };
         let election = ElectionState {
             epoch,
             leader: Some(leader),
-            voted,
+            voted: self.vote_in(epoch),
         };
         let deadline = now.monotonic.after(self.timeouts.fetch);
-        self.become_role(
-            Role::Follower(Follower::new(election, endpoints, Some(deadline))),
-            actions,
-        );
+        let follower = Follower::new(election, endpoints, Some(deadline));
+        self.become_role(Role::Follower(follower), actions);
     }
 
     /// Starts a pre-vote.
@@ -168,18 +169,15 @@ impl Quorum {
         let epoch = self.epoch().next();
         always!(epoch <= EPOCH_MAX);
 
-        let deadline = self.election_deadline(now.monotonic);
-        self.become_role(
-            Role::Candidate(Candidate {
-                epoch,
-                tally: Tally::default(),
-                deadline,
-            }),
-            actions,
-        );
+        let candidate = Candidate {
+            epoch,
+            tally: Tally::default(),
+            deadline: self.election_deadline(now.monotonic),
+        };
+        self.become_role(Role::Candidate(candidate), actions);
     }
 
-    /// Won the election.
+    /// Becomes the leader of the epoch whose election `tally` won.
     pub(crate) fn become_leader(&mut self, tally: &Tally, now: Now, actions: &mut Vec<Action>) {
         always!(
             tally.is_won(&self.voters.set),
@@ -187,29 +185,28 @@ impl Quorum {
         );
 
         let granting = tally.granted().clone();
-        let epoch = self.epoch();
-        let end = self.durable_end;
-        let leader = Leader::new(epoch, granting, end, now.monotonic, &self.timeouts);
+        let leader = Leader::new(
+            self.epoch(),
+            granting,
+            self.durable_end,
+            now.monotonic,
+            &self.timeouts,
+        );
         self.become_role(Role::Leader(leader), actions);
     }
 
     /// Resigns and lists its preferred successors.
     pub(crate) fn become_resigned(&mut self, now: Now, actions: &mut Vec<Action>) {
-        let preferred = self.successors();
-        let deadline = self.resigned_deadline(now.monotonic);
-        let unacknowledged = preferred.iter().map(|key| key.id).collect();
-        let epoch = self.epoch();
         reachable!("quorum: a leader resigned");
 
-        self.become_role(
-            Role::Resigned(Resigned {
-                epoch,
-                deadline,
-                unacknowledged,
-                preferred,
-            }),
-            actions,
-        );
+        let preferred = self.successors();
+        let resigned = Resigned {
+            epoch: self.epoch(),
+            deadline: self.resigned_deadline(now.monotonic),
+            unacknowledged: preferred.iter().map(|key| key.id).collect(),
+            preferred,
+        };
+        self.become_role(Role::Resigned(resigned), actions);
     }
 
     /// Changes to the role `next` and persists the election state that it needs.
@@ -239,12 +236,11 @@ impl Quorum {
             _ => {}
         }
 
-        let led = matches!(&self.role, Role::Leader(_));
+        let was_leader = matches!(&self.role, Role::Leader(_));
 
-        // when only the vote changed, requests in flight are still valid
-        let stays = after.epoch == before.epoch
-            && std::mem::discriminant(&self.role) == std::mem::discriminant(&next);
-        if !stays {
+        // When only the vote changed, requests in flight are still valid.
+        let is_same_role = std::mem::discriminant(&self.role) == std::mem::discriminant(&next);
+        if !is_same_role || after.epoch != before.epoch {
             self.connections.reset_all();
         }
 
@@ -254,8 +250,8 @@ impl Quorum {
             actions.push(Action::Persist(after));
         }
 
-        if led {
-            // while this replica led, it did not track whether the previous leader is alive
+        if was_leader {
+            // While this replica led, it did not track whether the previous leader is alive.
             self.last_leader = None;
             self.release_parked(actions);
             self.end_change(ErrorCode::NotLeaderOrFollower, actions);

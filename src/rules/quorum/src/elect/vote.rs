@@ -31,18 +31,19 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        let refused = |quorum: &mut Quorum, error, actions: &mut Vec<Action>| {
+        let reject = |quorum: &mut Quorum, error, actions: &mut Vec<Action>| {
             quorum.answer(token, error, Body::Vote { granted: false }, actions);
         };
+
         if !is_possible(request)
             || !is_plausible(request.epoch, self.epoch())
             || request.candidate.id == self.local.id
         {
-            return refused(self, ErrorCode::InvalidRequest, actions);
+            return reject(self, ErrorCode::InvalidRequest, actions);
         }
 
         if request.epoch < self.epoch() {
-            return refused(self, ErrorCode::FencedLeaderEpoch, actions);
+            return reject(self, ErrorCode::FencedLeaderEpoch, actions);
         }
 
         if request.epoch > self.epoch() {
@@ -55,7 +56,7 @@ impl Quorum {
         {
             // The candidate addressed this node with another directory id, and that disk may
             // already have voted (KIP-853).
-            return refused(self, ErrorCode::InvalidVoterKey, actions);
+            return reject(self, ErrorCode::InvalidVoterKey, actions);
         }
 
         let is_up_to_date = request.log.is_up_to_date_with(self.log);
@@ -66,22 +67,22 @@ impl Quorum {
                 Role::Unattached(_) | Role::Prospective(_) => {
                     is_given(&self.needed_state(), request.candidate, is_up_to_date)
                 }
-                // in these roles the vote of this epoch is already used
+                // In these roles the vote of this epoch is already used.
                 Role::Candidate(_) | Role::Leader(_) | Role::Follower(_) | Role::Resigned(_) => {
                     false
                 }
             }
         };
-
         sometimes!(
             "quorum: a vote was refused because the candidate's log is too short",
             !is_up_to_date
         );
-        if granted && !request.pre_vote && self.needed_state().voted.is_none() {
-            self.grant_vote(request.candidate, now, actions);
-        }
 
         if granted && !request.pre_vote {
+            if self.needed_state().voted.is_none() {
+                self.grant_vote(request.candidate, now, actions);
+            }
+
             always!(
                 self.needed_state()
                     .voted
@@ -97,12 +98,13 @@ impl Quorum {
 /// Whether a correct replica can have sent this request. Before a pre-vote, the sender is in the
 /// epoch of its log or a later one. A candidate is in an epoch that has no records yet.
 fn is_possible(request: &VoteRequest) -> bool {
-    let epochs = if request.pre_vote {
+    let is_epoch_possible = if request.pre_vote {
         request.log.epoch <= request.epoch
     } else {
         request.log.epoch < request.epoch
     };
-    epochs
+
+    is_epoch_possible
         && request.log.end >= Offset::ZERO
         && request.log.epoch.get() >= 0
         && request.candidate.id.get() >= 0

@@ -13,7 +13,7 @@ impl Quorum {
         let tally = match &mut self.role {
             Role::Prospective(role) => &mut role.tally,
             Role::Candidate(role) => &mut role.tally,
-            // the election is over
+            // The election is over.
             Role::Leader(_) | Role::Unattached(_) | Role::Follower(_) | Role::Resigned(_) => return,
         };
         if self.voters.set.get(voter).is_none() {
@@ -39,14 +39,14 @@ impl Quorum {
             return;
         }
 
-        let unasked = self
-            .voters
-            .set
-            .iter()
-            .filter(|voter| !tally.has(voter.key.id) && voter.key.id != self.local.id);
+        let mut unanswered = Vec::new();
+        for voter in self.voters.set.except(self.local.id) {
+            if !tally.has(voter.key.id) {
+                unanswered.push(voter.key);
+            }
+        }
 
-        let voters: Vec<_> = unasked.map(|voter| voter.key).collect();
-        for voter in voters {
+        for voter in unanswered {
             let request = Request::Vote(VoteRequest {
                 voter: Some(voter),
                 candidate: self.local,

@@ -2,7 +2,7 @@
 //! offset, so it is sent only when the local log is durable up to there.
 
 use milena_machine::Now;
-use milena_types::HighWatermark;
+use milena_types::{HighWatermark, Offset};
 
 use crate::role::{Partial, Role};
 use crate::{Action, Endpoint, FetchRequest, FetchSnapshotRequest, Peer, Quorum, Request};
@@ -36,38 +36,35 @@ impl Quorum {
             return;
         }
 
-        let at = now.monotonic;
-        let leader = match &self.role {
-            Role::Follower(follower) => Some(Peer::Node(follower.leader())),
-            _ => None,
+        let follower = match &self.role {
+            Role::Follower(follower) => follower,
+            Role::Unattached(_) => return self.fetch_from_anyone(now, actions),
+            Role::Prospective(_) | Role::Candidate(_) | Role::Leader(_) | Role::Resigned(_) => {
+                return;
+            }
         };
-        let is_free = leader.is_some_and(|leader| self.connections.is_ready(leader, at));
-        let change = if is_free && !self.connections.any_in_flight(at) {
+        let leader = Peer::Node(follower.leader());
+
+        let is_idle = !self.connections.any_in_flight(now.monotonic);
+        let change = if is_idle && self.connections.is_ready(leader, now.monotonic) {
             self.wanted_change(now)
         } else {
             None
         };
 
-        match &self.role {
-            Role::Unattached(_) => self.fetch_from_anyone(now, actions),
-            Role::Follower(follower) => {
-                let leader = Peer::Node(follower.leader());
-                if self.connections.has_timed_out(leader, at) {
-                    self.connections.reset(leader);
-                    self.fetch_from_anyone(now, actions);
-                } else if self.connections.is_backing_off(leader, at) {
-                    self.fetch_from_anyone(now, actions);
-                } else if !self.connections.any_in_flight(at) {
-                    let endpoints = follower.endpoints.clone();
-                    let request = match (change, follower.snapshot) {
-                        (Some(change), _) => change,
-                        (None, Some(partial)) => self.fetch_snapshot_request(partial),
-                        (None, None) => self.fetch_request(),
-                    };
-                    self.send(leader, endpoints, request, now, actions);
-                }
-            }
-            Role::Prospective(_) | Role::Candidate(_) | Role::Leader(_) | Role::Resigned(_) => {}
+        if self.connections.has_timed_out(leader, now.monotonic) {
+            self.connections.reset(leader);
+            self.fetch_from_anyone(now, actions);
+        } else if self.connections.is_backing_off(leader, now.monotonic) {
+            self.fetch_from_anyone(now, actions);
+        } else if is_idle && let Role::Follower(follower) = &self.role {
+            let endpoints = follower.endpoints.clone();
+            let request = match (change, follower.snapshot) {
+                (Some(change), _) => change,
+                (None, Some(partial)) => self.fetch_snapshot_request(partial),
+                (None, None) => self.fetch_request(),
+            };
+            self.send(leader, endpoints, request, now, actions);
         }
     }
 
@@ -80,26 +77,21 @@ impl Quorum {
 
         let count = self.bootstrap.len();
         let first = self.jitter.below(count as u64) as usize;
-        let own = |endpoint: &Endpoint| self.endpoints.contains(endpoint);
-        let servers = (first..count).chain(0..first).map(|index| {
-            let peer = Peer::Bootstrap(u16::try_from(index).unwrap_or(u16::MAX));
-            (peer, vec![self.bootstrap[index].clone()])
-        });
+        let mut servers = Vec::new();
+        for index in (first..count).chain(0..first) {
+            let endpoint = &self.bootstrap[index];
+            if !self.endpoints.contains(endpoint) {
+                let peer = Peer::Bootstrap(u16::try_from(index).unwrap_or(u16::MAX));
+                servers.push((peer, vec![endpoint.clone()]));
+            }
+        }
 
-        let mut servers: Vec<_> = servers
-            .filter(|(_, endpoints)| !endpoints.iter().any(own))
-            .collect();
         if servers.is_empty() {
             // The configuration lists only this node, for example because it was the first voter
             // and was removed later. Its log knows the other voters.
-            let others = self
-                .voters
-                .set
-                .iter()
-                .filter(|voter| voter.key.id != self.local.id);
-            servers = others
-                .map(|voter| (Peer::Node(voter.key.id), voter.endpoints.clone()))
-                .collect();
+            for voter in self.voters.set.except(self.local.id) {
+                servers.push((Peer::Node(voter.key.id), voter.endpoints.clone()));
+            }
         }
 
         let ready = servers
@@ -112,16 +104,17 @@ impl Quorum {
     }
 
     fn fetch_request(&self) -> Request {
+        // Kafka uses -1 for "unknown", and the leader then reports its first high watermark at
+        // once.
+        let high_watermark = self
+            .leader_high_watermark
+            .map_or(Offset(-1), HighWatermark::offset);
+
         Request::Fetch(FetchRequest {
             replica: self.local,
             epoch: self.epoch(),
             log: self.log,
-            // Kafka uses -1 for "unknown", and the leader then reports its first high watermark at
-            // once
-            high_watermark: Some(
-                self.leader_high_watermark
-                    .map_or(milena_types::Offset(-1), HighWatermark::offset),
-            ),
+            high_watermark: Some(high_watermark),
             may_wait: true,
         })
     }

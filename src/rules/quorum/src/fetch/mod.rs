@@ -6,3 +6,5 @@ mod ask;
 mod serve;
 mod snapshot;
 mod take;
+
+pub(crate) use snapshot::Chunk;

@@ -16,24 +16,24 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        let log = request.log;
-        let possible =
-            log.end >= Offset::ZERO && log.epoch.get() >= 0 && log.epoch <= request.epoch;
-        let error = if possible && request.replica.id != self.local.id {
-            self.check_leads(request.epoch)
-        } else {
-            ErrorCode::InvalidRequest
-        };
-
-        let has_own_id = request.replica.id == self.local.id
-            && request.replica.directory != self.local.directory;
-        if has_own_id && self.leadership().is_self && request.epoch < self.epoch() {
-            // reported once: the answer brings the other node into this epoch
+        // The answer to a fetch in an earlier epoch brings its sender into this epoch, so another
+        // node with this id is reported only once.
+        let has_own_id = request.replica.id == self.local.id;
+        let is_duplicate = has_own_id && request.replica.directory != self.local.directory;
+        if is_duplicate && self.leadership().is_self && request.epoch < self.epoch() {
             actions.push(Action::ReportFault(Fault::DuplicateNodeId {
                 id: self.local.id,
             }));
         }
 
+        let log = request.log;
+        let is_possible =
+            log.end >= Offset::ZERO && log.epoch.get() >= 0 && log.epoch <= request.epoch;
+        let error = if is_possible && !has_own_id {
+            self.check_leads(request.epoch)
+        } else {
+            ErrorCode::InvalidRequest
+        };
         if error.is_error() {
             let body = Body::Fetch {
                 high_watermark: None,
@@ -42,47 +42,32 @@ impl Quorum {
             return self.answer(token, error, body, actions);
         }
 
-        let outcome = self.find(log);
-        if matches!(
-            outcome,
-            FetchOutcome::Nothing | FetchOutcome::Records { .. }
-        ) && request.replica.id.get() >= 0
-        {
+        let outcome = self.fetch_outcome(log);
+        let is_replica = request.replica.id.get() >= 0;
+        if outcome.logs_agree() && is_replica {
             self.record_fetch(request, now, actions);
         }
 
         let committed = self.leader_watermark();
-        let is_behind = request
-            .high_watermark
-            .is_some_and(|known| committed.is_some_and(|hw| hw.offset() > known));
+        let is_behind = is_news(committed, request.high_watermark);
         if outcome == FetchOutcome::Nothing && request.may_wait && !is_behind {
-            let until = now.monotonic.after(self.timeouts.fetch_wait);
-            let replica = request.replica;
-            let high_watermark = request.high_watermark;
-
-            if self
-                .park(Parked {
-                    token,
-                    replica,
-                    log,
-                    high_watermark,
-                    until,
-                })
-                .is_ok()
-            {
+            let parked = Parked {
+                token,
+                replica: request.replica,
+                log,
+                high_watermark: request.high_watermark,
+                until: now.monotonic.after(self.timeouts.fetch_wait),
+            };
+            if self.park(parked).is_ok() {
                 return;
             }
         }
 
-        self.answer(
-            token,
-            ErrorCode::None,
-            Body::Fetch {
-                high_watermark: committed,
-                outcome,
-            },
-            actions,
-        );
+        let body = Body::Fetch {
+            high_watermark: committed,
+            outcome,
+        };
+        self.answer(token, ErrorCode::None, body, actions);
     }
 
     /// Whether this replica leads `epoch`. Returns the error to answer if not.
@@ -92,7 +77,7 @@ impl Quorum {
         } else if epoch > self.epoch() {
             ErrorCode::UnknownLeaderEpoch
         } else if !self.leadership().is_self {
-            // also the normal answer to an observer that looks for the leader
+            // This is also the normal answer to an observer that looks for the leader.
             ErrorCode::NotLeaderOrFollower
         } else {
             ErrorCode::None
@@ -100,21 +85,18 @@ impl Quorum {
     }
 
     /// The result of a fetch from a replica whose log ends at `log`.
-    fn find(&self, log: LogEnd) -> FetchOutcome {
-        if log.end == Offset::ZERO
-            && let Some((_, newest)) = self.snapshots
-        {
-            // for an empty replica a snapshot is faster than a long log
-            return FetchOutcome::Snapshot(newest);
-        }
-
+    fn fetch_outcome(&self, log: LogEnd) -> FetchOutcome {
         if let Some((oldest, newest)) = self.snapshots {
-            let is_below = log.end < self.log_start
-                || (log.end == self.log_start
-                    && self.log_start > Offset::ZERO
-                    && log.epoch != oldest.epoch)
-                || log.epoch < oldest.epoch;
-            if is_below && self.log_start > Offset::ZERO {
+            // For an empty replica a snapshot is faster than a long log.
+            if log.end == Offset::ZERO {
+                return FetchOutcome::Snapshot(newest);
+            }
+
+            // The replica needs records that were deleted here, or its log diverges among them.
+            let diverges_at_start = log.end == self.log_start && log.epoch != oldest.epoch;
+            let is_below_start =
+                log.end < self.log_start || diverges_at_start || log.epoch < oldest.epoch;
+            if is_below_start && self.log_start > Offset::ZERO {
                 return FetchOutcome::Snapshot(newest);
             }
         }
@@ -159,8 +141,13 @@ impl Quorum {
             return;
         };
 
-        let ends = (request.log.end, self.log.end);
-        leader.record_progress(request.replica, &self.voters.set, ends, now.monotonic);
+        leader.record_progress(
+            request.replica,
+            &self.voters.set,
+            request.log.end,
+            self.log.end,
+            now.monotonic,
+        );
         leader.record_contact(request.replica, &self.voters.set, self.local, until);
         self.advance_as_leader(actions);
     }
@@ -194,6 +181,8 @@ impl Quorum {
         );
     }
 
+    /// The high watermark that a majority confirmed to this leader. The local log may not be
+    /// durable that far.
     fn leader_watermark(&self) -> Option<HighWatermark> {
         match &self.role {
             Role::Leader(leader) => leader.high_watermark(),
@@ -205,11 +194,9 @@ impl Quorum {
     pub(crate) fn wake_parked(&mut self, now: Now, actions: &mut Vec<Action>) {
         let committed = self.leader_watermark();
         for parked in std::mem::take(&mut self.parked) {
-            let outcome = self.find(parked.log);
-            let knows = parked
-                .high_watermark
-                .is_none_or(|known| committed.is_none_or(|hw| hw.offset() <= known));
-            if outcome == FetchOutcome::Nothing && knows && now.monotonic < parked.until {
+            let outcome = self.fetch_outcome(parked.log);
+            let is_behind = is_news(committed, parked.high_watermark);
+            if outcome == FetchOutcome::Nothing && !is_behind && now.monotonic < parked.until {
                 self.parked.push(parked);
                 continue;
             }
@@ -231,5 +218,14 @@ impl Quorum {
             };
             self.answer(parked.token, ErrorCode::NotLeaderOrFollower, body, actions);
         }
+    }
+}
+
+/// Whether the leader's high watermark is above the one that a replica reported as `known`. Such a
+/// fetch is answered at once (KIP-1166).
+fn is_news(committed: Option<HighWatermark>, known: Option<Offset>) -> bool {
+    match (committed, known) {
+        (Some(committed), Some(known)) => committed.offset() > known,
+        _ => false,
     }
 }

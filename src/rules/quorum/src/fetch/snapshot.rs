@@ -12,6 +12,15 @@ use crate::{
     Action, Body, FetchSnapshotRequest, LogEnd, Peer, Quorum, SnapshotId, Voters, VotersOrigin,
 };
 
+/// The part of a snapshot that one FetchSnapshot answer holds.
+#[derive(Clone, Copy)]
+pub(crate) struct Chunk {
+    pub(crate) position: u64,
+    pub(crate) bytes: u64,
+    /// The size of the whole snapshot.
+    pub(crate) size: u64,
+}
+
 impl Quorum {
     /// Whether the replica may have the chunk. The shell fills the bytes into the answer.
     pub(crate) fn on_fetch_snapshot(
@@ -28,8 +37,10 @@ impl Quorum {
         };
 
         let until = now.monotonic.after(self.timeouts.check_quorum());
-        if let (Role::Leader(leader), false) = (&mut self.role, error.is_error()) {
-            // a replica that fetches a snapshot is alive too
+        if !error.is_error()
+            && let Role::Leader(leader) = &mut self.role
+        {
+            // A replica that fetches a snapshot is alive too.
             leader.record_contact(request.replica, &self.voters.set, self.local, until);
         }
 
@@ -47,7 +58,7 @@ impl Quorum {
         &mut self,
         correlation: u64,
         id: SnapshotId,
-        (size, position, bytes): (u64, u64, u64),
+        chunk: Chunk,
         now: Now,
         actions: &mut Vec<Action>,
     ) -> bool {
@@ -60,15 +71,21 @@ impl Quorum {
             return false;
         };
 
+        let Chunk {
+            position,
+            bytes,
+            size,
+        } = chunk;
         let end = position.saturating_add(bytes);
         if partial.id != id || partial.position != position || bytes == 0 || end > size {
-            // not the requested chunk: start over
+            // This is not the requested chunk, so the transfer starts over.
             follower.snapshot = None;
             return false;
         }
 
         partial.position = end;
         follower.fetched(now.monotonic, timeout, election_delay);
+
         let is_last = end == size;
         actions.push(Action::StoreSnapshot {
             correlation,
@@ -106,6 +123,7 @@ impl Quorum {
             self.high_watermark.is_none_or(|hw| hw.offset() <= id.end),
             "the snapshot ends below the high watermark"
         );
+
         self.pending = None;
         self.log = LogEnd {
             end: id.end,
@@ -118,14 +136,17 @@ impl Quorum {
 
         // The voter sets of the old log are gone with it. Voters in a snapshot are committed. If
         // the snapshot has none, the configured or formatted set is in force.
-        let formatted = |voters: &Voters| voters.origin == VotersOrigin::Bootstrap;
-        let before = self
-            .earlier
-            .iter()
-            .find(|voters| formatted(voters))
-            .cloned();
-
-        if let Some(voters) = voters.or(before.filter(|_| !formatted(&self.voters))) {
+        let is_bootstrap = |voters: &Voters| voters.origin == VotersOrigin::Bootstrap;
+        let voters = match voters {
+            Some(voters) => Some(voters),
+            None if is_bootstrap(&self.voters) => None,
+            None => self
+                .earlier
+                .iter()
+                .find(|voters| is_bootstrap(voters))
+                .cloned(),
+        };
+        if let Some(voters) = voters {
             self.voters = voters;
             self.earlier.clear();
         }
@@ -138,6 +159,7 @@ impl Quorum {
             self.pending == Some(Pending::Install(id)),
             "{id:?} was reported, but not asked for"
         );
+
         reachable!("quorum: a fetched snapshot was unusable");
         self.pending = None;
 
@@ -161,6 +183,7 @@ impl Quorum {
                 .is_some_and(|hw| newest.end <= hw.offset()),
             "the snapshot covers uncommitted records"
         );
+
         self.snapshots = Some((oldest, newest));
         self.log_start = log_start;
     }

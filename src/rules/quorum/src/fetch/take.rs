@@ -49,11 +49,8 @@ impl Quorum {
             self.last_leader = Some((follower.leader(), now.monotonic));
         }
 
-        if matches!(
-            outcome,
-            FetchOutcome::Nothing | FetchOutcome::Records { .. }
-        ) {
-            // the logs agree up to the fetch offset, so the leader's high watermark is valid here
+        if outcome.logs_agree() {
+            // The leader's high watermark is valid only for a log that agrees with the leader's.
             self.leader_high_watermark = self.leader_high_watermark.max(high_watermark);
             self.advance_as_follower(actions);
         }
@@ -95,13 +92,13 @@ impl Quorum {
             own.end
         };
         let to = to.min(self.log.end);
+
         let committed = self
             .high_watermark
             .map_or(self.log_start, HighWatermark::offset)
             .max(self.log_start);
-
         if to < committed {
-            // KAFKA-12460: committed records are never truncated, whatever the leader says
+            // KAFKA-12460: committed records are never truncated, whatever the leader says.
             return Err(Fault::TruncationOfCommitted {
                 epoch: self.epoch(),
                 to,
@@ -118,6 +115,7 @@ impl Quorum {
         Ok(())
     }
 
+    /// The leader named a snapshot to fetch instead of records.
     fn take_snapshot_id(&mut self, id: SnapshotId) -> Result<(), Fault> {
         let committed = self
             .high_watermark

@@ -5,7 +5,7 @@
 
 use milena_machine::Now;
 use milena_probe::{always, reachable};
-use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use milena_types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::message::{Change, ChangeVotersRequest};
 use crate::role::{Leader, Role};
@@ -30,10 +30,7 @@ impl Quorum {
             return self.answer(token, error, Body::ChangeVoters, actions);
         }
 
-        let next = match self
-            .may_change(request.epoch)
-            .and_then(|()| self.voters_after(&request.change, now))
-        {
+        let next = match self.check_change(request, now) {
             Ok(next) => next,
             Err(error) => return self.answer(token, error, Body::ChangeVoters, actions),
         };
@@ -41,7 +38,7 @@ impl Quorum {
         match &request.change {
             Change::Remove(_) => {
                 self.wait_to_remove(token, request, now, actions);
-                // with a single remaining voter, the removal can start now
+                // With a single remaining voter, the removal can start now.
                 self.check_removal(now, actions);
             }
             Change::Add(_) | Change::Update(_) => {
@@ -72,17 +69,17 @@ impl Quorum {
         reachable!("quorum: the voter set changes");
 
         let record = ControlRecord::Voters(next.to_wire());
-        let origin = VotersOrigin::Log(self.log.end);
         let next = Voters {
             set: next,
             kraft_version: self.voters.kraft_version,
-            origin,
+            origin: VotersOrigin::Log(self.log.end),
         };
         let until = now.monotonic.after(self.timeouts.request);
         let answers_at_once =
             !request.ack_when_committed || matches!(request.change, Change::Update(_));
         self.voter_change = Some(VoterChange::new(token, next, until, answers_at_once));
         self.restart_check_quorum(now);
+
         self.pending = Some(Pending::Control);
         actions.push(Action::AppendControl {
             epoch: self.epoch(),
@@ -105,18 +102,18 @@ impl Quorum {
     /// Whether `key` could be added as a voter now, as far as this replica can tell without
     /// contacting it. Changes nothing.
     pub fn may_add(&self, key: ReplicaKey, now: Now) -> Result<(), ErrorCode> {
-        self.may_change(None)
-            .and_then(|()| self.check_can_join(key, now))
+        self.may_change(None)?;
+        self.check_can_join(key, now)
     }
 
     /// Whether the voter set may be changed now.
     pub(crate) fn may_change(&self, epoch: Option<LeaderEpoch>) -> Result<(), ErrorCode> {
         self.may_write_voters(epoch)?;
         if self.voters.kraft_version < 1 {
-            Err(ErrorCode::UnsupportedVersion)
-        } else {
-            Ok(())
+            return Err(ErrorCode::UnsupportedVersion);
         }
+
+        Ok(())
     }
 
     /// Whether a voters record may be appended now: this replica leads, and all earlier voters
@@ -129,6 +126,7 @@ impl Quorum {
         let Role::Leader(leader) = &self.role else {
             return Err(ErrorCode::NotLeaderOrFollower);
         };
+
         if leader.high_watermark().is_none() {
             // The log may hold a previous leader's uncommitted change. Only a committed record of
             // this epoch settles it.
@@ -151,16 +149,20 @@ impl Quorum {
             // A configured voter set needs no record. Voters from a checkpoint are first copied
             // into the log.
             VotersOrigin::Bootstrap => self.voters.kraft_version < 1,
-            VotersOrigin::Log(at) => leader
-                .high_watermark()
-                .is_some_and(|committed| at < committed.offset()),
+            VotersOrigin::Log(_) => self.voters.is_committed(leader.high_watermark()),
         }
     }
 
-    /// The voter set after `change`.
-    pub(crate) fn voters_after(&self, change: &Change, now: Now) -> Result<VoterSet, ErrorCode> {
+    /// Checks that the requested change may start now, and returns the voter set after it.
+    pub(crate) fn check_change(
+        &self,
+        request: &ChangeVotersRequest,
+        now: Now,
+    ) -> Result<VoterSet, ErrorCode> {
+        self.may_change(request.epoch)?;
+
         let set = &self.voters.set;
-        match change {
+        match &request.change {
             Change::Add(voter) => {
                 if set.get(voter.key.id).is_some() {
                     return Err(ErrorCode::DuplicateVoter);
@@ -171,9 +173,10 @@ impl Quorum {
             }
             Change::Remove(key) => {
                 let is_member = set.get(key.id).is_some_and(|voter| voter.key == *key);
-                set.without(key.id)
-                    .filter(|_| is_member)
-                    .ok_or(ErrorCode::VoterNotFound)
+                if !is_member {
+                    return Err(ErrorCode::VoterNotFound);
+                }
+                set.without(key.id).ok_or(ErrorCode::VoterNotFound)
             }
             Change::Update(voter) => {
                 self.check_voter(voter)?;
@@ -198,18 +201,20 @@ impl Quorum {
             return Err(ErrorCode::NotLeaderOrFollower);
         };
 
-        // a voter that lags would hold back the high watermark
-        leader
-            .is_caught_up(key, now.monotonic)
-            .then_some(())
-            .ok_or(ErrorCode::RequestTimedOut)
+        // A voter that lags would hold back the high watermark.
+        if !leader.is_caught_up(key, now.monotonic) {
+            return Err(ErrorCode::RequestTimedOut);
+        }
+
+        Ok(())
     }
 
+    /// Checks that `voter` is well-formed and supports the `kraft.version` in force.
     pub(crate) fn check_voter(&self, voter: &Voter) -> Result<(), ErrorCode> {
         let (min, max) = voter.kraft_versions;
-        let speaks = (min..=max).contains(&self.voters.kraft_version);
-        let possible = voter.key.id.get() >= 0 && !voter.endpoints.is_empty();
-        if speaks && possible {
+        let supports_version = (min..=max).contains(&self.voters.kraft_version);
+        let is_valid = voter.key.id.get() >= 0 && !voter.endpoints.is_empty();
+        if supports_version && is_valid {
             Ok(())
         } else {
             Err(ErrorCode::InvalidRequest)
@@ -218,17 +223,16 @@ impl Quorum {
 
     /// The records of a change were appended from `base` to `end`: the new set is in force.
     pub(crate) fn change_appended(&mut self, base: Offset, end: Offset, actions: &mut Vec<Action>) {
-        let Some(voter_change) = self
-            .voter_change
-            .as_mut()
-            .filter(|voter_change| voter_change.at.is_none())
-        else {
+        let Some(voter_change) = &mut self.voter_change else {
             return;
         };
+        if voter_change.at.is_some() {
+            return;
+        }
 
-        let is_there = |at: Offset| base <= at && at.next() == end;
+        // The voters record is the last of its batch.
         let at = match voter_change.next.origin {
-            VotersOrigin::Log(at) if is_there(at) => at,
+            VotersOrigin::Log(at) if base <= at && at.next() == end => at,
             other => {
                 unreachable!(
                     "invariant broken: voters for {other:?} were appended from {base} to {end}"
@@ -238,13 +242,13 @@ impl Quorum {
         voter_change.at = Some(at);
 
         let next = voter_change.next.clone();
-        let answered = if voter_change.answers_at_once {
+        let token_to_answer = if voter_change.answers_at_once {
             voter_change.token.take()
         } else {
             None
         };
         self.set_voters(next);
-        if let Some(token) = answered {
+        if let Some(token) = token_to_answer {
             self.answer(token, ErrorCode::None, Body::ChangeVoters, actions);
         }
     }
@@ -261,15 +265,11 @@ impl Quorum {
             );
         }
 
-        let committed = self.high_watermark;
         let before = std::mem::replace(&mut self.voters, next);
         self.earlier.push(before);
 
-        // a committed set is never truncated, so the sets before it are not needed
-        let is_committed = |voters: &Voters| match voters.origin {
-            VotersOrigin::Bootstrap => true,
-            VotersOrigin::Log(at) => committed.is_some_and(|hw| at < hw.offset()),
-        };
+        // A committed set is never truncated, so the sets before it are not needed.
+        let is_committed = |voters: &Voters| voters.is_committed(self.high_watermark);
         if let Some(last) = self.earlier.iter().rposition(is_committed) {
             self.earlier.drain(..last);
         }
@@ -299,38 +299,30 @@ impl Quorum {
             return;
         };
 
-        let committed = leader.high_watermark();
-        let error = match voter_change.at {
-            Some(at)
-                if committed.is_some_and(|hw| hw.offset() > at)
-                    && (!voter_change.needs_all_voters || self.is_on_all_voters(leader, at)) =>
-            {
-                ErrorCode::None
-            }
-            _ if voter_change.until <= now.monotonic => ErrorCode::RequestTimedOut,
-            _ => return,
-        };
-        self.end_change(error, actions);
+        let is_done = voter_change.at.is_some_and(|at| {
+            let is_committed = leader.high_watermark().is_some_and(|hw| hw.offset() > at);
+            is_committed && (!voter_change.needs_all_voters || self.is_on_all_voters(leader, at))
+        });
+
+        if is_done {
+            self.end_change(ErrorCode::None, actions);
+        } else if voter_change.until <= now.monotonic {
+            self.end_change(ErrorCode::RequestTimedOut, actions);
+        }
     }
 
     /// Whether every voter holds the record at `at` durably.
     fn is_on_all_voters(&self, leader: &Leader, at: Offset) -> bool {
-        let has = |id: NodeId| {
-            leader
-                .progress_of(&self.voters.set, id)
-                .is_some_and(|progress| progress.end > at)
-        };
-        self.voters
-            .set
-            .iter()
-            .all(|voter| voter.key.id == self.local.id || has(voter.key.id))
+        self.voters.set.except(self.local.id).all(|voter| {
+            let progress = leader.progress_of(&self.voters.set, voter.key.id);
+            progress.is_some_and(|progress| progress.end > at)
+        })
     }
 
     /// Stops tracking the current change and answers its request with `error`.
     pub(crate) fn end_change(&mut self, error: ErrorCode, actions: &mut Vec<Action>) {
-        if let Some(VoterChange {
-            token: Some(token), ..
-        }) = self.voter_change.take()
+        if let Some(voter_change) = self.voter_change.take()
+            && let Some(token) = voter_change.token
         {
             self.answer(token, error, Body::ChangeVoters, actions);
         }

@@ -34,51 +34,58 @@ impl Quorum {
 
         let change = change?;
         reachable!("quorum: a follower asked for a change of its own place among the voters");
-        let epoch = Some(self.epoch());
 
-        // the follower sees the result in the log
+        // The follower needs no acknowledgement, because it sees the result in the log.
         Some(Request::ChangeVoters(ChangeVotersRequest {
             change,
-            epoch,
+            epoch: Some(self.epoch()),
             ack_when_committed: false,
         }))
     }
 
+    /// The change that this follower's own entry needs, if the next check is due.
     fn own_change(&self, now: Instant) -> Option<Change> {
         let Role::Follower(follower) = &self.role else {
             return None;
         };
 
-        if follower
+        let is_due = follower
             .update_deadline
-            .is_none_or(|deadline| deadline > now)
-        {
+            .is_some_and(|deadline| deadline <= now);
+        if !is_due {
             return None;
         }
 
-        let own = Voter {
-            key: self.local,
-            endpoints: self.endpoints.clone(),
-            kraft_versions: self.kraft_versions,
-        };
+        let own = self.own_voter();
         if self.voters.kraft_version < 1 {
-            return (self.is_voter() && !follower.has_updated).then_some(Change::Update(own));
+            let must_report = self.is_voter() && !follower.has_updated;
+            return must_report.then_some(Change::Update(own));
         }
 
         match self.voters.set.get(self.local.id) {
             Some(member) if member.key.is_same(self.local) => {
-                (*member != own && !follower.has_updated).then_some(Change::Update(own))
+                let is_outdated = *member != own && !follower.has_updated;
+                is_outdated.then_some(Change::Update(own))
             }
             Some(other_disk) => self.auto_join.then_some(Change::Remove(other_disk.key)),
             None => self.auto_join.then_some(Change::Add(own)),
         }
     }
 
+    /// The entry that this replica should have in the voter set.
+    pub(super) fn own_voter(&self) -> Voter {
+        Voter {
+            key: self.local,
+            endpoints: self.endpoints.clone(),
+            kraft_versions: self.kraft_versions,
+        }
+    }
+
     /// The leader accepted the update.
     pub(crate) fn on_change_answer(&mut self) {
-        let votes = self.is_voter();
+        let is_voter = self.is_voter();
         if let Role::Follower(follower) = &mut self.role {
-            follower.has_updated |= votes;
+            follower.has_updated |= is_voter;
         }
     }
 }

@@ -8,7 +8,7 @@ use milena_probe::reachable;
 use milena_types::{ErrorCode, Instant};
 
 use crate::message::ChangeVotersRequest;
-use crate::role::{Leader, Role};
+use crate::role::Role;
 use crate::state::waiting::Removal;
 use crate::{Action, Body, Quorum, Voter, VoterSet};
 
@@ -30,13 +30,11 @@ impl Quorum {
             );
         }
 
-        let since = now.monotonic;
-        let until = now.monotonic.after(self.timeouts.request);
         self.removal = Some(Removal {
             token,
             request: request.clone(),
-            since,
-            until,
+            since: now.monotonic,
+            until: now.monotonic.after(self.timeouts.request),
         });
     }
 
@@ -46,31 +44,24 @@ impl Quorum {
             return;
         };
 
-        let Removal {
-            token,
-            request,
-            since,
-            until,
-        } = &removal;
+        let token = removal.token;
+        let remaining = match self.check_change(&removal.request, now) {
+            Ok(remaining) => remaining,
+            Err(error) => return self.answer(token, error, Body::ChangeVoters, actions),
+        };
 
-        match self
-            .may_change(request.epoch)
-            .and_then(|()| self.voters_after(&request.change, now))
-        {
-            Ok(left) if self.is_majority_alive(&left, *since) => {
-                self.begin_change(*token, request, left, now, actions);
-            }
-            Ok(_) if now.monotonic < *until => self.removal = Some(removal),
-            Ok(_) => {
-                reachable!("quorum: a removal was rejected because too few other voters are alive");
-                self.answer(
-                    *token,
-                    ErrorCode::RequestTimedOut,
-                    Body::ChangeVoters,
-                    actions,
-                );
-            }
-            Err(error) => self.answer(*token, error, Body::ChangeVoters, actions),
+        if self.is_majority_alive(&remaining, removal.since) {
+            self.begin_change(token, &removal.request, remaining, now, actions);
+        } else if now.monotonic < removal.until {
+            self.removal = Some(removal);
+        } else {
+            reachable!("quorum: a removal was rejected because too few other voters are alive");
+            self.answer(
+                token,
+                ErrorCode::RequestTimedOut,
+                Body::ChangeVoters,
+                actions,
+            );
         }
     }
 
@@ -92,11 +83,11 @@ impl Quorum {
             return false;
         };
 
-        let has_fetched = |leader: &Leader, voter: &Voter| {
+        let is_alive = |voter: &&Voter| {
             let progress = leader.progress_of(&self.voters.set, voter.key.id);
-            progress.is_some_and(|progress| progress.fetched_at > since)
+            voter.key.id == self.local.id
+                || progress.is_some_and(|progress| progress.fetched_at > since)
         };
-        let is_alive = |voter: &&Voter| voter.key.id == self.local.id || has_fetched(leader, voter);
         voters.iter().filter(is_alive).count() >= voters.majority()
     }
 }

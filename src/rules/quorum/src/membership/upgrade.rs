@@ -30,6 +30,7 @@ impl Quorum {
             Ok(None) => return self.answer(token, ErrorCode::None, Body::ChangeVoters, actions),
             Err(error) => return self.answer(token, error, Body::ChangeVoters, actions),
         };
+
         let ids = |set: &VoterSet| set.iter().map(|voter| voter.key.id).collect::<Vec<_>>();
         always!(
             ids(&set) == ids(&self.voters.set),
@@ -51,24 +52,21 @@ impl Quorum {
             ControlRecord::Voters(set.to_wire()),
         ];
 
-        // the voters record is the second of the batch
+        // The voters record is the second of the batch.
         let origin = VotersOrigin::Log(self.log.end.next());
+        let next = Voters {
+            set,
+            kraft_version,
+            origin,
+        };
         let until = now.monotonic.after(self.timeouts.request);
-        let mut voter_change = VoterChange::new(
-            token,
-            Voters {
-                set,
-                kraft_version,
-                origin,
-            },
-            until,
-            false,
-        );
+        let mut voter_change = VoterChange::new(token, next, until, false);
 
         // A voter without the record still matches nodes by id alone, and would accept the same
         // node with a new disk.
         voter_change.needs_all_voters = true;
         self.voter_change = Some(voter_change);
+
         self.pending = Some(Pending::Control);
         actions.push(Action::AppendControl {
             epoch: self.epoch(),
@@ -95,13 +93,12 @@ impl Quorum {
             return Err(ErrorCode::InvalidUpdateVersion);
         }
 
-        let voters = self
-            .voters
-            .set
-            .iter()
-            .map(|voter| self.with_reported_info(&leader.reported_voters, voter));
+        let mut voters = Vec::new();
+        for voter in self.voters.set.iter() {
+            voters.push(self.with_reported_info(&leader.reported_voters, voter));
+        }
 
-        match VoterSet::new(voters.collect()) {
+        match VoterSet::new(voters) {
             Ok(set) => Ok(Some(set)),
             Err(_) => Err(ErrorCode::InvalidUpdateVersion),
         }
@@ -146,13 +143,15 @@ impl Quorum {
     /// address now. With that address in the voter set they would connect to their own machines,
     /// and no leader could be elected again.
     pub(crate) fn has_new_loopback_address(&self, voter: &Voter) -> bool {
-        let is_local = |endpoint: &Endpoint| {
+        let is_loopback = |endpoint: &Endpoint| {
             endpoint.host == "localhost"
                 || endpoint.host.starts_with("127.")
                 || endpoint.host == "::1"
         };
+
         let known = self.voters.set.endpoints(voter.key.id);
-        voter.endpoints.iter().any(is_local) && !known.is_empty() && !known.iter().any(is_local)
+        let is_known_remote = !known.is_empty() && !known.iter().any(is_loopback);
+        is_known_remote && voter.endpoints.iter().any(is_loopback)
     }
 
     /// The voters that block `kraft_version`: they have not reported to this leader, do not support
@@ -162,53 +161,39 @@ impl Quorum {
             return Vec::new();
         }
 
-        let speaks = |(least, most): (i16, i16)| (least..=most).contains(&kraft_version);
-        let fetches = |voter: &Voter| {
-            let heard = leader.replicas().find(|(key, _)| **key == voter.key);
-            heard.is_some_and(|(_, heard)| {
-                now.since(heard.fetched_at) < self.timeouts.check_quorum()
-            })
-        };
-
+        let supports = |(min, max): (i16, i16)| (min..=max).contains(&kraft_version);
         let is_ready = |id: NodeId| {
             if id == self.local.id {
-                speaks(self.kraft_versions)
-            } else {
-                leader
-                    .reported_voters
-                    .get(&id)
-                    .is_some_and(|reported| speaks(reported.kraft_versions) && fetches(reported))
+                return supports(self.kraft_versions);
             }
+            let Some(reported) = leader.reported_voters.get(&id) else {
+                return false;
+            };
+            let Some((_, progress)) = leader.replicas().find(|(key, _)| **key == reported.key)
+            else {
+                return false;
+            };
+
+            let is_fetching = now.since(progress.fetched_at) < self.timeouts.check_quorum();
+            is_fetching && supports(reported.kraft_versions)
         };
 
-        self.voters
-            .set
-            .iter()
-            .map(|voter| voter.key.id)
-            .filter(|id| !is_ready(*id))
-            .collect()
+        let ids = self.voters.set.iter().map(|voter| voter.key.id);
+        ids.filter(|id| !is_ready(*id)).collect()
     }
 
+    /// The entry of `voter` as that voter describes itself, with its directory id.
     fn with_reported_info(&self, reported: &BTreeMap<NodeId, Voter>, voter: &Voter) -> Voter {
         if voter.key.id != self.local.id {
             return reported.get(&voter.key.id).unwrap_or(voter).clone();
         }
 
-        let own = Voter {
-            key: self.local,
-            endpoints: self.endpoints.clone(),
-            kraft_versions: self.kraft_versions,
-        };
-
         // A sole voter may have no listener for other nodes. Then it keeps the configured address.
-        let is_known_better = own.endpoints.is_empty() || self.has_new_loopback_address(&own);
-        Voter {
-            endpoints: if is_known_better {
-                voter.endpoints.clone()
-            } else {
-                own.endpoints.clone()
-            },
-            ..own
+        let mut own = self.own_voter();
+        if own.endpoints.is_empty() || self.has_new_loopback_address(&own) {
+            own.endpoints.clone_from(&voter.endpoints);
         }
+
+        own
     }
 }

@@ -31,7 +31,10 @@ impl Quorum {
         match self.pending {
             Some(Pending::Fetched(to)) => {
                 always!(end.offset() <= to, "more was appended than was fetched");
-                self.pending = self.pending.filter(|_| end.offset() < to);
+                // Batches of several epochs are reported one epoch at a time.
+                if end.offset() == to {
+                    self.pending = None;
+                }
             }
             Some(Pending::Control) | None => {
                 always!(
@@ -56,7 +59,7 @@ impl Quorum {
         {
             leader.begin(base);
             if self.voters.origin == VotersOrigin::Bootstrap && self.voters.kraft_version >= 1 {
-                // the voters record is the third, after LeaderChange and KRaftVersion
+                // The voters record is the third, after LeaderChange and KRaftVersion.
                 always!(
                     end.offset().since(base) == 3,
                     "the first batch carries the bootstrap voters"

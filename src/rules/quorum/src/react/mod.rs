@@ -24,7 +24,9 @@ impl React for Quorum {
     type Action = Action;
 
     fn on_event(&mut self, event: Event, now: Now, actions: &mut Vec<Action>) {
-        let before = (self.epoch(), self.high_watermark());
+        let epoch_before = self.epoch();
+        let high_watermark_before = self.high_watermark();
+
         match event {
             Event::Started => self.on_started(now, actions),
             Event::Timer => {}
@@ -59,15 +61,13 @@ impl React for Quorum {
         }
 
         always!(
-            self.epoch() >= before.0,
-            "the epoch fell from {} to {}",
-            before.0,
+            self.epoch() >= epoch_before,
+            "the epoch fell from {epoch_before} to {}",
             self.epoch()
         );
         always!(
-            self.high_watermark() >= before.1,
-            "the high watermark fell from {:?}",
-            before.1
+            self.high_watermark() >= high_watermark_before,
+            "the high watermark fell from {high_watermark_before:?}"
         );
         self.check();
     }

@@ -18,7 +18,7 @@ impl Quorum {
         self.durable = state;
 
         if !self.is_state_durable() {
-            // a newer state is still being written, and new answers wait for that one
+            // A newer state is still being written, and new answers wait for that one.
             reachable!("quorum: an outdated election state became durable");
         }
 

@@ -22,9 +22,8 @@ impl Quorum {
             return;
         }
 
+        // While the shell has a log operation pending, the role must not change.
         let mut steps = 0;
-
-        // while the shell has a log operation pending, the role must not change
         while !self.stopping && self.pending.is_none() && self.step(now, actions) {
             steps += 1;
             always!(
@@ -54,21 +53,19 @@ impl Quorum {
     /// Changes the role if that is due and the state that it needs is durable. Returns whether it
     /// did.
     fn step(&mut self, now: Now, actions: &mut Vec<Action>) -> bool {
-        let is_late = self
-            .role
-            .election_deadline()
-            .is_some_and(|deadline| deadline <= now.monotonic);
+        let has_passed = |deadline: Instant| deadline <= now.monotonic;
+        let is_late = self.role.election_deadline().is_some_and(has_passed);
 
         match &self.role {
             Role::Unattached(_) | Role::Resigned(_) if self.is_sole_voter() => {
-                // no other replica can lead, so there is no reason to wait
+                // No other replica can lead, so there is no reason to wait.
                 self.become_prospective(now, actions);
             }
             Role::Unattached(_) if is_late && self.may_be_candidate() => {
                 self.become_prospective(now, actions)
             }
             Role::Resigned(resigned) if is_late && resigned.epoch < EPOCH_MAX => {
-                // no other voter was elected, but the epoch that this replica led must still end
+                // No other voter was elected, but the epoch that this replica led must still end.
                 let epoch = resigned.epoch.next();
                 self.become_unattached(epoch, None, now, actions);
             }
@@ -81,9 +78,7 @@ impl Quorum {
                 self.end_pre_vote(now, actions)
             }
             Role::Candidate(_) => return self.step_candidate(is_late, now, actions),
-            Role::Leader(leader)
-                if leader.check_deadline <= now.monotonic && !self.is_sole_voter() =>
-            {
+            Role::Leader(leader) if has_passed(leader.check_deadline) && !self.is_sole_voter() => {
                 reachable!("quorum: a leader cut off from the majority resigned");
                 self.become_resigned(now, actions);
             }
@@ -92,14 +87,11 @@ impl Quorum {
                 self.finish_change(now, actions);
                 self.become_resigned(now, actions);
             }
-            Role::Leader(leader) if !leader.asked && self.is_state_durable() => {
+            Role::Leader(leader) if !leader.first_batch_requested && self.is_state_durable() => {
                 self.ask_for_first_batch(actions)
             }
             Role::Follower(follower)
-                if self.may_be_candidate()
-                    && follower
-                        .fetch_deadline
-                        .is_some_and(|deadline| deadline <= now.monotonic) =>
+                if self.may_be_candidate() && follower.fetch_deadline.is_some_and(has_passed) =>
             {
                 self.become_prospective(now, actions);
             }
@@ -116,6 +108,7 @@ impl Quorum {
             return false;
         };
 
+        // A candidate's own vote counts only once it is durable.
         if is_state_durable && self.voters.set.contains(local) {
             role.tally.grant(local.id, &self.voters.set);
         }
@@ -127,7 +120,7 @@ impl Quorum {
         }
 
         if is_late {
-            // lost or timed out: start again with a pre-vote (KIP-996)
+            // The election is lost or timed out: start again with a pre-vote (KIP-996).
             self.become_prospective(now, actions);
         }
 
@@ -139,9 +132,6 @@ impl Quorum {
             return;
         };
 
-        leader.asked = true;
-        let granting = leader.granting.iter().copied();
-        let records = control::epoch_start(self.local.id, granting, &self.voters);
         always!(
             leader.epoch > self.log.epoch,
             "the log already has a batch of this epoch"
@@ -150,6 +140,10 @@ impl Quorum {
             self.pending.is_none(),
             "the shell already has a pending log operation"
         );
+
+        leader.first_batch_requested = true;
+        let granting = leader.granting.iter().copied();
+        let records = control::epoch_start(self.local.id, granting, &self.voters);
         self.pending = Some(Pending::Control);
         actions.push(Action::AppendControl {
             epoch: leader.epoch,
@@ -163,30 +157,20 @@ impl Quorum {
             _ if self.stopping => None,
             Role::Follower(follower) if self.may_be_candidate() => follower.fetch_deadline,
             _ if self.is_sole_voter() => None,
-            Role::Leader(leader) => {
-                let begin = leader.epoch_start.map(|_| leader.begin_deadline);
-                begin.into_iter().chain([leader.check_deadline]).min()
+            Role::Leader(leader) if leader.epoch_start.is_some() => {
+                Some(leader.begin_deadline.min(leader.check_deadline))
             }
+            Role::Leader(leader) => Some(leader.check_deadline),
             Role::Resigned(resigned) if resigned.epoch >= EPOCH_MAX => None,
             role => role.election_deadline(),
         };
 
+        let request = self.connections.next_deadline();
         let parked = self.parked.iter().map(|parked| parked.until).min();
-        let change = self
-            .voter_change
-            .as_ref()
-            .map(|voter_change| voter_change.until);
-
+        let change = self.voter_change.as_ref().map(|change| change.until);
         let removal = self.removal.as_ref().map(|removal| removal.until);
-        [
-            step,
-            self.connections.next_deadline(),
-            parked,
-            change,
-            removal,
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+
+        let deadlines = [step, request, parked, change, removal];
+        deadlines.into_iter().flatten().min()
     }
 }

@@ -17,6 +17,7 @@ impl Quorum {
 
         self.note_alive(peer, true, now.monotonic);
         self.connections.back_off(peer, now.monotonic);
+
         let election_delay = self.election_delay();
         let Role::Follower(follower) = &mut self.role else {
             return;

@@ -5,6 +5,7 @@
 use milena_machine::Now;
 use milena_types::ErrorCode;
 
+use crate::fetch::Chunk;
 use crate::role::Role;
 use crate::{Action, Body, Peer, Quorum, Response};
 
@@ -16,7 +17,7 @@ impl Quorum {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        // late, or the answer to a request of an earlier role
+        // Ignore an answer that is late, or belongs to a request of an earlier role.
         let Some(peer) = self.connections.answered(correlation) else {
             return;
         };
@@ -37,6 +38,7 @@ impl Quorum {
         }
     }
 
+    /// Processes an answer. Returns whether it was useful.
     fn take_response(
         &mut self,
         peer: Peer,
@@ -57,20 +59,20 @@ impl Quorum {
         }
 
         let before = self.needed_state();
-        let is_stale = matches!(
+        let is_wrong_leader = matches!(
             error,
             ErrorCode::FencedLeaderEpoch | ErrorCode::NotLeaderOrFollower
         );
 
-        // the follower may know the leader's id but not its endpoints
-        let is_lost = leader.is_some() && self.role.leader_endpoints().is_empty();
-        if epoch > self.epoch() || is_stale || is_lost {
-            let was_ours = epoch == self.epoch();
+        // The follower may know the leader's id but not its endpoints.
+        let lacks_endpoints = leader.is_some() && self.role.leader_endpoints().is_empty();
+        let is_new_epoch = epoch > self.epoch();
+        if is_new_epoch || is_wrong_leader || lacks_endpoints {
             if let Err(fault) = self.learn_epoch(epoch, leader, &endpoints, now, actions) {
                 actions.push(Action::ReportFault(fault));
                 return false;
             }
-            if !was_ours || error.is_error() {
+            if is_new_epoch || error.is_error() {
                 return self.needed_state() != before;
             }
         }
@@ -81,7 +83,7 @@ impl Quorum {
         }
 
         if error == ErrorCode::UnsupportedVersion && body == Body::ChangeVoters {
-            // Kafka before 4.1 does not store this information, so it is not sent again
+            // Kafka before 4.1 does not store this information, so it is not sent again.
             self.on_change_answer();
         }
 
@@ -89,45 +91,37 @@ impl Quorum {
             return false;
         }
 
-        self.take_body(peer, correlation, body, now, actions)
-    }
-
-    fn take_body(
-        &mut self,
-        peer: Peer,
-        correlation: u64,
-        body: Body,
-        now: Now,
-        actions: &mut Vec<Action>,
-    ) -> bool {
-        match (body, peer) {
-            (Body::Vote { granted }, Peer::Node(voter)) => self.on_vote_answer(voter, granted),
-            (Body::EndQuorumEpoch, Peer::Node(voter)) => self.on_end_quorum_epoch_answer(voter),
-            (
-                Body::Fetch {
-                    high_watermark,
-                    outcome,
-                },
-                _,
-            ) => {
+        match body {
+            Body::Vote { granted } => match peer {
+                Peer::Node(voter) => self.on_vote_answer(voter, granted),
+                Peer::Bootstrap(_) => return false,
+            },
+            Body::EndQuorumEpoch => match peer {
+                Peer::Node(voter) => self.on_end_quorum_epoch_answer(voter),
+                Peer::Bootstrap(_) => return false,
+            },
+            Body::Fetch {
+                high_watermark,
+                outcome,
+            } => {
                 return self.on_fetch_answer(correlation, high_watermark, outcome, now, actions);
             }
-            (
-                Body::FetchSnapshot {
-                    id,
-                    size,
+            Body::FetchSnapshot {
+                id,
+                size,
+                position,
+                bytes,
+            } => {
+                let chunk = Chunk {
                     position,
                     bytes,
-                },
-                _,
-            ) => {
-                let piece = (size, position, bytes);
-                return self.on_fetch_snapshot_answer(correlation, id, piece, now, actions);
+                    size,
+                };
+                return self.on_fetch_snapshot_answer(correlation, id, chunk, now, actions);
             }
-            (Body::ChangeVoters, _) => self.on_change_answer(),
-            // the voter's next fetch shows that it knows the leader
-            (Body::BeginQuorumEpoch, _) => {}
-            (Body::Vote { .. } | Body::EndQuorumEpoch, Peer::Bootstrap(_)) => return false,
+            Body::ChangeVoters => self.on_change_answer(),
+            // The voter's next fetch shows that it knows the leader.
+            Body::BeginQuorumEpoch => {}
         }
 
         true

@@ -20,11 +20,13 @@ impl Quorum {
             self.high_watermark.is_none_or(|hw| hw.offset() <= end.end),
             "KAFKA-12460: a committed record was truncated"
         );
+
         self.pending = None;
         self.log = end;
         self.durable_end = self.durable_end.min(end.end);
         self.epochs.truncated(end.end);
         self.drop_voters_from(end.end);
+
         always!(
             self.epochs.last() == end.epoch || self.snapshots.is_some(),
             "the log ends in another epoch"

@@ -7,8 +7,8 @@ use crate::{Quorum, Voters, VotersOrigin};
 
 impl Quorum {
     pub(super) fn on_voters(&mut self, voters: Voters) {
-        // while the batch was being appended, the follower may have changed to another role, but
-        // not to leader
+        // While the batch was being appended, the follower may have changed to another role, but
+        // not to leader.
         always!(
             !matches!(self.role, Role::Leader(_)),
             "a leader does not fetch voter sets"

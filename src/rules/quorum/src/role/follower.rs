@@ -61,7 +61,7 @@ impl Follower {
             fetch_deadline,
             lost_at: None,
             refusals: 0,
-            // the first check comes after the same timeout
+            // The first check comes after the same timeout.
             update_deadline: fetch_deadline,
             has_updated: false,
             snapshot: None,

@@ -25,13 +25,14 @@ pub(crate) struct Leader {
     /// The voters that elected it.
     pub(crate) granting: BTreeSet<NodeId>,
     /// Whether the shell was asked to append the first batch.
-    pub(crate) asked: bool,
+    pub(crate) first_batch_requested: bool,
     /// The end of this replica's durable log.
     own_end: Offset,
     /// The progress of each other replica in this epoch. A new leader starts without a high
     /// watermark and computes it from these, so that it never reports a lower one than its
     /// predecessor did (KIP-595).
     progress: BTreeMap<ReplicaKey, Progress>,
+    /// The high watermark exposed in this epoch.
     exposed: Option<HighWatermark>,
     /// The information that voters report about themselves while no record holds it
     /// (`kraft.version` 0).
@@ -75,11 +76,18 @@ impl Leader {
         timeouts: &Timeouts,
     ) -> Leader {
         always!(!granting.is_empty(), "a leader is elected");
+
+        // A pause of zero would never grow.
+        let begin_pause = timeouts
+            .retry_backoff
+            .min(timeouts.begin_quorum_epoch())
+            .max(Duration::from_millis(1));
+
         Leader {
             epoch,
             epoch_start: None,
             granting,
-            asked: false,
+            first_batch_requested: false,
             own_end,
             progress: BTreeMap::new(),
             exposed: None,
@@ -87,17 +95,16 @@ impl Leader {
             fetched: BTreeSet::new(),
             check_deadline: now.after(timeouts.check_quorum()),
             begin_deadline: now,
-            // a pause of zero would never grow
-            begin_pause: timeouts
-                .retry_backoff
-                .min(timeouts.begin_quorum_epoch())
-                .max(Duration::from_millis(1)),
+            begin_pause,
         }
     }
 
     /// The first batch of the epoch was appended at `base`.
     pub(crate) fn begin(&mut self, base: Offset) {
-        always!(self.asked, "the first batch of an epoch is a control batch");
+        always!(
+            self.first_batch_requested,
+            "the first batch of an epoch is a control batch"
+        );
         always!(self.epoch_start.is_none(), "an epoch begins once");
         self.epoch_start = Some(base);
     }
@@ -119,7 +126,8 @@ impl Leader {
         &mut self,
         replica: ReplicaKey,
         voters: &VoterSet,
-        (end, leader_end): (Offset, Offset),
+        end: Offset,
+        leader_end: Offset,
         now: Instant,
     ) {
         let before = self.progress.get(&replica).copied();
@@ -128,10 +136,10 @@ impl Leader {
         }
 
         if voters.contains(replica) {
-            // when the voter set has no directory ids, keep one entry per node
-            let is_other =
+            // When the voter set has no directory ids, keep one entry per node.
+            let is_other_disk =
                 |key: &ReplicaKey| key.id == replica.id && *key != replica && voters.contains(*key);
-            self.progress.retain(|key, _| !is_other(key));
+            self.progress.retain(|key, _| !is_other_disk(key));
         } else if before.is_none() && self.progress.len() >= REPLICAS_MAX {
             self.progress
                 .retain(|_, progress| now.since(progress.fetched_at) < OBSERVER_SESSION);
@@ -145,18 +153,17 @@ impl Leader {
             Some(before) if end >= before.leader_end => {
                 before.caught_up_at.max(Some(before.fetched_at))
             }
-            before => before.and_then(|before| before.caught_up_at),
+            Some(before) => before.caught_up_at,
+            None => None,
         };
 
-        self.progress.insert(
-            replica,
-            Progress {
-                end,
-                fetched_at: now,
-                leader_end,
-                caught_up_at,
-            },
-        );
+        let progress = Progress {
+            end,
+            fetched_at: now,
+            leader_end,
+            caught_up_at,
+        };
+        self.progress.insert(replica, progress);
     }
 
     /// Whether `replica` still fetches and has had the leader's whole log at some time.
@@ -182,8 +189,8 @@ impl Leader {
         }
 
         self.fetched.insert(replica.id);
-        let own = usize::from(voters.contains(own));
-        if self.fetched.len() + own >= voters.majority() {
+        let own_vote = usize::from(voters.contains(own));
+        if self.fetched.len() + own_vote >= voters.majority() {
             self.fetched.clear();
             self.check_deadline = until;
         }
@@ -191,9 +198,9 @@ impl Leader {
 
     /// The progress of `voter`. If the voter set has no directory ids, any directory id matches.
     pub(crate) fn progress_of(&self, voters: &VoterSet, voter: NodeId) -> Option<Progress> {
-        let of_node = |key: &ReplicaKey| key.id == voter && voters.contains(*key);
-        let matching = self.progress.iter().filter(|(key, _)| of_node(key));
-        matching
+        self.progress
+            .iter()
+            .filter(|(key, _)| key.id == voter && voters.contains(**key))
             .map(|(_, progress)| *progress)
             .max_by_key(|progress| progress.fetched_at)
     }
@@ -206,15 +213,15 @@ impl Leader {
     /// Recomputes the high watermark and returns it if it rose.
     pub(crate) fn advance(&mut self, voters: &VoterSet, own: ReplicaKey) -> Option<HighWatermark> {
         let start = self.epoch_start?;
+
         let mut ends = BTreeMap::new();
-        for voter in voters.iter() {
-            let end = if voter.key.id == own.id {
-                voters.contains(own).then_some(self.own_end)
-            } else {
-                self.progress_of(voters, voter.key.id)
-                    .map(|progress| progress.end)
-            };
-            ends.extend(end.map(|end| (voter.key.id, end)));
+        if voters.contains(own) {
+            ends.insert(own.id, self.own_end);
+        }
+        for voter in voters.except(own.id) {
+            if let Some(progress) = self.progress_of(voters, voter.key.id) {
+                ends.insert(voter.key.id, progress.end);
+            }
         }
 
         let majority = watermark::majority_end(voters, &ends);
@@ -263,7 +270,7 @@ mod tests {
             now,
             &timeouts,
         );
-        leader.asked = true;
+        leader.first_batch_requested = true;
         leader.begin(Offset(10));
         leader.own_log_synced(Offset(20));
 
@@ -272,12 +279,12 @@ mod tests {
                 id: NodeId(9),
                 directory: Uuid::from_entropy(number, 1),
             };
-            leader.record_progress(observer, &voters, (Offset(0), Offset(20)), now);
+            leader.record_progress(observer, &voters, Offset(0), Offset(20), now);
         }
 
         assert_eq!(leader.replicas().count(), REPLICAS_MAX);
         assert_eq!(leader.advance(&voters, key(1)), None);
-        leader.record_progress(key(2), &voters, (Offset(15), Offset(20)), now);
+        leader.record_progress(key(2), &voters, Offset(15), Offset(20), now);
         assert_eq!(
             leader.advance(&voters, key(1)),
             Some(HighWatermark(Offset(15)))

@@ -8,7 +8,7 @@ use crate::{Action, ControlRecord, Event, Quorum, VoterSet, VotersOrigin};
 
 use super::defect::Defect;
 use super::disk::{Disk, Entry, mask_of};
-use super::{Scheduled, Simulation, millis};
+use super::{Scheduled, Simulation, durable_logs, millis};
 
 impl Simulation {
     pub(super) fn perform(&mut self, index: usize, action: Action, events: &mut VecDeque<Event>) {
@@ -21,13 +21,11 @@ impl Simulation {
                 };
 
                 let incarnation = self.nodes[index].incarnation;
-                self.schedule(
-                    wait,
-                    Scheduled::Persisted {
-                        node: index,
-                        incarnation,
-                    },
-                );
+                let persisted = Scheduled::Persisted {
+                    node: index,
+                    incarnation,
+                };
+                self.schedule(wait, persisted);
 
                 if self.defect == Some(Defect::EarlyPersisted) {
                     events.push_back(Event::Persisted(state));
@@ -79,11 +77,7 @@ impl Simulation {
             }
             Action::Commit(watermark) => {
                 let to = watermark.offset().get() as usize;
-                let durable: Vec<&[Entry]> = self
-                    .nodes
-                    .iter()
-                    .map(|node| &node.disk.log[..node.disk.synced])
-                    .collect();
+                let durable = durable_logs(&self.nodes);
                 let epoch = self.nodes[index]
                     .quorum
                     .as_ref()
@@ -129,11 +123,7 @@ impl Simulation {
         }
 
         let event = self.append(index, entries);
-        let durable: Vec<&[Entry]> = self
-            .nodes
-            .iter()
-            .map(|node| &node.disk.log[..node.disk.synced])
-            .collect();
+        let durable = durable_logs(&self.nodes);
         self.invariants
             .changes_voters(index, &self.nodes[index].disk.log, &durable);
         event
@@ -141,19 +131,18 @@ impl Simulation {
 
     fn append_fetched(&mut self, index: usize, entries: &[Entry], events: &mut VecDeque<Event>) {
         for run in entries.chunk_by(|a, b| a.epoch == b.epoch) {
-            let base = self.nodes[index].disk.log.len();
+            let base = Offset(self.nodes[index].disk.log.len() as i64);
             events.push_back(self.append(index, run.to_vec()));
-            let is_new = |at: i64| at >= base as i64;
-            let all = Disk::voters(&self.nodes[index].disk.log);
-            let new = all.into_iter().filter(|voters| match voters.origin {
-                VotersOrigin::Log(at) => is_new(at.get()),
-                VotersOrigin::Bootstrap => false,
-            });
-            events.extend(new.map(Event::Voters));
+
+            for voters in Disk::voters(&self.nodes[index].disk.log) {
+                if matches!(voters.origin, VotersOrigin::Log(at) if at >= base) {
+                    events.push_back(Event::Voters(voters));
+                }
+            }
         }
     }
 
-    pub(super) fn entry(&mut self, epoch: milena_types::LeaderEpoch) -> Entry {
+    pub(super) fn entry(&mut self, epoch: LeaderEpoch) -> Entry {
         self.sequence += 1;
         Entry {
             epoch,
@@ -184,10 +173,11 @@ impl Simulation {
 
     fn sync_soon(&mut self, index: usize) {
         let node = &mut self.nodes[index];
-        if std::mem::replace(&mut node.sync_under_way, true) {
+        if node.sync_under_way {
             return;
         }
 
+        node.sync_under_way = true;
         node.disk.covered = node.disk.log.len();
         let incarnation = node.incarnation;
         let wait = match self.defect {
@@ -195,13 +185,11 @@ impl Simulation {
             _ => self.disk_time(),
         };
 
-        self.schedule(
-            wait,
-            Scheduled::Synced {
-                node: index,
-                incarnation,
-            },
-        );
+        let synced = Scheduled::Synced {
+            node: index,
+            incarnation,
+        };
+        self.schedule(wait, synced);
     }
 
     /// A sync ended: the records that existed when it began, and were not truncated since, are
@@ -214,16 +202,15 @@ impl Simulation {
             node.disk.synced = end;
         }
 
-        let more = node.disk.log.len() > end;
+        let has_unsynced = node.disk.log.len() > end;
         let known = node
             .quorum
             .as_ref()
             .map_or(end, |quorum| quorum.durable_end().offset().get() as usize);
-        self.event(
-            index,
-            Event::Synced(LogEndOffset(Offset(end.max(known) as i64))),
-        );
-        if more && self.nodes[index].quorum.is_some() {
+        let reported = LogEndOffset(Offset(end.max(known) as i64));
+        self.event(index, Event::Synced(reported));
+
+        if has_unsynced && self.nodes[index].quorum.is_some() {
             self.sync_soon(index);
         }
     }
@@ -231,11 +218,7 @@ impl Simulation {
     /// A node takes a snapshot of its committed records, and may delete the log below it.
     pub(super) fn take_snapshot(&mut self, index: usize) {
         let node = &mut self.nodes[index];
-        let Some(watermark) = node
-            .quorum
-            .as_ref()
-            .and_then(|quorum| quorum.high_watermark())
-        else {
+        let Some(watermark) = node.quorum.as_ref().and_then(Quorum::high_watermark) else {
             return;
         };
 
@@ -256,14 +239,12 @@ impl Simulation {
         };
 
         let (oldest, newest) = node.disk.snapshot(end, start);
-        self.event(
-            index,
-            Event::Snapshots {
-                oldest,
-                newest,
-                log_start: Offset(start as i64),
-            },
-        );
+        let event = Event::Snapshots {
+            oldest,
+            newest,
+            log_start: Offset(start as i64),
+        };
+        self.event(index, event);
     }
 
     fn disk_time(&mut self) -> std::time::Duration {

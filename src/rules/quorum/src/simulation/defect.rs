@@ -1,6 +1,8 @@
 //! Rules that a test can break on purpose. The core stays unchanged. A disk or network that lies to
 //! it has the same effect as a core without the rule. `invariants.rs` must detect each of them.
 
+use milena_types::{LeaderEpoch, Offset};
+
 use crate::{FetchRequest, LogEnd, Request, VoteRequest};
 
 use super::Simulation;
@@ -27,8 +29,8 @@ impl Simulation {
         match (self.defect, request) {
             (Some(Defect::SkipLogComparison), Request::Vote(vote)) => {
                 let longest = LogEnd {
-                    end: milena_types::Offset(i64::MAX),
-                    epoch: last_before(&vote),
+                    end: Offset(i64::MAX),
+                    epoch: highest_log_epoch(&vote),
                 };
                 Request::Vote(VoteRequest {
                     log: longest,
@@ -47,6 +49,11 @@ impl Simulation {
     }
 }
 
-fn last_before(vote: &VoteRequest) -> milena_types::LeaderEpoch {
-    milena_types::LeaderEpoch(vote.epoch.get() - i32::from(!vote.pre_vote))
+/// The highest last epoch that the sender's log can have. A candidate's epoch has no records yet.
+fn highest_log_epoch(vote: &VoteRequest) -> LeaderEpoch {
+    if vote.pre_vote {
+        vote.epoch
+    } else {
+        LeaderEpoch(vote.epoch.get() - 1)
+    }
 }

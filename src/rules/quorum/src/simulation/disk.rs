@@ -58,12 +58,14 @@ impl Disk {
     }
 
     pub(super) fn epochs(&self) -> EpochStarts {
-        let starts = self
-            .log
-            .iter()
-            .enumerate()
-            .filter(|(i, entry)| *i == 0 || self.log[i - 1].epoch != entry.epoch);
-        EpochStarts::new(starts.map(|(i, entry)| (entry.epoch, Offset(i as i64))))
+        let mut starts = Vec::new();
+        for (offset, entry) in self.log.iter().enumerate() {
+            if offset == 0 || self.log[offset - 1].epoch != entry.epoch {
+                starts.push((entry.epoch, Offset(offset as i64)));
+            }
+        }
+
+        EpochStarts::new(starts)
     }
 
     /// The oldest of the election states being written is durable now.
@@ -84,16 +86,18 @@ impl Disk {
 
     /// All voter sets in `log`, the oldest first.
     pub(super) fn voters(log: &[Entry]) -> Vec<Voters> {
-        let made = log
-            .iter()
-            .enumerate()
-            .filter(|(_, entry)| entry.voters != 0);
-        made.map(|(at, entry)| Voters {
-            set: set_of(entry.voters),
-            kraft_version: 1,
-            origin: VotersOrigin::Log(Offset(at as i64)),
-        })
-        .collect()
+        let mut sets = Vec::new();
+        for (offset, entry) in log.iter().enumerate() {
+            if entry.voters != 0 {
+                sets.push(Voters {
+                    set: set_of(entry.voters),
+                    kraft_version: 1,
+                    origin: VotersOrigin::Log(Offset(offset as i64)),
+                });
+            }
+        }
+
+        sets
     }
 
     /// Takes a snapshot of everything below `end`, and deletes the log below `start`.
@@ -104,7 +108,7 @@ impl Disk {
             epoch: self.log[end - 1].epoch,
         };
         let oldest = match self.snapshots {
-            // a log that starts above 0 starts where a snapshot ends
+            // A log that starts above 0 starts where a snapshot ends.
             Some((oldest, _)) if start == self.start => oldest,
             _ => id,
         };
@@ -124,7 +128,7 @@ impl Disk {
     pub(super) fn truncate(&mut self, to: usize) {
         self.log.truncate(to);
         self.synced = self.synced.min(to);
-        // records appended after the truncation are not part of the sync in progress
+        // Records appended after the truncation are not part of the sync in progress.
         self.covered = self.covered.min(to);
     }
 
@@ -132,10 +136,8 @@ impl Disk {
     /// of the unsynced records. Returns the number of lost records.
     pub(super) fn crash(&mut self, rng: &mut Jitter) -> u64 {
         let got_through = rng.below(self.persists.len() as u64 + 1) as usize;
-        for state in std::mem::take(&mut self.persists)
-            .into_iter()
-            .take(got_through)
-        {
+        let persists = std::mem::take(&mut self.persists);
+        for state in persists.into_iter().take(got_through) {
             self.save(state);
         }
 

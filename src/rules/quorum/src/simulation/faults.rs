@@ -81,7 +81,6 @@ impl Simulation {
             44..58 => self.start_all(),
             58..60 => self.power_loss(),
             60..64 => {
-                // crash the leader
                 if let Some(leader) = self.leader() {
                     self.crash(leader);
                 }
@@ -105,8 +104,8 @@ impl Simulation {
 
     /// Asks every node to add or remove `node` as a voter. Only the leader accepts.
     fn toggle_voter(&mut self, node: usize) {
-        for asked in 0..self.nodes.len() {
-            let Some(quorum) = &self.nodes[asked].quorum else {
+        for receiver in 0..self.nodes.len() {
+            let Some(quorum) = &self.nodes[receiver].quorum else {
                 continue;
             };
 
@@ -116,22 +115,19 @@ impl Simulation {
             } else {
                 Change::Add(member)
             };
-            self.change_voters(asked, change);
+            self.change_voters(receiver, change);
         }
     }
 
     /// Asks every node to raise `kraft.version`. Only the leader accepts.
     fn upgrade(&mut self) {
-        for asked in 0..self.nodes.len() {
-            if self.nodes[asked].quorum.is_some() {
-                let token = self.admin_token(asked);
-                self.event(
-                    asked,
-                    Event::Upgrade {
-                        token,
-                        kraft_version: 1,
-                    },
-                );
+        for receiver in 0..self.nodes.len() {
+            if self.nodes[receiver].quorum.is_some() {
+                let event = Event::Upgrade {
+                    token: self.admin_token(receiver),
+                    kraft_version: 1,
+                };
+                self.event(receiver, event);
             }
         }
     }
@@ -167,7 +163,9 @@ impl Simulation {
     pub(super) fn client_append(&mut self) {
         for node in 0..self.nodes.len() {
             let leadership = self.nodes[node].quorum.as_ref().map(Quorum::leadership);
-            if let Some(leadership) = leadership.filter(|leadership| leadership.is_self) {
+            if let Some(leadership) = leadership
+                && leadership.is_self
+            {
                 let count = 1 + self.rng.below(3);
                 let entries = (0..count).map(|_| self.entry(leadership.epoch)).collect();
                 let event = self.append(node, entries);
@@ -183,10 +181,8 @@ impl Simulation {
 
         for node in 0..self.nodes.len() {
             self.nodes[node].paused = Instant::default();
-            if self.nodes[node]
-                .quorum
-                .as_ref()
-                .is_some_and(|quorum| quorum.stopping)
+            if let Some(quorum) = &self.nodes[node].quorum
+                && quorum.stopping
             {
                 self.crash(node);
             }
@@ -197,17 +193,20 @@ impl Simulation {
 
     /// The state of all replicas, for failure messages.
     fn describe_nodes(&self) -> String {
-        let node = |node: &super::Node| {
-            let quorum = node.quorum.as_ref()?;
-            Some(format!(
-                "\n{} at {:?} of {} in {:?}",
-                node.key.id,
-                quorum.log_end(),
-                quorum.voters().set,
-                quorum.role
-            ))
-        };
-        self.nodes.iter().filter_map(node).collect()
+        let mut text = String::new();
+        for node in &self.nodes {
+            if let Some(quorum) = &node.quorum {
+                text += &format!(
+                    "\n{} at {:?} of {} in {:?}",
+                    node.key.id,
+                    quorum.log_end(),
+                    quorum.voters().set,
+                    quorum.role
+                );
+            }
+        }
+
+        text
     }
 
     /// Runs with faults for a while, then heals everything. After that the replicas must agree and
@@ -217,7 +216,7 @@ impl Simulation {
         self.run(faulty);
         self.heal();
 
-        // delayed messages arrive within two seconds; then there is time for one or two elections
+        // Delayed messages arrive within two seconds. Then there is time for one or two elections.
         self.run(millis(12_000));
         let leader = self
             .leader()

@@ -1,6 +1,6 @@
-//! The invariants of any run: C1 to C4 of `docs/simulate/guarantees.md`, and the ones that they depend on.
-//! This file does not use the core. The simulation reports to it, and its own tests do so by hand:
-//! each test breaks one invariant and expects exactly that one to fail.
+//! The invariants of any run: C1 to C4 of `docs/simulate/guarantees.md`, and the ones that they
+//! depend on. This file does not use the core. The simulation reports to it, and its own tests do
+//! so by hand: each test breaks one invariant and expects exactly that one to fail.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,19 @@ pub(super) struct Invariants {
     voters: u8,
     /// The highest epoch in any message that the node sent.
     sent: Vec<LeaderEpoch>,
+    /// The epoch that each node was last seen in.
     seen: Vec<LeaderEpoch>,
+    /// The high watermark of each node.
     exposed: Vec<usize>,
+    /// The node and incarnation that led each epoch.
     leaders: BTreeMap<LeaderEpoch, (usize, u32)>,
+    /// The leader of each epoch according to any node.
     led_by: BTreeMap<LeaderEpoch, NodeId>,
+    /// The candidate that a node voted for in an epoch.
     votes: BTreeMap<(usize, LeaderEpoch), usize>,
+    /// For an offset and epoch: the tag of that record, and the epoch of the record before it.
     named: BTreeMap<(usize, LeaderEpoch), (u64, Option<LeaderEpoch>)>,
+    /// The last high watermark that the leader of each epoch reported.
     reported: BTreeMap<LeaderEpoch, usize>,
     pub(super) committed: Vec<Entry>,
     /// The epoch in which each of them was committed.
@@ -155,9 +162,9 @@ impl Invariants {
             "C3: node {node} commits records that it does not have"
         );
 
-        let own = to > 0 && log[to - 1].epoch == epoch;
+        let is_own_record = to > 0 && log[to - 1].epoch == epoch;
         assert!(
-            own,
+            is_own_record,
             "C3: the leader of epoch {epoch} commits to {to} without a record of its own there"
         );
 
@@ -167,32 +174,32 @@ impl Invariants {
             "C2: the leader of epoch {epoch} reported {before}, and now {to}"
         );
         self.reported.insert(epoch, to);
-        self.is_held_by_majority(to, log, durable);
+        self.check_held_by_majority(to, log, durable);
     }
 
     /// Checks that a majority of the newest voter set in `log` has its records below `to` durably.
     /// Records before the newest set may be committed by a majority of the set before it instead.
-    fn is_held_by_majority(&self, to: usize, log: &[Entry], durable: &[&[Entry]]) {
-        let has = |disk: &&[Entry]| disk.len() >= to && disk[to - 1] == log[to - 1];
-        let count = |voters: u8| {
-            let holders = durable
-                .iter()
-                .enumerate()
-                .filter(|(i, disk)| voters & (1 << i) != 0 && has(disk));
-            (holders.count(), voters.count_ones() as usize)
-        };
-        let (holders, of) = count(self.voters_in(log));
-        let (before, of_before) = match log.iter().rposition(|entry| entry.voters != 0) {
-            Some(at) if at >= to => count(self.voters_in(&log[..at])),
-            _ => (0, 0),
-        };
-        let is_held = holders > of / 2 || (of_before > 0 && before > of_before / 2);
+    fn check_held_by_majority(&self, to: usize, log: &[Entry], durable: &[&[Entry]]) {
+        let voters = self.voters_in(log);
+        let holders = count_holders(voters, log, to - 1, durable);
+        let of = voters.count_ones() as usize;
+
+        let mut is_held = holders > of / 2;
+        if let Some(newest_set) = log.iter().rposition(|entry| entry.voters != 0)
+            && newest_set >= to
+        {
+            let earlier = self.voters_in(&log[..newest_set]);
+            is_held |=
+                count_holders(earlier, log, to - 1, durable) > earlier.count_ones() as usize / 2;
+        }
+
         assert!(
             is_held,
             "C3: committed to {to} with {holders} of {of} disks"
         );
     }
 
+    /// The voter set in force at the end of `log`.
     fn voters_in(&self, log: &[Entry]) -> u8 {
         log.iter()
             .rev()
@@ -214,14 +221,10 @@ impl Invariants {
             "C6: node {node} changes two voters at once"
         );
 
-        if let Some(at) = before.iter().rposition(|entry| entry.voters != 0) {
-            let has = |disk: &&[Entry]| disk.get(at) == Some(&before[at]);
+        if let Some(offset) = before.iter().rposition(|entry| entry.voters != 0) {
             let voters = self.voters_in(before);
-            let holders = durable
-                .iter()
-                .enumerate()
-                .filter(|(i, disk)| voters & (1 << i) != 0 && has(disk));
-            let is_committed = holders.count() > voters.count_ones() as usize / 2;
+            let holders = count_holders(voters, before, offset, durable);
+            let is_committed = holders > voters.count_ones() as usize / 2;
             assert!(
                 is_committed,
                 "C6: node {node} changes voters before the change before is committed"
@@ -258,8 +261,8 @@ impl Invariants {
 
         if to > self.committed.len() {
             if self.reported.values().all(|reported| *reported < to) {
-                // no leader has reported this offset yet, so this node is the leader
-                self.is_held_by_majority(to, log, durable);
+                // No leader has reported this offset yet, so this node is the leader.
+                self.check_held_by_majority(to, log, durable);
             }
 
             self.committed_in.resize(to, epoch);
@@ -267,6 +270,19 @@ impl Invariants {
                 .extend_from_slice(&log[self.committed.len()..to]);
         }
     }
+}
+
+/// How many of `voters` have the record at `offset` of `log` durably.
+fn count_holders(voters: u8, log: &[Entry], offset: usize, durable: &[&[Entry]]) -> usize {
+    let mut holders = 0;
+    for (node, disk) in durable.iter().enumerate() {
+        let is_voter = voters & (1 << node) != 0;
+        if is_voter && disk.get(offset) == Some(&log[offset]) {
+            holders += 1;
+        }
+    }
+
+    holders
 }
 
 #[cfg(test)]

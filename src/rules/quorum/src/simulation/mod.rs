@@ -54,7 +54,7 @@ struct Node {
     timer: Option<Instant>,
     sync_under_way: bool,
     /// Requests that the node has not answered yet.
-    asked: BTreeMap<u64, network::Asked>,
+    unanswered: BTreeMap<u64, network::Inbound>,
 }
 
 struct Simulation {
@@ -99,6 +99,14 @@ fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
+/// The durable part of each node's log.
+fn durable_logs(nodes: &[Node]) -> Vec<&[disk::Entry]> {
+    nodes
+        .iter()
+        .map(|node| &node.disk.log[..node.disk.synced])
+        .collect()
+}
+
 impl Simulation {
     fn new(
         seed: u64,
@@ -126,16 +134,15 @@ impl Simulation {
         };
 
         for index in 0..voters + observers {
-            let key = voter(index as i32 + 1).key;
             simulation.nodes.push(Node {
-                key,
+                key: voter(index as i32 + 1).key,
                 quorum: None,
                 incarnation: 0,
                 disk: Disk::default(),
                 paused: Instant::default(),
                 timer: None,
                 sync_under_way: false,
-                asked: BTreeMap::new(),
+                unanswered: BTreeMap::new(),
             });
         }
 
@@ -148,7 +155,7 @@ impl Simulation {
 
     fn member(index: usize) -> Voter {
         let mut member = voter(index as i32 + 1);
-        member.endpoints[0].port = 9093 + index as u16;
+        member.endpoints[0].port = network::FIRST_PORT + index as u16;
         member
     }
 
@@ -198,28 +205,31 @@ impl Simulation {
     /// The voter sets on a node's disk: the one in force, and those before it.
     fn voters_of(&self, index: usize) -> (Voters, Vec<Voters>) {
         let set = if self.dynamic && index >= self.voters {
-            // formatted to join a running quorum
+            // The node was formatted to join a running quorum.
             VoterSet::unknown()
         } else {
             disk::set_of((1 << self.voters) - 1)
         };
-        let configured = Voters {
-            set: set.without_disks(),
-            kraft_version: 0,
-            origin: VotersOrigin::Bootstrap,
-        };
-        let named = Voters {
-            set,
-            kraft_version: 1,
-            origin: VotersOrigin::Bootstrap,
-        };
-        let mut all = vec![if self.dynamic && !self.upgrades {
-            named
+
+        let is_formatted_with_voters = self.dynamic && !self.upgrades;
+        let first = if is_formatted_with_voters {
+            Voters {
+                set,
+                kraft_version: 1,
+                origin: VotersOrigin::Bootstrap,
+            }
         } else {
-            configured
-        }];
-        all.extend(Disk::voters(&self.nodes[index].disk.log));
-        (all.pop().expect("at least one"), all)
+            Voters {
+                set: set.without_disks(),
+                kraft_version: 0,
+                origin: VotersOrigin::Bootstrap,
+            }
+        };
+
+        let mut sets = vec![first];
+        sets.extend(Disk::voters(&self.nodes[index].disk.log));
+        let in_force = sets.pop().expect("at least one");
+        (in_force, sets)
     }
 
     /// Crashes a node. Its disk loses some or all of the unsynced data.
@@ -233,8 +243,8 @@ impl Simulation {
         self.stats.lost_bytes += node.disk.crash(&mut self.rng);
         node.timer = None;
         node.sync_under_way = false;
-        let asked = std::mem::take(&mut node.asked);
-        self.fail_requests(index, asked.into_values());
+        let inbound = std::mem::take(&mut node.unanswered);
+        self.fail_requests(index, inbound.into_values());
     }
 
     fn schedule(&mut self, after: Duration, scheduled: Scheduled) {
@@ -325,18 +335,16 @@ impl Simulation {
 
     /// Runs the next scheduled event, if it is due before `until`.
     fn step(&mut self, until: Instant) -> bool {
-        let Some((&(at, sequence), _)) = self.agenda.first_key_value() else {
+        let Some(next) = self.agenda.first_entry() else {
             return false;
         };
-        if at > until {
+        let (due, _) = *next.key();
+        if due > until {
             return false;
         }
 
-        let scheduled = self
-            .agenda
-            .remove(&(at, sequence))
-            .expect("the event is scheduled");
-        self.now = self.now.max(at);
+        let scheduled = next.remove();
+        self.now = self.now.max(due);
 
         match scheduled {
             Scheduled::Fault if self.knobs.fault_every_ms == 0 => {}
@@ -388,14 +396,15 @@ impl Simulation {
 
     /// The node that claims to lead in the highest epoch.
     fn leader(&self) -> Option<usize> {
-        let leads = |index: &usize| {
-            self.nodes[*index]
-                .quorum
-                .as_ref()
-                .is_some_and(|quorum| quorum.leadership().is_self)
-        };
-        (0..self.nodes.len())
-            .filter(leads)
-            .max_by_key(|index| self.nodes[*index].quorum.as_ref().map(Quorum::epoch))
+        let mut leaders = Vec::new();
+        for (index, node) in self.nodes.iter().enumerate() {
+            if let Some(quorum) = &node.quorum
+                && quorum.leadership().is_self
+            {
+                leaders.push((quorum.epoch(), index));
+            }
+        }
+
+        leaders.into_iter().max().map(|(_, index)| index)
     }
 }

@@ -8,14 +8,20 @@ use crate::{Body, Change, ChangeVotersRequest, Event, FetchOutcome, Peer, Reques
 
 use super::defect::Defect;
 use super::disk::Entry;
-use super::{Scheduled, Simulation, millis};
+use super::{Scheduled, Simulation, durable_logs, millis};
+
+/// The port of node 0. Each further node has the next one.
+pub(super) const FIRST_PORT: u16 = 9093;
+
+/// The size of every snapshot.
+const SNAPSHOT_BYTES: u64 = 3;
 
 /// A message on its way.
 #[derive(Clone, Debug)]
 pub(super) struct Flight {
     pub(super) from: usize,
     pub(super) to: usize,
-    pub(super) what: Message,
+    pub(super) message: Message,
 }
 
 #[derive(Clone, Debug)]
@@ -39,7 +45,7 @@ pub(super) enum Message {
 
 /// The sender of a request, and the vote that it asks for.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asked {
+pub(super) struct Inbound {
     from: usize,
     incarnation: u32,
     correlation: u64,
@@ -82,19 +88,18 @@ impl Simulation {
             self.network.is_cut(flight.from, flight.to) || self.rng.below(1000) < self.knobs.loss;
         if lost {
             self.stats.lost_messages += 1;
-            if let (
-                Message::Request {
+
+            let is_noticed = self.rng.below(3) == 0;
+            if is_noticed
+                && let Message::Request {
                     incarnation,
                     correlation,
                     ..
-                },
-                0,
-            ) = (&flight.what, self.rng.below(3))
+                } = flight.message
             {
-                // the sender notices the broken or refused connection
-                let incarnation = *incarnation;
+                // The sender notices the broken or refused connection.
                 let correlation = *correlation;
-                let what = match self.rng.below(2) {
+                let message = match self.rng.below(2) {
                     0 => Message::Refused {
                         incarnation,
                         correlation,
@@ -110,7 +115,7 @@ impl Simulation {
                 let back = Flight {
                     from: flight.to,
                     to: flight.from,
-                    what,
+                    message,
                 };
                 self.schedule(millis(1), Scheduled::Deliver(back));
             }
@@ -145,13 +150,13 @@ impl Simulation {
     ) {
         let to = match to {
             Peer::Node(id) => Simulation::index_of(id),
-            Peer::Bootstrap(_) => usize::from(port - 9093),
+            Peer::Bootstrap(_) => usize::from(port - FIRST_PORT),
         };
 
         if let Request::Vote(vote) = &request
             && !vote.pre_vote
         {
-            // a candidate has voted for itself
+            // A candidate has voted for itself.
             self.invariants.votes(from, vote.epoch, from);
         }
 
@@ -164,7 +169,7 @@ impl Simulation {
         self.post(Flight {
             from,
             to,
-            what: Message::Request {
+            message: Message::Request {
                 incarnation,
                 correlation,
                 request,
@@ -173,18 +178,18 @@ impl Simulation {
     }
 
     pub(super) fn answer(&mut self, from: usize, token: u64, mut response: Response) {
-        let Some(asked) = self.nodes[from].asked.remove(&token) else {
+        let Some(inbound) = self.nodes[from].unanswered.remove(&token) else {
             panic!("a request was answered twice");
         };
 
         self.invariants.sends_epoch(from, response.epoch);
-        if asked.is_admin {
+        if inbound.is_admin {
             self.stats.changes += u64::from(!response.error.is_error());
             return;
         }
 
         if let (Body::Vote { granted: true }, Some((epoch, candidate))) =
-            (&response.body, asked.vote)
+            (&response.body, inbound.vote)
         {
             self.invariants.votes(from, epoch, candidate);
         }
@@ -197,12 +202,7 @@ impl Simulation {
         {
             if let Some(reported) = high_watermark {
                 let log = &self.nodes[from].disk.log;
-                let durable: Vec<&[Entry]> = self
-                    .nodes
-                    .iter()
-                    .map(|node| &node.disk.log[..node.disk.synced])
-                    .collect();
-
+                let durable = durable_logs(&self.nodes);
                 self.invariants.tells(
                     from,
                     response.epoch,
@@ -223,40 +223,40 @@ impl Simulation {
 
         self.fill_in_snapshot(from, &mut response);
         if self.defect == Some(Defect::GrantAllPreVotes)
-            && let (Body::Vote { granted }, None) = (&mut response.body, asked.vote)
+            && let (Body::Vote { granted }, None) = (&mut response.body, inbound.vote)
         {
             *granted = true;
         }
 
-        let what = Message::Response {
-            incarnation: asked.incarnation,
-            correlation: asked.correlation,
+        let message = Message::Response {
+            incarnation: inbound.incarnation,
+            correlation: inbound.correlation,
             response: Some(response),
             records,
         };
         self.post(Flight {
             from,
-            to: asked.from,
-            what,
+            to: inbound.from,
+            message,
         });
     }
 
     /// The node stopped, so its connections break and their pending requests fail.
-    pub(super) fn fail_requests(&mut self, from: usize, asked: impl Iterator<Item = Asked>) {
-        for Asked {
+    pub(super) fn fail_requests(&mut self, from: usize, inbound: impl Iterator<Item = Inbound>) {
+        for Inbound {
             from: to,
             incarnation,
             correlation,
             ..
-        } in asked.filter(|asked| !asked.is_admin)
+        } in inbound.filter(|inbound| !inbound.is_admin)
         {
-            let what = Message::Response {
+            let message = Message::Response {
                 incarnation,
                 correlation,
                 response: None,
                 records: Vec::new(),
             };
-            self.post(Flight { from, to, what });
+            self.post(Flight { from, to, message });
         }
     }
 
@@ -264,14 +264,14 @@ impl Simulation {
     pub(super) fn admin_token(&mut self, to: usize) -> u64 {
         self.sequence += 1;
         let incarnation = self.nodes[to].incarnation;
-        let asked = Asked {
+        let inbound = Inbound {
             from: to,
             incarnation,
             correlation: 0,
             vote: None,
             is_admin: true,
         };
-        self.nodes[to].asked.insert(self.sequence, asked);
+        self.nodes[to].unanswered.insert(self.sequence, inbound);
         self.sequence
     }
 
@@ -298,8 +298,7 @@ impl Simulation {
         );
     }
 
-    /// Fills in what the shell knows about a snapshot: whether it exists, and its bytes. Every
-    /// snapshot has three bytes here.
+    /// Fills in what the shell knows about a snapshot: whether it exists, and its bytes.
     fn fill_in_snapshot(&mut self, from: usize, response: &mut Response) {
         let Body::FetchSnapshot {
             id,
@@ -315,35 +314,35 @@ impl Simulation {
             return;
         }
 
-        let has = self.nodes[from]
+        let exists = self.nodes[from]
             .disk
             .snapshots
             .is_some_and(|(oldest, newest)| oldest == *id || newest == *id);
 
-        if !has {
+        if !exists {
             response.error = milena_types::ErrorCode::SnapshotNotFound;
-        } else if *position >= 3 {
+        } else if *position >= SNAPSHOT_BYTES {
             response.error = milena_types::ErrorCode::PositionOutOfRange;
         } else {
-            *size = 3;
-            *bytes = 1 + self.rng.below(3 - *position);
+            *size = SNAPSHOT_BYTES;
+            *bytes = 1 + self.rng.below(SNAPSHOT_BYTES - *position);
         }
     }
 
     pub(super) fn deliver(&mut self, flight: Flight) {
-        let Flight { from, to, what } = flight;
+        let Flight { from, to, message } = flight;
         if self.nodes[to].quorum.is_none() {
-            // the host refuses the connection, because the process is not running
+            // The host refuses the connection, because the process is not running.
             if let Message::Request {
                 incarnation,
                 correlation,
                 ..
-            } = what
+            } = message
             {
                 self.post(Flight {
                     from: to,
                     to: from,
-                    what: Message::Refused {
+                    message: Message::Refused {
                         incarnation,
                         correlation,
                     },
@@ -353,7 +352,7 @@ impl Simulation {
             return;
         }
 
-        match what {
+        match message {
             Message::Request {
                 incarnation,
                 correlation,
@@ -368,16 +367,14 @@ impl Simulation {
                     _ => None,
                 };
 
-                self.nodes[to].asked.insert(
-                    token,
-                    Asked {
-                        from,
-                        incarnation,
-                        correlation,
-                        vote,
-                        is_admin: false,
-                    },
-                );
+                let inbound = Inbound {
+                    from,
+                    incarnation,
+                    correlation,
+                    vote,
+                    is_admin: false,
+                };
+                self.nodes[to].unanswered.insert(token, inbound);
 
                 self.event(to, Event::Request { token, request });
             }

@@ -21,12 +21,18 @@ impl Connection {
             Connection::InFlight { until, .. } | Connection::BackingOff { until } => *until,
         }
     }
+
+    /// Whether the request `correlation` is in flight on this connection.
+    fn awaits(&self, correlation: u64) -> bool {
+        matches!(self, Connection::InFlight { correlation: sent, .. } if *sent == correlation)
+    }
 }
 
 /// The peers that have a request in flight or are in their retry backoff.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Connections {
     busy: BTreeMap<Peer, Connection>,
+    /// The correlation number of the next request.
     next: u64,
     timeouts: Timeouts,
 }
@@ -82,16 +88,10 @@ impl Connections {
 
     /// A request was answered or failed. Returns its peer, unless the answer is late or duplicated.
     pub(crate) fn answered(&mut self, correlation: u64) -> Option<Peer> {
-        let peer = self
+        let (&peer, _) = self
             .busy
             .iter()
-            .find_map(|(peer, connection)| match connection {
-                Connection::InFlight {
-                    correlation: waited,
-                    ..
-                } if *waited == correlation => Some(*peer),
-                _ => None,
-            })?;
+            .find(|(_, connection)| connection.awaits(correlation))?;
         self.busy.remove(&peer);
         Some(peer)
     }

@@ -16,7 +16,7 @@ use crate::state::connections::Connections;
 use crate::state::waiting::{Held, Parked, Removal, VoterChange};
 use crate::{
     Action, ElectionState, Endpoint, EpochStarts, Leadership, LogEnd, NotLeader, Peer, ReplicaKey,
-    Setup, SnapshotId, Timeouts, Voters, VotersOrigin,
+    Setup, SnapshotId, Timeouts, Voters,
 };
 
 /// One replica of the metadata log.
@@ -45,6 +45,7 @@ pub struct Quorum {
     pub(crate) log: LogEnd,
     pub(crate) log_start: Offset,
     pub(crate) epochs: EpochStarts,
+    /// The oldest and the newest snapshot on disk.
     pub(crate) snapshots: Option<(SnapshotId, SnapshotId)>,
     pub(crate) durable_end: Offset,
     pub(crate) high_watermark: Option<HighWatermark>,
@@ -61,6 +62,7 @@ pub struct Quorum {
     pub(crate) parked: Vec<Parked>,
     pub(crate) started: bool,
     pub(crate) stopping: bool,
+    /// The leadership that was last reported to the shell.
     announced: Option<Leadership>,
 }
 
@@ -124,6 +126,7 @@ impl Quorum {
             stopping: false,
             announced: None,
         };
+
         always!(quorum.initial_epoch >= log.epoch && quorum.initial_epoch >= saved.epoch);
         always!(
             quorum.log_start == Offset::ZERO || quorum.snapshots.is_some(),
@@ -145,11 +148,13 @@ impl Quorum {
 
     /// The highest known high watermark. The local log may end before it.
     pub fn known_high_watermark(&self) -> Option<HighWatermark> {
-        let led = match &self.role {
+        let as_leader = match &self.role {
             Role::Leader(leader) => leader.high_watermark(),
             _ => None,
         };
-        self.high_watermark.max(self.leader_high_watermark).max(led)
+        self.high_watermark
+            .max(self.leader_high_watermark)
+            .max(as_leader)
     }
 
     /// The leader's endpoints, if known.
@@ -182,8 +187,10 @@ impl Quorum {
     /// While this replica leads: the leader that it followed before, and since when that one has
     /// not answered.
     pub fn predecessor(&self) -> Option<(NodeId, Instant)> {
-        self.last_leader
-            .filter(|_| matches!(self.role, Role::Leader(_)))
+        match self.role {
+            Role::Leader(_) => self.last_leader,
+            _ => None,
+        }
     }
 
     /// Records that `peer` is alive when it answered or refused a connection (`answered`), or when
@@ -229,15 +236,12 @@ impl Quorum {
     /// does not count itself. Kafka allows voters only. With two voters, the remaining one then can
     /// never be elected if the removed leader is lost before the record is committed.
     pub(crate) fn may_be_candidate(&self) -> bool {
-        let is_committed = match self.voters.origin {
-            VotersOrigin::Bootstrap => true,
-            VotersOrigin::Log(at) => self.high_watermark.is_some_and(|hw| at < hw.offset()),
-        };
-        let voted_before = self
+        let is_committed = self.voters.is_committed(self.high_watermark);
+        let was_voter = self
             .earlier
             .last()
             .is_some_and(|before| before.set.contains(self.local));
-        self.is_voter() || (!is_committed && voted_before)
+        self.is_voter() || (!is_committed && was_voter)
     }
 
     /// Whether all voters know that this replica no longer leads, or it never led. An orderly
@@ -269,26 +273,27 @@ impl Quorum {
     /// Candidates that start together split the votes.
     pub(crate) fn election_delay(&self) -> Duration {
         let leader = self.needed_state().leader;
-        let others = self
-            .voters
-            .set
-            .iter()
-            .map(|voter| voter.key.id)
-            .filter(|id| Some(*id) != leader);
-        let place = others.take_while(|id| *id != self.local.id).count();
-        self.timeouts.election_delay() * u32::try_from(place).unwrap_or(u32::MAX)
+        let ids = self.voters.set.iter().map(|voter| voter.key.id);
+        let followers = ids.filter(|id| Some(*id) != leader);
+        let position = followers.take_while(|id| *id != self.local.id).count();
+        self.timeouts.election_delay() * u32::try_from(position).unwrap_or(u32::MAX)
     }
 
     /// The end of an election, or of the wait for one, that starts at `now`. `None` for observers,
     /// which take no part, and for a sole voter, which does not wait.
     pub(crate) fn election_deadline(&mut self, now: Instant) -> Option<Instant> {
-        let waits = self.may_be_candidate() && !self.is_sole_voter();
-        waits.then(|| now.after(self.jitter.election(self.timeouts.election)))
+        if !self.may_be_candidate() || self.is_sole_voter() {
+            return None;
+        }
+        Some(now.after(self.jitter.election(self.timeouts.election)))
     }
 
     /// When a resigned leader moves to the next epoch, even if it is no longer a voter.
     pub(crate) fn resigned_deadline(&mut self, now: Instant) -> Option<Instant> {
-        (!self.is_sole_voter()).then(|| now.after(self.jitter.election(self.timeouts.election)))
+        if self.is_sole_voter() {
+            return None;
+        }
+        Some(now.after(self.jitter.election(self.timeouts.election)))
     }
 
     /// Starts the timers of the initial role.
@@ -378,7 +383,7 @@ impl Quorum {
             "only a leader changes voters"
         );
         always!(
-            self.parked.is_empty() || matches!(self.role, Role::Leader(_)),
+            self.parked.is_empty() || leads,
             "only a leader parks fetches"
         );
         always!(
@@ -415,11 +420,7 @@ fn first_role(
 
     match saved.leader {
         Some(leader) if leader == local.id => {
-            let others = voters
-                .set
-                .iter()
-                .map(|voter| voter.key.id)
-                .filter(|id| *id != local.id);
+            let others = voters.set.except(local.id).map(|voter| voter.key.id);
             Role::Resigned(Resigned {
                 epoch: saved.epoch,
                 deadline: None,
@@ -428,7 +429,7 @@ fn first_role(
             })
         }
         Some(leader) => match voters.set.endpoints(leader) {
-            // the bootstrap servers will tell where the leader is
+            // The bootstrap servers will tell where the leader is.
             [] => unattached(saved),
             known => Role::Follower(Follower::new(saved, known.to_vec(), None)),
         },

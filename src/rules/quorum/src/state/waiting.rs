@@ -33,6 +33,7 @@ pub(crate) struct VoterChange {
     pub(crate) at: Option<Offset>,
     /// When the request is answered with a timeout. The change may still be committed later.
     pub(crate) until: Instant,
+    /// Whether the request is answered when the record is appended, before it is committed.
     pub(crate) answers_at_once: bool,
     /// Whether every voter must have the record before the request is answered, instead of a
     /// majority.

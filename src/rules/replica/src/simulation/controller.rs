@@ -36,6 +36,7 @@ pub(super) struct Controller {
     brokers: BTreeMap<NodeId, Broker>,
     /// The disk on which each replica is known to have the partition.
     disks: BTreeMap<NodeId, u64>,
+    /// The last leader, while there is none.
     last_known: Option<NodeId>,
     next_epoch: i64,
     pub(super) log: Vec<MetadataEntry>,
@@ -86,13 +87,13 @@ impl Controller {
             },
         );
 
-        let first = !self.now().epochs.contains_key(&node);
-        let isr = if first {
-            self.now().isr.clone()
+        if self.now().epochs.contains_key(&node) {
+            let unclean = if orderly { None } else { Some(node) };
+            self.change(self.without(node), unclean);
         } else {
-            self.without(node)
-        };
-        self.change(isr, (!orderly && !first).then_some(node));
+            self.change(self.now().isr.clone(), None);
+        }
+
         epoch
     }
 
@@ -107,10 +108,8 @@ impl Controller {
 
     /// A broker that has read its own registration becomes active.
     pub(super) fn unfence(&mut self, node: NodeId, epoch: BrokerEpoch) {
-        if let Some(broker) = self
-            .brokers
-            .get_mut(&node)
-            .filter(|broker| broker.epoch == epoch)
+        if let Some(broker) = self.brokers.get_mut(&node)
+            && broker.epoch == epoch
         {
             broker.active = true;
             self.change(self.now().isr.clone(), None);
@@ -119,7 +118,9 @@ impl Controller {
 
     /// A broker sent no heartbeats for too long, or shuts down.
     pub(super) fn fence(&mut self, node: NodeId) {
-        if let Some(broker) = self.brokers.get_mut(&node).filter(|broker| broker.active) {
+        if let Some(broker) = self.brokers.get_mut(&node)
+            && broker.active
+        {
             broker.active = false;
             self.change(self.without(node), None);
         }
@@ -129,12 +130,14 @@ impl Controller {
         &mut self,
         from: NodeId,
         epoch: BrokerEpoch,
-        asked: &Alteration,
+        request: &Alteration,
     ) -> Result<Altered, ErrorCode> {
-        let (leader, leader_epoch, partition_epoch) = {
-            let now = self.now();
-            (now.leader, now.leader_epoch, now.partition_epoch)
-        };
+        let &MetadataEntry {
+            leader,
+            leader_epoch,
+            partition_epoch,
+            ..
+        } = self.now();
 
         if self
             .brokers
@@ -144,32 +147,31 @@ impl Controller {
             return Err(ErrorCode::StaleBrokerEpoch);
         }
 
-        if asked.leader_epoch > leader_epoch || asked.partition_epoch > partition_epoch {
+        if request.leader_epoch > leader_epoch || request.partition_epoch > partition_epoch {
             return Err(ErrorCode::NotController);
         }
-        if asked.leader_epoch < leader_epoch {
+        if request.leader_epoch < leader_epoch {
             return Err(ErrorCode::FencedLeaderEpoch);
         }
         if leader != Some(from) {
             return Err(ErrorCode::InvalidRequest);
         }
-        if asked.partition_epoch < partition_epoch {
+        if request.partition_epoch < partition_epoch {
             return Err(ErrorCode::InvalidUpdateVersion);
         }
 
-        let eligible = |(node, seen): &(NodeId, BrokerEpoch)| {
+        for (node, seen) in &request.isr {
             let broker = self.brokers.get(node).filter(|broker| broker.active);
-            broker.is_some_and(|broker| seen.get() < 0 || broker.epoch == *seen)
-        };
-        if !asked.isr.iter().all(eligible) {
-            return Err(ErrorCode::IneligibleReplica);
+            if !broker.is_some_and(|broker| seen.get() < 0 || broker.epoch == *seen) {
+                return Err(ErrorCode::IneligibleReplica);
+            }
         }
 
-        for (node, _) in &asked.isr {
+        for (node, _) in &request.isr {
             self.disks.insert(*node, self.brokers[node].disk);
         }
+        self.change(request.isr.iter().map(|(node, _)| *node).collect(), None);
 
-        self.change(asked.isr.iter().map(|(node, _)| *node).collect(), None);
         let now = self.now();
         assert_eq!(
             now.leader,
@@ -183,6 +185,8 @@ impl Controller {
         })
     }
 
+    /// Logs the registration with the new `isr`, and elects a leader if needed. The replica
+    /// `unclean` may have lost records, so it leaves both ISR and ELR.
     fn change(&mut self, mut isr: Vec<NodeId>, unclean: Option<NodeId>) {
         let mut next = self.now().clone();
         let before = next.clone();
@@ -194,19 +198,17 @@ impl Controller {
 
         let mut elr = Vec::new();
         if isr.len() < MIN_ISR {
-            let candidates = self
-                .replicas
-                .iter()
-                .filter(|node| next.elr.contains(node) || next.isr.contains(node));
-            elr.extend(
-                candidates
-                    .filter(|node| !isr.contains(node) && Some(**node) != unclean)
-                    .copied(),
-            );
+            for node in &self.replicas {
+                let was_eligible = before.elr.contains(node) || before.isr.contains(node);
+                if was_eligible && !isr.contains(node) && Some(*node) != unclean {
+                    elr.push(*node);
+                }
+            }
         }
 
         let may_lead = |node: &&NodeId| {
-            (isr.contains(node) || isr.is_empty() && elr.contains(node)) && acceptable(node)
+            let is_candidate = isr.contains(node) || (isr.is_empty() && elr.contains(node));
+            is_candidate && acceptable(node)
         };
         let clean = before
             .leader
@@ -242,17 +244,15 @@ impl Controller {
             next.partition_epoch = next.partition_epoch.next();
         }
 
-        let serving = self.brokers.iter().filter(|(_, broker)| broker.active);
-        next.active = Arc::new(
-            serving
-                .map(|(node, broker)| (*node, broker.epoch))
-                .collect(),
-        );
-        next.epochs = self
-            .brokers
-            .iter()
-            .map(|(node, broker)| (*node, broker.epoch))
-            .collect();
+        let mut active = ActiveBrokers::new();
+        for (&node, broker) in &self.brokers {
+            next.epochs.insert(node, broker.epoch);
+            if broker.active {
+                active.insert(node, broker.epoch);
+            }
+        }
+        next.active = Arc::new(active);
+
         self.log.push(next);
     }
 }

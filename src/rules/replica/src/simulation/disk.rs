@@ -44,20 +44,23 @@ impl Disk {
             return None;
         }
 
-        let end = |end| Offset(end);
         if self.starts.last().is_some_and(|(last, _)| *last == epoch) {
             return Some(EpochEnd {
                 epoch,
-                end: end(self.end()),
+                end: Offset(self.end()),
             });
         }
 
         let newer = self.starts.partition_point(|(other, _)| *other <= epoch);
         let until = self.starts.get(newer)?.1;
-        let known = newer.checked_sub(1).map_or(epoch, |at| self.starts[at].0);
+        let known = if newer == 0 {
+            epoch
+        } else {
+            self.starts[newer - 1].0
+        };
         Some(EpochEnd {
             epoch: known,
-            end: end(until),
+            end: Offset(until),
         })
     }
 
@@ -81,8 +84,8 @@ impl Disk {
         self.records.truncate((self.durable + kept) as usize);
         self.durable = self.end();
         self.starts.clear();
-        for at in 0..self.records.len() {
-            self.assign(self.records[at].epoch, at as i64);
+        for offset in 0..self.records.len() {
+            self.assign(self.records[offset].epoch, offset as i64);
         }
     }
 }

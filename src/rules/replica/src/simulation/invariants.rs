@@ -48,8 +48,8 @@ impl Invariants {
 
 impl Simulation {
     /// L2, L3, L6: all nodes agree on the committed records, and only a leader commits new ones.
-    pub(super) fn note_committed(&mut self, at: usize) {
-        let node = &self.nodes[at];
+    pub(super) fn note_committed(&mut self, index: usize) {
+        let node = &self.nodes[index];
         let high_watermark = node.replica.high_watermark().offset().get();
         assert!(
             high_watermark <= self.counted(node),
@@ -80,7 +80,7 @@ impl Simulation {
         let now = self.controller.now();
         let committed = &self.invariants.committed;
         let counted = |id: NodeId| {
-            let node = &self.nodes[self.at(id)];
+            let node = &self.nodes[self.index_of(id)];
             &node.disk.records[..self.counted(node) as usize]
         };
 
@@ -111,12 +111,12 @@ impl Simulation {
                     node.id
                 );
 
-                let counted = now
+                let assumes_whole_isr = now
                     .isr
                     .iter()
                     .all(|member| node.replica.may_be_in_sync(*member));
                 assert!(
-                    counted,
+                    assumes_whole_isr,
                     "L5: {} assumes a smaller ISR than {now:?}",
                     node.id
                 );
@@ -124,14 +124,11 @@ impl Simulation {
         }
 
         let is_committed = |value: &u64| committed.iter().any(|record| record.value == *value);
-        if let Some(lost) = self
-            .invariants
-            .acknowledged
-            .iter()
-            .next_back()
-            .filter(|value| !is_committed(value))
-        {
-            panic!("L8: {lost} was acknowledged but is not committed");
+        if let Some(newest) = self.invariants.acknowledged.last() {
+            assert!(
+                is_committed(newest),
+                "L8: {newest} was acknowledged but is not committed"
+            );
         }
     }
 

@@ -19,18 +19,18 @@ pub(super) enum Message {
         from: NodeId,
         incarnation: BrokerEpoch,
         last_epoch: LeaderEpoch,
-        asked: NextFetch,
+        request: NextFetch,
     },
     Answer {
         to: NodeId,
         incarnation: BrokerEpoch,
-        asked: NextFetch,
+        request: NextFetch,
         answer: Answer,
     },
     Alter {
         from: NodeId,
         incarnation: BrokerEpoch,
-        asked: Alteration,
+        request: Alteration,
         number: u64,
         sent: Instant,
     },
@@ -43,9 +43,46 @@ pub(super) enum Message {
     },
 }
 
+impl Message {
+    /// What the sender of an AlterPartition request sees when the connection breaks under this
+    /// message; `None` for other messages.
+    fn as_failure(&self) -> Option<Message> {
+        let outcome = Err(ErrorCode::NetworkException);
+        match *self {
+            Message::Fetch { .. } | Message::Answer { .. } => None,
+            Message::Alter {
+                from,
+                incarnation,
+                ref request,
+                number,
+                ..
+            } => Some(Message::Altered {
+                to: from,
+                incarnation,
+                number,
+                asked_on: request.partition_epoch,
+                outcome,
+            }),
+            Message::Altered {
+                to,
+                incarnation,
+                number,
+                asked_on,
+                ..
+            } => Some(Message::Altered {
+                to,
+                incarnation,
+                number,
+                asked_on,
+                outcome,
+            }),
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Answer {
-    said: FetchAnswer,
+    header: FetchAnswer,
     records: Vec<Record>,
     high_watermark: HighWatermark,
 }
@@ -57,74 +94,44 @@ impl Simulation {
             return;
         }
 
-        let at = self.random.below(self.messages.len());
-        let message = self.messages.swap_remove(at);
+        let index = self.random.below(self.messages.len());
+        let message = self.messages.swap_remove(index);
         let lost = self.random.chance(10);
         let again = self.random.chance(10);
 
-        // When the connection to the controller breaks, the sender notices, but the request may
-        // still arrive.
-        let asker = match &message {
-            Message::Fetch { .. } | Message::Answer { .. } => None,
-            Message::Alter {
-                from,
-                incarnation,
-                asked,
-                number,
-                ..
-            } => Some((*from, *incarnation, *number, asked.partition_epoch)),
-            Message::Altered {
-                to,
-                incarnation,
-                number,
-                asked_on,
-                ..
-            } => Some((*to, *incarnation, *number, *asked_on)),
+        let Some(failure) = message.as_failure() else {
+            if lost {
+                return;
+            }
+            if again {
+                self.messages.push(message.clone());
+            }
+            return self.receive(message);
         };
 
-        match asker {
-            Some((to, incarnation, number, asked_on)) if self.wipes_joining_follower(&message) => {
-                let outcome = Err(ErrorCode::NetworkException);
-                self.messages.push(Message::Altered {
-                    to,
-                    incarnation,
-                    number,
-                    asked_on,
-                    outcome,
-                });
+        // When the connection to the controller breaks, the sender notices, but the request may
+        // still arrive.
+        if self.wipes_joining_follower(&message) {
+            self.messages.push(failure);
+        } else if lost {
+            self.messages.push(failure);
+            if matches!(message, Message::Alter { .. }) && again {
+                self.messages.push(message);
             }
-            Some((to, incarnation, number, asked_on)) if lost => {
-                let outcome = Err(ErrorCode::NetworkException);
-                self.messages.push(Message::Altered {
-                    to,
-                    incarnation,
-                    number,
-                    asked_on,
-                    outcome,
-                });
-
-                if matches!(message, Message::Alter { .. }) && again {
-                    self.messages.push(message);
-                }
-            }
-            None if lost => {}
-            None if again => {
-                self.messages.push(message.clone());
-                self.receive(message);
-            }
-            _ => self.receive(message),
+        } else {
+            self.receive(message);
         }
     }
 
     /// Whether this AlterPartition request is lost just when the follower that it would add loses
     /// its disk. This happens now and then, at most once per run.
     fn wipes_joining_follower(&mut self, message: &Message) -> bool {
-        let Message::Alter { from, asked, .. } = message else {
+        let Message::Alter { from, request, .. } = message else {
             return false;
         };
 
         let isr = &self.controller.now().isr;
-        let joining = asked
+        let joining = request
             .isr
             .iter()
             .map(|(member, _)| *member)
@@ -134,7 +141,7 @@ impl Simulation {
             return false;
         }
 
-        self.wipe_joining_follower(self.at(joining), self.at(*from));
+        self.wipe_joining_follower(self.index_of(joining), self.index_of(*from));
         true
     }
 
@@ -144,13 +151,13 @@ impl Simulation {
                 from,
                 incarnation,
                 last_epoch,
-                asked,
+                request,
             } => {
-                if let Some(answer) = self.serve(from, incarnation, last_epoch, asked) {
+                if let Some(answer) = self.serve(from, incarnation, last_epoch, request) {
                     self.messages.push(Message::Answer {
                         to: from,
                         incarnation,
-                        asked,
+                        request,
                         answer,
                     });
                 }
@@ -158,46 +165,31 @@ impl Simulation {
             Message::Answer {
                 to,
                 incarnation,
-                asked,
+                request,
                 answer,
             } => {
-                let at = self.at(to);
-                if self.nodes[at].is_up(incarnation) {
-                    self.take(at, asked, answer);
+                let index = self.index_of(to);
+                if self.nodes[index].is_up(incarnation) {
+                    self.take(index, request, answer);
                 }
             }
-            // no request arrives later than the maximum lag time
-            Message::Alter {
-                from,
-                incarnation,
-                asked,
-                number,
-                sent,
-            } if self.now > sent.after(LAG_MAX) => {
-                let asked_on = asked.partition_epoch;
-                let outcome = Err(ErrorCode::NetworkException);
-                self.messages.push(Message::Altered {
-                    to: from,
-                    incarnation,
-                    number,
-                    asked_on,
-                    outcome,
-                });
+            // No request arrives later than the maximum lag time.
+            Message::Alter { sent, .. } if self.now > sent.after(LAG_MAX) => {
+                self.messages.extend(message.as_failure());
             }
             Message::Alter {
                 from,
                 incarnation,
-                asked,
+                request,
                 number,
                 ..
             } => {
-                let outcome = self.controller.alter_partition(from, incarnation, &asked);
-                let asked_on = asked.partition_epoch;
+                let outcome = self.controller.alter_partition(from, incarnation, &request);
                 self.messages.push(Message::Altered {
                     to: from,
                     incarnation,
                     number,
-                    asked_on,
+                    asked_on: request.partition_epoch,
                     outcome,
                 });
             }
@@ -208,10 +200,11 @@ impl Simulation {
                 asked_on,
                 outcome,
             } => {
-                let at = self.at(to);
+                let index = self.index_of(to);
                 // A broker has one request in progress and ignores answers to older ones.
-                if self.nodes[at].is_up(incarnation) && self.nodes[at].asked == number {
-                    self.send(at, Event::Altered { asked_on, outcome });
+                if self.nodes[index].is_up(incarnation) && self.nodes[index].last_request == number
+                {
+                    self.send(index, Event::Altered { asked_on, outcome });
                 }
             }
         }
@@ -223,16 +216,16 @@ impl Simulation {
         from: NodeId,
         incarnation: BrokerEpoch,
         last_epoch: LeaderEpoch,
-        asked: NextFetch,
+        request: NextFetch,
     ) -> Option<Answer> {
-        let at = self.at(asked.leader);
-        if !self.nodes[at].serves() {
+        let index = self.index_of(request.leader);
+        if !self.nodes[index].serves() {
             return None;
         }
 
-        let node = &self.nodes[at];
+        let node = &self.nodes[index];
         let refused = |error| Answer {
-            said: FetchAnswer {
+            header: FetchAnswer {
                 error,
                 diverging: None,
             },
@@ -242,65 +235,58 @@ impl Simulation {
 
         let allowed = node
             .replica
-            .check_follower(asked.leader_epoch, from, incarnation);
+            .check_follower(request.leader_epoch, from, incarnation);
         if let Err(error) = allowed {
             return Some(refused(error));
         }
 
         let known = node.disk.end_for(last_epoch);
-        let diverging = match divergence(last_epoch, asked.from, known) {
+        let diverging = match divergence(last_epoch, request.from, known) {
             Ok(diverging) => diverging,
             Err(error) => return Some(refused(error)),
         };
 
-        if asked.from.get() > node.disk.end() {
+        if request.from.get() > node.disk.end() {
             assert!(
                 diverging.is_some(),
-                "{asked:?} is past the end of {:?}",
+                "{request:?} is past the end of {:?}",
                 node.disk
             );
         }
 
         let mut answer = refused(ErrorCode::None);
-        answer.said.diverging = diverging;
+        answer.header.diverging = diverging;
 
         if diverging.is_none() {
-            let log_end = LogEndOffset(asked.from);
-            let log_start = LogStartOffset(Offset::ZERO);
-            self.send(
-                at,
-                Event::Fetched(FollowerFetch {
-                    replica: from,
-                    broker_epoch: incarnation,
-                    log_end,
-                    log_start,
-                }),
-            );
+            let fetch = FollowerFetch {
+                replica: from,
+                broker_epoch: incarnation,
+                log_end: LogEndOffset(request.from),
+                log_start: LogStartOffset(Offset::ZERO),
+            };
+            self.send(index, Event::Fetched(fetch));
 
-            let most = self.random.between(0, 4) as usize;
-            let node = &self.nodes[at];
-
-            // followers also get records that are not durable yet
-            let records = node
+            // Followers also get records that are not durable yet.
+            let count = self.random.between(0, 4) as usize;
+            let records = self.nodes[index]
                 .disk
                 .records
                 .iter()
-                .skip(asked.from.get() as usize)
-                .take(most);
-            answer.records = records.copied().collect();
+                .skip(request.from.get() as usize);
+            answer.records = records.take(count).copied().collect();
         }
 
-        // also sent when the logs diverge; the follower must ignore it then
-        answer.high_watermark = self.nodes[at].replica.high_watermark();
+        // This is also sent when the logs diverge. The follower must ignore it then.
+        answer.high_watermark = self.nodes[index].replica.high_watermark();
         Some(answer)
     }
 
     /// Processes the leader's answer at the follower, as the shell does.
-    fn take(&mut self, at: usize, asked: NextFetch, answer: Answer) {
-        let node = &mut self.nodes[at];
-        match node.replica.check_answer(asked, answer.said) {
+    fn take(&mut self, index: usize, request: NextFetch, answer: Answer) {
+        let node = &mut self.nodes[index];
+        match node.replica.check_answer(request, answer.header) {
             Verdict::Stale | Verdict::Retry => {}
-            Verdict::OutOfRange => panic!("unexpected OFFSET_OUT_OF_RANGE for {asked:?}"),
+            Verdict::OutOfRange => panic!("unexpected OFFSET_OUT_OF_RANGE for {request:?}"),
             Verdict::Diverges(leader) => {
                 let own = node.disk.end_for(leader.epoch);
                 let to = truncation_point(leader, own, node.replica.log_end());
@@ -311,25 +297,21 @@ impl Simulation {
                 );
                 node.disk.truncate(to.get());
                 let log_end = node.disk_end();
-                self.send(at, Event::Truncated { log_end });
+                self.send(index, Event::Truncated { log_end });
             }
             Verdict::Append => {
                 for record in answer.records {
                     node.disk.append(record);
                 }
 
-                let leader_epoch = asked.leader_epoch;
-                let high_watermark = answer.high_watermark;
                 let log_end = node.disk_end();
-                self.send(at, Event::Appended { log_end });
+                self.send(index, Event::Appended { log_end });
 
-                self.send(
-                    at,
-                    Event::LeaderHighWatermark {
-                        leader_epoch,
-                        high_watermark,
-                    },
-                );
+                let event = Event::LeaderHighWatermark {
+                    leader_epoch: request.leader_epoch,
+                    high_watermark: answer.high_watermark,
+                };
+                self.send(index, event);
             }
         }
     }

@@ -26,7 +26,7 @@ pub(super) struct Node {
     serves: bool,
     pub parked: Vec<(AckWait, Vec<u64>)>,
     /// The number of its last AlterPartition request.
-    pub asked: u64,
+    pub last_request: u64,
 }
 
 impl Node {
@@ -41,7 +41,7 @@ impl Node {
             applied: 0,
             serves: false,
             parked: Vec::new(),
-            asked: 0,
+            last_request: 0,
         }
     }
 
@@ -69,28 +69,23 @@ impl Node {
 }
 
 fn opened(id: NodeId, end: i64, durable_acks: bool) -> Replica {
-    let log_end = LogEndOffset(Offset(end));
     let config = ReplicaConfig {
         min_insync_replicas: MIN_ISR as u32,
         durable_acks,
         lag_time_max: LAG_MAX,
     };
-
-    Replica::new(
-        id,
-        config,
-        OpenedLog {
-            log_end,
-            high_watermark: HighWatermark(Offset::ZERO),
-        },
-    )
+    let log = OpenedLog {
+        log_end: LogEndOffset(Offset(end)),
+        high_watermark: HighWatermark(Offset::ZERO),
+    };
+    Replica::new(id, config, log)
 }
 
 impl Simulation {
     /// Passes an event to the replica and executes the resulting actions.
-    pub(super) fn send(&mut self, at: usize, event: Event) {
+    pub(super) fn send(&mut self, index: usize, event: Event) {
         let time = self.time();
-        let node = &mut self.nodes[at];
+        let node = &mut self.nodes[index];
         let incarnation = node.incarnation.expect("the node is running");
         let mut actions = Vec::new();
         node.replica.on_event(event, time, &mut actions);
@@ -104,17 +99,14 @@ impl Simulation {
                     assert_eq!(start, node.disk_end());
                     node.disk.assign(leader_epoch, start.offset().get());
                 }
-                Action::AlterPartition(asked) => {
-                    node.asked += 1;
-                    let from = node.id;
-                    let number = node.asked;
-                    let sent = self.now;
+                Action::AlterPartition(request) => {
+                    node.last_request += 1;
                     self.messages.push(Message::Alter {
-                        from,
+                        from: node.id,
                         incarnation,
-                        asked,
-                        number,
-                        sent,
+                        request,
+                        number: node.last_request,
+                        sent: self.now,
                     });
                 }
                 Action::AdvanceHighWatermark { .. }
@@ -123,12 +115,12 @@ impl Simulation {
             }
         }
 
-        self.note_committed(at);
-        self.acknowledge(at);
+        self.note_committed(index);
+        self.acknowledge(index);
     }
 
-    fn acknowledge(&mut self, at: usize) {
-        let node = &mut self.nodes[at];
+    fn acknowledge(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
         let replica = &node.replica;
         let invariants = &mut self.invariants;
         node.parked
@@ -143,8 +135,8 @@ impl Simulation {
             });
     }
 
-    pub(super) fn produce(&mut self, at: usize) {
-        let node = &self.nodes[at];
+    pub(super) fn produce(&mut self, index: usize) {
+        let node = &self.nodes[index];
         if !node.serves() {
             return;
         }
@@ -159,20 +151,20 @@ impl Simulation {
         for _ in 0..self.random.between(1, 3) {
             self.values += 1;
             values.push(self.values);
-            self.nodes[at].disk.append(Record {
+            self.nodes[index].disk.append(Record {
                 epoch,
                 value: self.values,
             });
         }
 
-        let log_end = self.nodes[at].disk_end();
+        let log_end = self.nodes[index].disk_end();
         let wait = AckWait {
             acks: Acks::All,
             leader_epoch: epoch,
             required: log_end,
         };
-        self.send(at, Event::Appended { log_end });
-        self.nodes[at].parked.push((wait, values));
+        self.send(index, Event::Appended { log_end });
+        self.nodes[index].parked.push((wait, values));
     }
 
     /// The offset up to which a node's log counts as replicated.
@@ -185,29 +177,25 @@ impl Simulation {
     }
 
     /// Some more of the appended records become durable.
-    pub(super) fn sync(&mut self, at: usize) {
-        let node = &mut self.nodes[at];
+    pub(super) fn sync(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
         if node.runs() && node.disk.durable < node.disk.end() {
             let up_to = self.random.between(node.disk.durable + 1, node.disk.end());
             node.disk.durable = up_to;
-            self.send(
-                at,
-                Event::Durable {
-                    log_end: LogEndOffset(Offset(up_to)),
-                },
-            );
+            let log_end = LogEndOffset(Offset(up_to));
+            self.send(index, Event::Durable { log_end });
         }
     }
 
-    pub(super) fn fetch(&mut self, at: usize) {
-        let node = &self.nodes[at];
+    pub(super) fn fetch(&mut self, index: usize) {
+        let node = &self.nodes[index];
         let Some(incarnation) = node.incarnation else {
             return;
         };
 
-        if let Some(asked) = node.replica.next_fetch() {
+        if let Some(request) = node.replica.next_fetch() {
             assert_eq!(
-                asked.from.get(),
+                request.from.get(),
                 self.counted(node),
                 "the fetch offset is the end of what counts as replicated"
             );
@@ -217,26 +205,26 @@ impl Simulation {
                 from: node.id,
                 incarnation,
                 last_epoch,
-                asked,
+                request,
             });
         }
     }
 
     /// Applies the next entry of the metadata log.
-    pub(super) fn apply_metadata(&mut self, at: usize) {
-        let node = &self.nodes[at];
+    pub(super) fn apply_metadata(&mut self, index: usize) {
+        let node = &self.nodes[index];
         if node.runs() && node.applied < self.controller.log.len() {
-            // sometimes the same entry arrives twice (KAFKA-12751)
+            // Sometimes the same entry arrives twice (KAFKA-12751).
             let again = self.random.chance(10);
-            self.apply(at, self.nodes[at].applied);
-            self.nodes[at].applied += usize::from(!again);
+            self.apply(index, self.nodes[index].applied);
+            self.nodes[index].applied += usize::from(!again);
         }
     }
 
-    fn apply(&mut self, at: usize, offset: usize) {
+    fn apply(&mut self, index: usize, offset: usize) {
         let entry = self.controller.log[offset].clone();
-        let id = self.nodes[at].id;
-        self.send(at, Event::BrokersChanged(entry.active.clone()));
+        let id = self.nodes[index].id;
+        self.send(index, Event::BrokersChanged(entry.active.clone()));
 
         let leader_epoch = entry.leader_epoch;
         let event = match entry.leader {
@@ -251,52 +239,51 @@ impl Simulation {
                 leader,
             },
         };
-        self.send(at, event);
+        self.send(index, event);
 
-        let node = &mut self.nodes[at];
+        let node = &mut self.nodes[index];
         node.serves |=
             node.incarnation.is_some() && entry.active.get(&id).copied() == node.incarnation;
     }
 
-    pub(super) fn catch_up(&mut self, at: usize) {
-        while self.nodes[at].runs() && self.nodes[at].applied < self.controller.log.len() {
-            self.apply(at, self.nodes[at].applied);
-            self.nodes[at].applied += 1;
+    pub(super) fn catch_up(&mut self, index: usize) {
+        while self.nodes[index].runs() && self.nodes[index].applied < self.controller.log.len() {
+            self.apply(index, self.nodes[index].applied);
+            self.nodes[index].applied += 1;
         }
     }
 
-    pub(super) fn check_follower_lag(&mut self, at: usize) {
-        if self.nodes[at].runs() {
-            self.send(at, Event::CheckFollowerLag);
+    pub(super) fn check_follower_lag(&mut self, index: usize) {
+        if self.nodes[index].runs() {
+            self.send(index, Event::CheckFollowerLag);
         }
     }
 
     /// A running node that has read its own registration becomes active.
-    pub(super) fn heartbeat(&mut self, at: usize) {
-        let node = &self.nodes[at];
+    pub(super) fn heartbeat(&mut self, index: usize) {
+        let node = &self.nodes[index];
         let Some(incarnation) = node.incarnation else {
             return;
         };
 
-        let read = node
-            .applied
-            .checked_sub(1)
-            .map(|last| &self.controller.log[last]);
-        if read.is_some_and(|read| read.epochs.get(&node.id) == Some(&incarnation)) {
+        let Some(last_applied) = self.controller.log[..node.applied].last() else {
+            return;
+        };
+        if last_applied.epochs.get(&node.id) == Some(&incarnation) {
             self.controller.unfence(node.id, incarnation);
         }
     }
 
     /// The process ends without a shutdown, and loses some of the unsynced records.
-    pub(super) fn crash(&mut self, at: usize) {
-        let node = &mut self.nodes[at];
+    pub(super) fn crash(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
         if !node.runs() {
             return;
         }
 
         let unsynced = node.disk.end() - node.disk.durable;
-        self.invariants.lost += if self.durable_acks { unsynced } else { 0 };
         let kept = if self.durable_acks {
+            self.invariants.lost += unsynced;
             self.random.between(0, unsynced)
         } else {
             unsynced
@@ -307,13 +294,13 @@ impl Simulation {
     }
 
     /// An orderly shutdown: leadership moves away, everything is synced, then the process ends.
-    pub(super) fn shut_down(&mut self, at: usize) {
-        if !self.nodes[at].runs() {
+    pub(super) fn shut_down(&mut self, index: usize) {
+        if !self.nodes[index].runs() {
             return;
         }
 
-        self.controller.fence(self.nodes[at].id);
-        let node = &mut self.nodes[at];
+        self.controller.fence(self.nodes[index].id);
+        let node = &mut self.nodes[index];
         node.disk.durable = node.disk.end();
         node.disk.crash(0);
         node.end();
@@ -321,37 +308,39 @@ impl Simulation {
     }
 
     /// Starts a new process on the disk. It reads the metadata log and then registers.
-    pub(super) fn restart(&mut self, at: usize) {
-        if self.nodes[at].runs() {
+    pub(super) fn restart(&mut self, index: usize) {
+        if self.nodes[index].runs() {
             return;
         }
 
-        let (id, end, disk, clean) = {
-            let node = &self.nodes[at];
-            (node.id, node.disk.end(), node.disk_id, node.clean_shutdown)
-        };
+        let node = &self.nodes[index];
+        let id = node.id;
         let known = self.controller.log.len() - 1;
-        let incarnation = self.controller.register(id, disk, clean);
-        self.invariants.unknown_wipe = self.invariants.unknown_wipe.filter(|wiped| *wiped != id);
+        let incarnation = self
+            .controller
+            .register(id, node.disk_id, node.clean_shutdown);
+        if self.invariants.unknown_wipe == Some(id) {
+            self.invariants.unknown_wipe = None;
+        }
 
-        let node = &mut self.nodes[at];
-        node.replica = opened(id, end, self.durable_acks);
+        let node = &mut self.nodes[index];
+        node.replica = opened(id, node.disk.end(), self.durable_acks);
         node.incarnation = Some(incarnation);
         node.applied = known;
         node.clean_shutdown = false;
     }
 
     /// Replaces a disk by an empty one, at most once per run.
-    pub(super) fn wipe(&mut self, at: usize) {
+    pub(super) fn wipe(&mut self, index: usize) {
         if !self.wiped && self.random.chance(30) {
-            self.replace_disk(at);
+            self.replace_disk(index);
         }
     }
 
-    fn replace_disk(&mut self, at: usize) {
+    fn replace_disk(&mut self, index: usize) {
         self.wiped = true;
-        self.crash(at);
-        let node = &mut self.nodes[at];
+        self.crash(index);
+        let node = &mut self.nodes[index];
         node.disk = Disk::default();
         node.disk_id += 1;
         node.clean_shutdown = false;
@@ -361,17 +350,17 @@ impl Simulation {
 
     /// A follower loses its disk while the leader's request to add it to the ISR is lost. It
     /// registers again and fetches, all before the leader repeats the request (KIP-903).
-    pub(super) fn wipe_joining_follower(&mut self, at: usize, leader: usize) {
+    pub(super) fn wipe_joining_follower(&mut self, index: usize, leader: usize) {
         self.invariants.wiped_while_joining += 1;
-        self.replace_disk(at);
-        self.restart(at);
-        self.catch_up(at);
-        self.heartbeat(at);
-        self.catch_up(at);
+        self.replace_disk(index);
+        self.restart(index);
+        self.catch_up(index);
+        self.heartbeat(index);
+        self.catch_up(index);
         self.catch_up(leader);
-        let waiting = self.messages.len();
-        self.fetch(at);
 
+        let waiting = self.messages.len();
+        self.fetch(index);
         if self.messages.len() > waiting {
             let fetch = self.messages.pop().expect("the fetch was just sent");
             self.receive(fetch);

@@ -18,7 +18,7 @@ impl Simulation {
             return false;
         };
 
-        let leader = &self.nodes[self.at(leader)];
+        let leader = &self.nodes[self.index_of(leader)];
         let same = |node: &Node| {
             node.disk.records == leader.disk.records
                 && node.replica.high_watermark().offset().get() == leader.disk.end()
@@ -29,13 +29,13 @@ impl Simulation {
     /// Ends all faults: every node runs, and all messages arrive in order.
     fn heal(&mut self) -> bool {
         for _ in 0..ROUNDS {
-            for at in 0..self.nodes.len() {
-                self.restart(at);
-                self.catch_up(at);
-                self.heartbeat(at);
-                self.sync(at);
-                self.sync(at);
-                self.fetch(at);
+            for index in 0..self.nodes.len() {
+                self.restart(index);
+                self.catch_up(index);
+                self.heartbeat(index);
+                self.sync(index);
+                self.sync(index);
+                self.fetch(index);
             }
 
             for message in std::mem::take(&mut self.messages) {
@@ -44,7 +44,7 @@ impl Simulation {
             }
 
             self.now = self.now.after(Duration::from_millis(100));
-            (0..self.nodes.len()).for_each(|at| self.check_follower_lag(at));
+            (0..self.nodes.len()).for_each(|index| self.check_follower_lag(index));
             if self.is_recovered() {
                 return true;
             }

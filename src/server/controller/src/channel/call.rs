@@ -30,7 +30,9 @@ pub(super) async fn call(
     macro_rules! dispatch {
         (clients: $($forwarded:ident)*; nodes: $($own:ident)*;) => {
             match request {
-                $(Request::$forwarded(request) => Reply::$forwarded(call_for(client, request, requester).await?),)*
+                $(Request::$forwarded(request) => {
+                    Reply::$forwarded(call_for(client, request, requester).await?)
+                })*
                 $(Request::$own(request) => {
                     let reply = client.call(request).await?;
                     of_active(reply.error_code, Reply::$own(reply))?
@@ -41,14 +43,14 @@ pub(super) async fn call(
 
     let reply = dispatch! {
         clients: CreateTopics DeleteTopics AlterConfigs ReplaceConfigs CreatePartitions ElectLeaders
-            UnregisterBroker UnregisterController UpdateFeatures AlterReassignments ListReassignments
-            CreateAcls DeleteAcls AlterClientQuotas AlterScramCredentials CreateToken RenewToken
-            ExpireToken;
+            UnregisterBroker UnregisterController UpdateFeatures AlterReassignments
+            ListReassignments CreateAcls DeleteAcls AlterClientQuotas AlterScramCredentials
+            CreateToken RenewToken ExpireToken;
         nodes: AlterPartition AssignDirectories RegisterBroker Heartbeat AllocateProducerIds
             RegisterController;
     };
 
-    // a node creates internal topics itself, without an Envelope that could have the error
+    // A node creates internal topics itself, without an Envelope that could have the error.
     let code = match &reply {
         Reply::CreateTopics(response) => {
             response.topics.first().map_or(0, |topic| topic.error_code)
@@ -68,12 +70,14 @@ async fn call_for<R: WireRequest>(
         return Ok(client.call(request).await?);
     };
 
-    // quotas depend on the version and the client id
+    // Quotas depend on the version and the client id, so both are the client's.
     let version = client.versions().pick_up_to::<R>(requester.version)?;
     let client_id = Some(requester.client_id.as_str());
     let encoded =
         frame::encode_request(CORRELATION, client_id, version, request).map_err(invalid)?;
-    let mut data = send_envelope(client, joined(encoded)?.slice(LENGTH_BYTES..), requester).await?;
+    let request_data = joined(encoded)?.slice(LENGTH_BYTES..);
+
+    let mut data = send_envelope(client, request_data, requester).await?;
     frame::decode_response_header(&mut data, R::KEY, version).map_err(invalid)?;
     milena_wire::decode(data, version).map_err(invalid)
 }
@@ -89,8 +93,10 @@ pub(super) async fn forward(client: &RpcClient, received: &Received) -> Result<S
     };
 
     let version = received.key.request_header_version(received.version);
-    let mut data = BytesMut::from(&milena_wire::encode(&header, version).map_err(invalid)?[..]);
+    let header = milena_wire::encode(&header, version).map_err(invalid)?;
+    let mut data = BytesMut::from(&header[..]);
     data.extend_from_slice(&received.body);
+
     let data = send_envelope(client, data.freeze(), &requester_of(received)).await?;
     let len = u32::try_from(data.len()).map_err(invalid)?.to_be_bytes();
     let pieces = vec![
@@ -117,9 +123,8 @@ async fn send_envelope(
     match ErrorCode::from_wire(answer.error_code) {
         Some(ErrorCode::None) => answer.response_data.ok_or_else(|| invalid("it is empty")),
         Some(ErrorCode::NotController) => Err(CallError::NotController),
-        other => Err(CallError::Envelope(
-            other.unwrap_or(ErrorCode::UnknownServerError),
-        )),
+        Some(code) => Err(CallError::Envelope(code)),
+        None => Err(CallError::Envelope(ErrorCode::UnknownServerError)),
     }
 }
 
@@ -135,12 +140,12 @@ pub(super) async fn high_watermark(client: &RpcClient) -> Result<Offset, CallErr
         partitions: vec![partition],
         ..Default::default()
     };
-    let response = client
-        .call(&DescribeQuorumRequest {
-            topics: vec![topic],
-            ..Default::default()
-        })
-        .await?;
+    let request = DescribeQuorumRequest {
+        topics: vec![topic],
+        ..Default::default()
+    };
+
+    let response = client.call(&request).await?;
     if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
         return Ok(Offset::ZERO);
     }
@@ -149,7 +154,6 @@ pub(super) async fn high_watermark(client: &RpcClient) -> Result<Offset, CallErr
         .topics
         .first()
         .and_then(|topic| topic.partitions.first());
-
     let partition = partition.ok_or_else(|| invalid("it has no partition"))?;
     if partition.error_code == ErrorCode::None.code() && partition.high_watermark >= 0 {
         Ok(Offset(partition.high_watermark))

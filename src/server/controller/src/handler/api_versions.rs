@@ -9,6 +9,7 @@ use milena_wire::ApiKey;
 use milena_wire::messages::api_versions_request::ApiVersionsRequest;
 use milena_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 
+use super::undecodable;
 use crate::service_config::ServiceConfig;
 use crate::{Controller, apis};
 
@@ -21,21 +22,15 @@ pub(crate) async fn answer(
 ) -> Reply {
     let body: ApiVersionsRequest = match request.decode() {
         Ok(body) => body,
-        Err(error) => {
-            return Reply::Close {
-                reason: error.to_string(),
-            };
-        }
+        Err(error) => return undecodable(error),
     };
 
     let error_response = |code: ErrorCode| {
-        Reply::of(
-            request,
-            &ApiVersionsResponse {
-                error_code: code.code(),
-                ..Default::default()
-            },
-        )
+        let response = ApiVersionsResponse {
+            error_code: code.code(),
+            ..Default::default()
+        };
+        Reply::of(request, &response)
     };
     if !has_valid_software_names(request.version, &body) {
         return error_response(ErrorCode::InvalidRequest);
@@ -44,39 +39,38 @@ pub(crate) async fn answer(
         return error_response(ErrorCode::RebootstrapRequired);
     }
 
-    let served = ApiKey::ALL
-        .iter()
-        .filter_map(|key| Some((key, apis::versions(*key)?)));
-    let version = |(key, versions): (&ApiKey, std::ops::RangeInclusive<i16>)| ApiVersion {
-        api_key: key.code(),
-        min_version: *versions.start(),
-        max_version: *versions.end(),
-        ..Default::default()
-    };
-    let response = ApiVersionsResponse {
-        api_keys: served.map(version).collect(),
-        ..Default::default()
-    };
-    let request_version = request.version;
+    let mut response = ApiVersionsResponse::default();
+    for &key in ApiKey::ALL.iter() {
+        if let Some(versions) = apis::versions(key) {
+            response.api_keys.push(ApiVersion {
+                api_key: key.code(),
+                min_version: *versions.start(),
+                max_version: *versions.end(),
+                ..Default::default()
+            });
+        }
+    }
+
     let kraft_version = metalog.kraft_version();
-    let response = controller.read_summary(move |image| {
-        let mut response = response;
-        add_features(request_version, image, kraft_version, &mut response);
-        response
-    });
-    Reply::of(request, &response.await)
+    controller
+        .read_summary(|image| add_features(request.version, image, kraft_version, &mut response))
+        .await;
+    Reply::of(request, &response)
 }
 
+/// Whether the sender expects another cluster or another node here.
 fn is_misrouted(own: &ServiceConfig, request: &Request, body: &ApiVersionsRequest) -> bool {
-    let other_cluster = body
-        .cluster_id
-        .as_deref()
-        .filter(|cluster| *cluster != own.cluster_id);
-
-    if let Some(theirs) = other_cluster {
+    if let Some(theirs) = body.cluster_id.as_deref()
+        && theirs != own.cluster_id
+    {
         let peer = request.connection.peer;
         let ours = &own.cluster_id;
-        tracing::warn!(%peer, "rejected a node of cluster {theirs} that connected to this node of cluster {ours}");
+        tracing::warn!(
+            %peer,
+            "rejected a node of cluster {theirs} that connected to this node of cluster {ours}"
+        );
+        return true;
     }
-    other_cluster.is_some() || (body.node_id >= 0 && body.node_id != own.node_id.get())
+
+    body.node_id >= 0 && body.node_id != own.node_id.get()
 }

@@ -11,6 +11,7 @@ use milena_wire::messages::describe_cluster_response::{
     DescribeClusterBroker, DescribeClusterResponse,
 };
 
+use super::undecodable;
 use crate::Controller;
 use crate::service_config::ServiceConfig;
 
@@ -18,6 +19,8 @@ use crate::service_config::ServiceConfig;
 const CONTROLLERS: i8 = 2;
 /// The first version with an endpoint type.
 const TYPE_SINCE: i16 = 1;
+/// Kafka's value of the authorized operations when the client did not ask for them.
+const OPERATIONS_OMITTED: i32 = i32::MIN;
 
 /// Answers DescribeCluster. `active` is the active controller, if known.
 pub(crate) async fn answer(
@@ -29,11 +32,7 @@ pub(crate) async fn answer(
 ) -> Reply {
     let body: DescribeClusterRequest = match request.decode() {
         Ok(body) => body,
-        Err(error) => {
-            return Reply::Close {
-                reason: error.to_string(),
-            };
-        }
+        Err(error) => return undecodable(error),
     };
 
     if request.version < TYPE_SINCE || body.endpoint_type != CONTROLLERS {
@@ -52,32 +51,37 @@ pub(crate) async fn answer(
     let brokers = controller
         .read_summary(move |image| controllers(image, &listener))
         .await;
-    let operations = body
-        .include_cluster_authorized_operations
-        .then(|| access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME));
+    let operations = if body.include_cluster_authorized_operations {
+        access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME)
+    } else {
+        OPERATIONS_OMITTED
+    };
+
     let response = DescribeClusterResponse {
         endpoint_type: CONTROLLERS,
         cluster_id: Str::copy_from(&config.cluster_id),
         controller_id: active.unwrap_or(NodeId::NONE).get(),
         brokers,
-        cluster_authorized_operations: operations.unwrap_or(i32::MIN),
+        cluster_authorized_operations: operations,
         ..Default::default()
     };
     Reply::of(request, &response)
 }
 
+/// The registered controllers that have `listener`, with their addresses on it.
 fn controllers(image: &Image, listener: &str) -> Vec<DescribeClusterBroker> {
-    let found = image.controllers().filter_map(|controller| {
-        let endpoint = controller
-            .endpoints
-            .iter()
-            .find(|endpoint| endpoint.name == listener)?;
-        Some(DescribeClusterBroker {
-            broker_id: controller.id.get(),
-            host: Str::copy_from(&endpoint.host),
-            port: i32::from(endpoint.port),
-            ..Default::default()
-        })
-    });
-    found.collect()
+    let mut found = Vec::new();
+    for controller in image.controllers() {
+        let mut endpoints = controller.endpoints.iter();
+        if let Some(endpoint) = endpoints.find(|endpoint| endpoint.name == listener) {
+            found.push(DescribeClusterBroker {
+                broker_id: controller.id.get(),
+                host: Str::copy_from(&endpoint.host),
+                port: i32::from(endpoint.port),
+                ..Default::default()
+            });
+        }
+    }
+
+    found
 }

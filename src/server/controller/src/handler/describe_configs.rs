@@ -12,6 +12,7 @@ use milena_wire::messages::describe_configs_response::{
     DescribeConfigsResponse, DescribeConfigsResult,
 };
 
+use super::undecodable;
 use crate::Controller;
 use crate::service_config::ServiceConfig;
 
@@ -24,11 +25,7 @@ pub(crate) async fn answer(
 ) -> Reply {
     let mut body: DescribeConfigsRequest = match request.decode() {
         Ok(body) => body,
-        Err(error) => {
-            return Reply::Close {
-                reason: error.to_string(),
-            };
-        }
+        Err(error) => return undecodable(error),
     };
 
     let mut denied = Vec::new();
@@ -39,9 +36,10 @@ pub(crate) async fn answer(
             resource.resource_type,
             &resource.resource_name,
         );
-        checked
-            .map_err(|error| denied.push(failed(resource, &error)))
-            .is_ok()
+        if let Err(error) = &checked {
+            denied.push(failed(resource, error));
+        }
+        checked.is_ok()
     });
 
     let node = config.node_id;
@@ -49,15 +47,14 @@ pub(crate) async fn answer(
     let response = controller
         .read(move |image| describe_configs(image, (node, &settings), &body))
         .await;
-    response.map_or_else(
-        || Reply::Close {
+    let Some(mut response) = response else {
+        return Reply::Close {
             reason: "the controller has ended".to_owned(),
-        },
-        |mut response| {
-            response.results.extend(denied);
-            Reply::of(request, &response)
-        },
-    )
+        };
+    };
+
+    response.results.extend(denied);
+    Reply::of(request, &response)
 }
 
 /// The response that gives `error` to all resources.

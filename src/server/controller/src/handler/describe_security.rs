@@ -5,6 +5,7 @@ use milena_metadata::{Image, acls_disabled, describe_acls, describe_scram_creden
 use milena_rpc::{Reply, Request};
 use milena_wire::ApiKey;
 
+use super::undecodable;
 use crate::Controller;
 use crate::service_config::ServiceConfig;
 
@@ -14,8 +15,10 @@ pub(crate) async fn answer(
     controller: &Controller,
     request: &Request,
 ) -> Reply {
-    // a clone, because a large answer must not delay the readers that authorize heartbeats
+    // The image is cloned, because a large answer must not delay the readers that authorize
+    // heartbeats.
     let image = controller.read_summary(Image::clone).await;
+
     let reply = match request.key {
         ApiKey::DescribeAcls if config.authorizer.is_none() => {
             Ok(Reply::of(request, &acls_disabled()))
@@ -27,7 +30,5 @@ pub(crate) async fn answer(
             .decode()
             .map(|body| Reply::of(request, &describe_scram_credentials(&image, &body))),
     };
-    reply.unwrap_or_else(|error| Reply::Close {
-        reason: error.to_string(),
-    })
+    reply.unwrap_or_else(undecodable)
 }

@@ -12,7 +12,7 @@ use milena_wire::messages::envelope_request::EnvelopeRequest;
 use milena_wire::messages::envelope_response::EnvelopeResponse;
 use milena_wire::{ApiKey, DecodeError};
 
-use super::Outcome;
+use super::{Outcome, undecodable};
 use crate::apis::{self, is_leaders};
 use crate::authorization::requester_of;
 use crate::messages::is_forwarded;
@@ -21,9 +21,7 @@ use crate::principal_data::{decode_address, decode_identity};
 /// The inner request of an Envelope whose sender was authorized, and its client. The error is the
 /// reply to an invalid Envelope.
 pub(crate) fn unwrap(request: &Request) -> Result<(Request, Requester), Reply> {
-    let envelope = request.decode().map_err(|error| Reply::Close {
-        reason: error.to_string(),
-    })?;
+    let envelope = request.decode().map_err(undecodable)?;
     open(request, envelope).map_err(|error| Reply::of(request, &error_response(error)))
 }
 
@@ -38,7 +36,7 @@ pub(crate) fn wrap(request: &Request, outcome: Outcome) -> Reply {
             },
             None => error_response(ErrorCode::UnknownServerError),
         },
-        // the body is invalid: this closes the client's connection, not that of the broker
+        // The body is invalid. This closes the client's connection, not that of the broker.
         Outcome::Reply(_) => error_response(ErrorCode::InvalidRequest),
     };
     Reply::of(request, &response)
@@ -59,6 +57,7 @@ fn open(outer: &Request, envelope: EnvelopeRequest) -> Result<(Request, Requeste
         .and_then(decode_identity);
     let identity = identity.ok_or(ErrorCode::PrincipalDeserializationFailure)?;
     let address = decode_address(&envelope.client_host_address).ok_or(ErrorCode::InvalidRequest)?;
+
     let mut data = envelope.request_data;
     let invalid = |_: DecodeError| ErrorCode::InvalidRequest;
     let header = frame::decode_request_header(&mut data).map_err(invalid)?;
@@ -98,5 +97,6 @@ fn without_length(reply: Response) -> Option<Bytes> {
             ResponsePiece::File { .. } => return None,
         }
     }
+
     (whole.len() >= LENGTH_BYTES).then(|| whole.freeze().slice(LENGTH_BYTES..))
 }

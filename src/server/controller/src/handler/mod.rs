@@ -10,6 +10,7 @@ pub(crate) mod refusal;
 pub(crate) mod sasl;
 
 use milena_rpc::Reply;
+use milena_wire::DecodeError;
 
 /// The result of a request.
 pub(crate) enum Outcome {
@@ -24,5 +25,12 @@ impl Outcome {
         match self {
             Outcome::Reply(reply) | Outcome::NotController(reply) => reply,
         }
+    }
+}
+
+/// The reply to a request whose body cannot be decoded: the connection is closed.
+pub(crate) fn undecodable(error: DecodeError) -> Reply {
+    Reply::Close {
+        reason: error.to_string(),
     }
 }

@@ -7,7 +7,7 @@ use milena_wire::messages::begin_quorum_epoch_response::BeginQuorumEpochResponse
 use milena_wire::messages::describe_acls_response::DescribeAclsResponse;
 use milena_wire::messages::describe_cluster_response::DescribeClusterResponse;
 use milena_wire::messages::describe_quorum_response::DescribeQuorumResponse;
-use milena_wire::messages::describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse;
+use milena_wire::messages::describe_user_scram_credentials_response as scram_response;
 use milena_wire::messages::end_quorum_epoch_response::EndQuorumEpochResponse;
 use milena_wire::messages::envelope_response::EnvelopeResponse;
 use milena_wire::messages::fetch_response::FetchResponse;
@@ -17,7 +17,7 @@ use milena_wire::messages::update_raft_voter_response::UpdateRaftVoterResponse;
 use milena_wire::messages::vote_response::VoteResponse;
 use milena_wire::{ApiKey, Str};
 
-use super::describe_configs;
+use super::{describe_configs, undecodable};
 use crate::messages;
 
 /// The reply to a request that was not admitted.
@@ -25,14 +25,11 @@ pub(crate) fn refusal(request: &Request, error: &ApiError) -> Reply {
     let error_code = error.code.code();
     let error_message = Some(Str::copy_from(&error.message));
     macro_rules! reply {
-        ($response:ident { $($field:ident),* }) => {
-            Reply::of(request, &$response { $($field,)* ..Default::default() })
-        };
+        ($response:path { $($field:ident),* }) => {{
+            type Response = $response;
+            Reply::of(request, &Response { $($field,)* ..Default::default() })
+        }};
     }
-
-    let unreadable = |error: milena_wire::DecodeError| Reply::Close {
-        reason: error.to_string(),
-    };
 
     match request.key {
         ApiKey::Vote => reply!(VoteResponse { error_code }),
@@ -63,18 +60,19 @@ pub(crate) fn refusal(request: &Request, error: &ApiError) -> Reply {
             error_message
         }),
         ApiKey::DescribeUserScramCredentials => {
-            reply!(DescribeUserScramCredentialsResponse {
+            reply!(scram_response::DescribeUserScramCredentialsResponse {
                 error_code,
                 error_message
             })
         }
-        ApiKey::DescribeConfigs => request.decode().map_or_else(unreadable, |body| {
-            Reply::of(request, &describe_configs::refused(&body, error))
-        }),
-        key if milena_metadata::Request::KEYS.contains(&key) => messages::decode(request)
-            .map_or_else(unreadable, |decoded| {
-                messages::encode(request.ticket(), decoded.error_reply(error))
-            }),
+        ApiKey::DescribeConfigs => match request.decode() {
+            Ok(body) => Reply::of(request, &describe_configs::refused(&body, error)),
+            Err(cause) => undecodable(cause),
+        },
+        key if milena_metadata::Request::KEYS.contains(&key) => match messages::decode(request) {
+            Ok(decoded) => messages::encode(request.ticket(), decoded.error_reply(error)),
+            Err(cause) => undecodable(cause),
+        },
         _ => Reply::Close {
             reason: error.message.clone(),
         },

@@ -11,22 +11,17 @@ use milena_wire::{ApiKey, Str};
 pub(crate) fn answer(request: &Request) -> Reply {
     let error_code = ErrorCode::IllegalSaslState.code();
     if request.key == ApiKey::SaslHandshake {
-        return Reply::of(
-            request,
-            &SaslHandshakeResponse {
-                error_code,
-                ..Default::default()
-            },
-        );
+        let response = SaslHandshakeResponse {
+            error_code,
+            ..Default::default()
+        };
+        return Reply::of(request, &response);
     }
 
-    let error_message = Some(Str::from("This connection expects no authentication."));
-    Reply::of(
-        request,
-        &SaslAuthenticateResponse {
-            error_code,
-            error_message,
-            ..Default::default()
-        },
-    )
+    let response = SaslAuthenticateResponse {
+        error_code,
+        error_message: Some(Str::from("This connection expects no authentication.")),
+        ..Default::default()
+    };
+    Reply::of(request, &response)
 }

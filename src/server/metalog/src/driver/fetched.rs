@@ -4,7 +4,7 @@
 //! again (KAFKA-18723). Pure.
 
 use bytes::Bytes;
-use milena_batch::{Batch, BatchHeader};
+use milena_batch::Batch;
 use milena_quorum::{Body, ControlRecord, FetchOutcome, Response, VoterSet, Voters, VotersOrigin};
 use milena_types::{LeaderEpoch, Offset};
 
@@ -27,12 +27,18 @@ pub(crate) struct LogTail {
     pub kraft_version: i16,
 }
 
-/// Returns the response, its valid batches, and what is wrong with the first invalid one. The
-/// response is `None` if it should contain batches and has no valid one.
-pub(crate) fn validate(
-    reply: Reply,
-    tail: LogTail,
-) -> (Option<Response>, Vec<FetchedBatch>, Option<String>) {
+/// A fetch response after validation.
+pub(crate) struct Validated {
+    /// `None` if the response should contain batches and has no valid one.
+    pub response: Option<Response>,
+    /// The batches before the first invalid one.
+    pub batches: Vec<FetchedBatch>,
+    /// What is wrong with the first invalid batch.
+    pub error: Option<String>,
+}
+
+/// Validates the batches of `reply`, and narrows the range in its response to the valid ones.
+pub(crate) fn validate(reply: Reply, tail: LogTail) -> Validated {
     let Reply {
         mut response,
         records,
@@ -43,21 +49,30 @@ pub(crate) fn validate(
         ..
     } = &mut response.body
     else {
-        return (Some(response), Vec::new(), None);
+        return Validated {
+            response: Some(response),
+            batches: Vec::new(),
+            error: None,
+        };
     };
 
     let (batches, error) = valid_batches(records, tail, response.epoch);
     let (Some(first), Some(last)) = (batches.first(), batches.last()) else {
-        return (
-            None,
+        let error = error.or(Some("it has no complete batch".to_owned()));
+        return Validated {
+            response: None,
             batches,
-            error.or(Some("it has no complete batch".to_owned())),
-        );
+            error,
+        };
     };
 
     *base = first.batch.header.base_offset;
     *end = last.batch.header.next_offset();
-    (Some(response), batches, error)
+    Validated {
+        response: Some(response),
+        batches,
+        error,
+    }
 }
 
 fn valid_batches(
@@ -67,7 +82,7 @@ fn valid_batches(
 ) -> (Vec<FetchedBatch>, Option<String>) {
     let mut valid: Vec<FetchedBatch> = Vec::new();
 
-    // the last batch may be cut off; it is fetched again
+    // The last batch may be cut off. It is fetched again.
     loop {
         let batch = match Batch::split_first(&mut records) {
             Ok(Some(batch)) => batch,
@@ -76,34 +91,28 @@ fn valid_batches(
         };
 
         let expected = valid.last().map(|last| last.batch.header.next_offset());
-        let voters = check_header(&batch.header, expected, tail.epoch, epoch_max)
-            .and_then(|()| batch.check_crc().map_err(|error| error.to_string()))
-            .and_then(|()| voters_in(&batch, &mut tail.kraft_version));
-        match voters {
-            Ok(voters) => {
-                tail.epoch = batch.header.partition_leader_epoch;
-                valid.push(FetchedBatch { batch, voters });
-            }
+        match check_batch(&batch, expected, &mut tail, epoch_max) {
+            Ok(voters) => valid.push(FetchedBatch { batch, voters }),
             Err(reason) => {
-                return (
-                    valid,
-                    Some(format!(
-                        "the batch at {}: {reason}",
-                        batch.header.base_offset
-                    )),
-                );
+                let base = batch.header.base_offset;
+                return (valid, Some(format!("the batch at {base}: {reason}")));
             }
         }
     }
 }
 
-fn check_header(
-    header: &BatchHeader,
+/// Checks that `batch` is intact and can follow `tail` at the offset `expected`. Moves `tail` past
+/// it, and returns its voter set, if any.
+fn check_batch(
+    batch: &Batch,
     expected: Option<Offset>,
-    epoch_min: LeaderEpoch,
+    tail: &mut LogTail,
     epoch_max: LeaderEpoch,
-) -> Result<(), String> {
+) -> Result<Option<Voters>, String> {
+    let header = &batch.header;
     let epoch = header.partition_leader_epoch;
+    let epoch_min = tail.epoch;
+
     if header.base_offset < Offset::ZERO || expected.is_some_and(|end| end != header.base_offset) {
         return Err(format!(
             "it does not follow the batch that ends at {expected:?}"
@@ -114,11 +123,14 @@ fn check_header(
     }
     if epoch < epoch_min.max(LeaderEpoch(0)) || epoch > epoch_max {
         return Err(format!(
-            "its epoch {epoch} is not between the epochs of the log, {epoch_min}, and of the leader, {epoch_max}"
+            "its epoch {epoch} is not between the epochs of the log, {epoch_min}, and of the \
+             leader, {epoch_max}"
         ));
     }
+    batch.check_crc().map_err(|error| error.to_string())?;
 
-    Ok(())
+    tail.epoch = epoch;
+    voters_in(batch, &mut tail.kraft_version)
 }
 
 /// The voter set in `batch`, if any. Updates `kraft_version` to the level in force after the batch.
@@ -127,17 +139,17 @@ fn voters_in(batch: &Batch, kraft_version: &mut i16) -> Result<Option<Voters>, S
         return Ok(None);
     }
 
+    let records = batches::read_control_batch(batch).map_err(|error| error.to_string())?;
     let mut found = None;
-    for (offset, record) in batches::read_control_batch(batch).map_err(|error| error.to_string())? {
+    for (offset, record) in records {
         match record {
             ControlRecord::KRaftVersion(record) => *kraft_version = record.k_raft_version,
             ControlRecord::Voters(record) => {
                 let set = VoterSet::from_wire(&record).map_err(|error| error.to_string())?;
-                let origin = VotersOrigin::Log(offset);
                 found = Some(Voters {
                     set,
                     kraft_version: *kraft_version,
-                    origin,
+                    origin: VotersOrigin::Log(offset),
                 });
             }
             ControlRecord::LeaderChange(_) => {}
@@ -192,7 +204,11 @@ mod tests {
             kraft_version: 1,
         };
 
-        let (response, batches, error) = validate(reply, tail);
+        let Validated {
+            response,
+            batches,
+            error,
+        } = validate(reply, tail);
         let bounds = response.map(|response| match response.body {
             Body::Fetch {
                 outcome: FetchOutcome::Records { base, end },
@@ -235,7 +251,8 @@ mod tests {
         assert_eq!((count, bounds), (0, None));
         assert_eq!(
             error.unwrap(),
-            "the batch at 10: its epoch 2 is not between the epochs of the log, 3, and of the leader, 5"
+            "the batch at 10: its epoch 2 is not between the epochs of the log, 3, and of the \
+             leader, 5"
         );
         assert_eq!(
             check(&[]).1,

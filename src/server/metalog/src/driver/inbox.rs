@@ -3,8 +3,7 @@
 
 use std::sync::Arc;
 
-use milena_quorum::ElectionState;
-use milena_quorum::SnapshotId;
+use milena_quorum::{ElectionState, SnapshotId};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, Shared};
 use milena_types::LogEndOffset;
@@ -46,8 +45,8 @@ impl Inbox {
     }
 
     /// Adds a report. Called from completion callbacks, which cannot wait.
-    pub(crate) fn report(&self, leave: impl FnOnce(&mut Reports)) {
-        self.reports.with_now(leave);
+    pub(crate) fn report(&self, update: impl FnOnce(&mut Reports)) {
+        self.reports.with_now(update);
         self.arrived.notify_one();
     }
 

@@ -35,16 +35,13 @@ pub(crate) struct Messages {
 
 impl Messages {
     pub(crate) fn new(peers: Option<Peers>, incoming: mpsc::Sender<Incoming>) -> Messages {
-        let pending = BTreeMap::new();
-        let fetched = Vec::new();
-        let quorum_info = QuorumInfo::default();
         Messages {
             peers,
             incoming,
-            pending,
+            pending: BTreeMap::new(),
             last_token: 0,
-            fetched,
-            quorum_info,
+            fetched: Vec::new(),
+            quorum_info: QuorumInfo::default(),
         }
     }
 
@@ -63,8 +60,8 @@ impl Driver {
             Incoming::Request { request, reply } => {
                 self.messages.pending.retain(|_, reply| !reply.is_closed());
 
-                // fetches may wait for new records for a long time, so some places are reserved for
-                // votes
+                // Fetches may wait for new records for a long time, so some places are reserved for
+                // votes.
                 let is_fetch = matches!(request, Request::Fetch(_));
                 let limit = if is_fetch {
                     FETCHES_PENDING_MAX
@@ -72,12 +69,12 @@ impl Driver {
                     PENDING_MAX
                 };
 
-                // a sole voter gets no requests from replicas, only voter changes from operators
+                // A sole voter gets no requests from replicas, only voter changes from operators.
                 let is_expected =
                     self.messages.peers.is_some() || matches!(request, Request::ChangeVoters(_));
                 if self.messages.pending.len() >= limit || !is_expected {
                     sometimes!("metalog: a replica's request was dropped");
-                    // dropping `reply` tells the sender that there is no answer
+                    // Dropping `reply` tells the sender that there is no answer.
                     return Ok(());
                 }
 
@@ -89,27 +86,30 @@ impl Driver {
                 reply,
             } => {
                 let token = self.messages.add_pending(reply);
-                self.event(Event::Upgrade {
+                let event = Event::Upgrade {
                     token,
                     kraft_version,
-                })
-                .await
+                };
+                self.event(event).await
             }
             Incoming::Describe { reply } => {
                 let at = self.rt.now();
                 let voters = self.quorum.voters().set.clone();
-                let described = self.quorum.describe(at.monotonic);
+                let described =
+                    self.quorum
+                        .describe(at.monotonic)
+                        .map(|description| QuorumDescription {
+                            description,
+                            voters,
+                            at,
+                        });
 
-                // the caller may have stopped waiting
-                let _ = reply.send(described.map(|description| QuorumDescription {
-                    description,
-                    voters,
-                    at,
-                }));
+                // The caller may have stopped waiting.
+                let _ = reply.send(described);
                 Ok(())
             }
             Incoming::MayAdd { key, reply } => {
-                // the caller may have stopped waiting
+                // The caller may have stopped waiting.
                 let _ = reply.send(self.quorum.may_add(key, self.rt.now()));
                 Ok(())
             }
@@ -134,6 +134,8 @@ impl Driver {
                     },
                 };
                 let result = self.event(event).await;
+
+                // The core has taken what it needs of the response's bytes.
                 self.messages.fetched.clear();
                 self.snapshots.chunk.clear();
                 result
@@ -148,16 +150,18 @@ impl Driver {
         let leader_endpoints = quorum.leader_endpoints();
         let high_watermark = quorum.known_high_watermark();
         let predecessor = quorum.predecessor();
+
         let known = &self.messages.quorum_info;
-        let is_known =
-            known.leader_endpoints == leader_endpoints && known.high_watermark == high_watermark;
-        if is_known && known.voters.as_ref() == Some(voters) && known.predecessor == predecessor {
+        let is_unchanged = known.leader_endpoints == leader_endpoints
+            && known.high_watermark == high_watermark
+            && known.voters.as_ref() == Some(voters)
+            && known.predecessor == predecessor;
+        if is_unchanged {
             return;
         }
 
-        let leader_endpoints = leader_endpoints.to_vec();
         let info = QuorumInfo {
-            leader_endpoints,
+            leader_endpoints: leader_endpoints.to_vec(),
             high_watermark,
             voters: Some(voters.clone()),
             predecessor,
@@ -180,14 +184,18 @@ impl Driver {
         };
 
         let leader = reply.response.leader;
-        let (response, fetched, error) = validate(reply, tail);
-        if let Some(reason) = error {
+        let validated = validate(reply, tail);
+        if let Some(reason) = validated.error {
             sometimes!("metalog: a leader sent an invalid batch");
-            tracing::warn!(?leader, %reason, "the leader sent invalid metadata batches; they are fetched again");
+            tracing::warn!(
+                ?leader,
+                %reason,
+                "the leader sent invalid metadata batches; they are fetched again"
+            );
         }
 
-        self.messages.fetched = fetched;
-        response
+        self.messages.fetched = validated.batches;
+        validated.response
     }
 
     /// Sends a request to another replica. The response arrives as a message.
@@ -207,7 +215,7 @@ impl Driver {
         let incoming = self.messages.incoming.clone();
         self.rt.spawn(Lane::Control, "metalog ask", async move {
             let reply = answer.await;
-            // the driver ends when the node stops
+            // The driver ends when the node stops.
             let _ = incoming
                 .send(Incoming::Response { correlation, reply })
                 .await;
@@ -243,7 +251,7 @@ impl Driver {
             _ => {}
         }
 
-        // the caller may have stopped waiting
+        // The caller may have stopped waiting.
         let _ = reply.send(Reply { response, records });
         Ok(())
     }
@@ -272,10 +280,9 @@ impl Driver {
         );
 
         for FetchedBatch { batch, voters } in fetched {
-            events.push_back(
-                self.write(batch.bytes, batch.header.partition_leader_epoch)
-                    .await?,
-            );
+            let epoch = batch.header.partition_leader_epoch;
+            let appended = self.write(batch.bytes, epoch).await?;
+            events.push_back(appended);
 
             if let Some(voters) = voters {
                 self.snapshots.add_voters(voters.clone());
@@ -292,7 +299,7 @@ impl Driver {
         to: Offset,
         events: &mut VecDeque<Event>,
     ) -> Result<(), MetaLogError> {
-        // a replica fetches only when its whole log is durable, so no sync is under way
+        // A replica fetches only when its whole log is durable, so no sync is under way.
         always!(
             self.log.pending_syncs() == 0,
             "the log is truncated during a sync"
@@ -300,26 +307,27 @@ impl Driver {
 
         let end = loop {
             match self.log.truncate_to(to).await {
+                Ok(end) => break end,
                 Err(LogError::NoSpace { .. }) if !self.inbox.is_to_stop() => {
                     space::make_room(&self.rt, &self.reserve).await;
                 }
-                truncated => {
+                Err(error) => {
                     let what = "truncating records that the leader does not have";
-                    break truncated
-                        .map_err(|error| MetaLogError::log(&self.directory, what, &error))?;
+                    return Err(MetaLogError::log(&self.directory, what, &error));
                 }
             }
         };
+
         tracing::info!(%to, %end, "metadata log truncated");
         self.uncommitted.truncated(end.offset());
 
         let view = self.log.view();
         self.published.change(|state| state.view = view).await;
         self.snapshots.truncated(end.offset());
-        let epoch = self.last_epoch();
+
         events.push_back(Event::Truncated(LogEnd {
             end: end.offset(),
-            epoch,
+            epoch: self.last_epoch(),
         }));
         Ok(())
     }

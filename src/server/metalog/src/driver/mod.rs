@@ -118,9 +118,8 @@ impl Driver {
         match log.close().await {
             Ok(_) => published.change(|state| state.stopped = true).await,
             Err(error) => {
-                published
-                    .fail(MetaLogError::log(&directory, "closing", &error))
-                    .await
+                let cause = MetaLogError::log(&directory, "closing", &error);
+                published.fail(cause).await;
             }
         }
 
@@ -129,9 +128,9 @@ impl Driver {
 
     async fn serve(&mut self) -> Result<(), MetaLogError> {
         self.event(Event::Started).await?;
-        let mut stopping = false;
 
-        // the deadline for telling other voters that this node has resigned
+        let mut stopping = false;
+        // The deadline for telling other voters that this node has resigned.
         let mut handover: Option<Instant> = None;
         loop {
             if stopping && handover.is_none() && self.is_durable() {
@@ -143,21 +142,21 @@ impl Driver {
                 return Ok(());
             }
 
-            // the queue of appends may be full at any time: a commit under way makes room again
+            // The queue of appends may be full at any time, as long as a commit under way makes
+            // room again.
             let is_full =
                 self.uncommitted.bytes > 0 && buggify!("metalog: no room for another append");
             let is_full = is_full || self.uncommitted.bytes >= self.config.uncommitted_bytes_max;
 
-            // a node that does not lead rejects appends at once
-            let room = !stopping && (!is_full || !self.quorum.leadership().is_self);
-            sometimes!("metalog: appends wait for commits", !room && !stopping);
+            // A node that does not lead rejects appends at once.
+            let has_room = !stopping && (!is_full || !self.quorum.leadership().is_self);
+            sometimes!("metalog: appends wait for commits", !has_room && !stopping);
+
             let rt = &self.rt;
             let handover = handover.filter(|until| *until > rt.now().monotonic);
-            let due = self
-                .quorum
-                .next_deadline()
+            let due = [self.quorum.next_deadline(), handover]
                 .into_iter()
-                .chain(handover)
+                .flatten()
                 .min();
             let timer = async {
                 match due {
@@ -185,7 +184,7 @@ impl Driver {
                 }
                 () = timer, if due.is_some() => self.event(Event::Timer).await?,
                 Some(incoming) = self.incoming.recv() => self.take(incoming).await?,
-                Some(append) = self.appends.recv(), if room => self.append(append).await?,
+                Some(append) = self.appends.recv(), if has_room => self.append(append).await?,
             }
         }
     }
@@ -209,8 +208,8 @@ impl Driver {
             let mut actions = Vec::new();
             self.quorum.on_event(event, self.rt.now(), &mut actions);
 
-            // before any commit: a subscriber that starts after it then knows the high watermark to
-            // reach
+            // This comes before any commit, so that a subscriber that starts after the commit knows
+            // the high watermark to reach.
             self.publish_quorum_info().await;
             for action in actions {
                 match action {
@@ -283,16 +282,15 @@ impl Driver {
         base: Offset,
     ) -> Result<(), MetaLogError> {
         let mut kraft_version = self.quorum.voters().kraft_version;
-        for (record, at) in records.iter().zip(base.get()..) {
+        for (index, record) in records.iter().enumerate() {
             match record {
                 ControlRecord::KRaftVersion(record) => kraft_version = record.k_raft_version,
                 ControlRecord::Voters(record) => {
                     let set = VoterSet::from_wire(record)?;
-                    let origin = VotersOrigin::Log(Offset(at));
                     self.snapshots.add_voters(Voters {
                         set,
                         kraft_version,
-                        origin,
+                        origin: VotersOrigin::Log(base.plus(index as i64)),
                     });
                 }
                 ControlRecord::LeaderChange(_) => {}
@@ -305,7 +303,7 @@ impl Driver {
     /// Appends the records of one decision.
     async fn append(&mut self, append: Append) -> Result<(), MetaLogError> {
         if let Err(rejected) = self.quorum.may_append(append.epoch) {
-            // the caller may have stopped waiting
+            // The caller may have stopped waiting.
             let _ = append.reply.send(Err(rejected.into()));
             return Ok(());
         }
@@ -313,11 +311,13 @@ impl Driver {
         let base = self.log.log_end_offset().offset();
         let batch = batches::data(&append.values, base, append.epoch, self.rt.now().wall);
         let appended = self.write(batch, append.epoch).await?;
+
         let last = Offset(self.log.log_end_offset().offset().get() - 1);
         always!(
             last.since(base) + 1 == append.values.len() as i64,
             "each record must have its own offset"
         );
+
         let _ = append.reply.send(Ok(last));
         self.event(appended).await
     }
@@ -335,7 +335,7 @@ impl Driver {
                 Err(error) => error,
             };
 
-            // the log is unchanged, so the append can be repeated
+            // The log is unchanged, so the append can be repeated.
             let can_wait = matches!(error, milena_log::AppendError::NoSpace { .. });
             if !can_wait || self.inbox.is_to_stop() {
                 return Err(MetaLogError::Io {
@@ -347,6 +347,7 @@ impl Driver {
 
             space::make_room(&self.rt, &self.reserve).await;
         };
+
         let end = LogEndOffset(appended.last_offset.next());
         always!(!appended.duplicate && end == self.log.log_end_offset());
         self.uncommitted.add(end.offset(), len);
@@ -354,23 +355,19 @@ impl Driver {
         if let Some(unsynced) = self.log.take_unsynced() {
             let inbox = self.inbox.clone();
             let directory = self.directory.clone();
-            self.committer.submit(
-                unsynced,
-                Box::new(move |result| match result {
-                    Ok(end) => {
-                        inbox.report(|reports| reports.synced = reports.synced.max(Some(end)))
-                    }
-                    Err(error) => inbox.report(|reports| {
-                        let what = "a sync failed".to_owned();
-                        let cause = MetaLogError::Io {
+            let on_synced = move |result: Result<LogEndOffset, milena_log::SyncFailed>| {
+                inbox.report(|reports| match result {
+                    Ok(end) => reports.synced = reports.synced.max(Some(end)),
+                    Err(error) => {
+                        reports.failed.get_or_insert(MetaLogError::Io {
                             directory,
-                            what,
+                            what: "a sync failed".to_owned(),
                             cause: error.cause,
-                        };
-                        reports.failed.get_or_insert(cause);
-                    }),
-                }),
-            );
+                        });
+                    }
+                });
+            };
+            self.committer.submit(unsynced, Box::new(on_synced));
         }
 
         Ok(Event::Appended {

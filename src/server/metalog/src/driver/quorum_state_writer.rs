@@ -32,12 +32,12 @@ impl QuorumStateWriter {
         reserve: Reserve,
         inbox: Inbox,
     ) -> QuorumStateWriter {
-        let own = rt.clone();
         let writer = QuorumStateWriter {
             pending: rt.shared(Pending::default()),
             changed: Arc::default(),
         };
 
+        let task_rt = rt.clone();
         let pending = writer.pending.clone();
         let changed = writer.changed.clone();
         rt.spawn(Lane::Control, "quorum-state writer", async move {
@@ -45,20 +45,23 @@ impl QuorumStateWriter {
                 let (state, closed) = pending
                     .with(|pending| (pending.state.take(), pending.closed))
                     .await;
-                match state {
-                    Some(state) => match write(&own, &disk, &reserve, &inbox, state).await {
-                        Ok(()) => inbox.report(|reports| reports.persisted = Some(state)),
-                        // the state may or may not be on the disk, so nothing may be written after
-                        // it
-                        Err(error) => {
-                            return inbox.report(|reports| {
-                                reports.failed.get_or_insert(error);
-                            });
-                        }
-                    },
+                let state = match state {
+                    Some(state) => state,
                     None if closed => return,
-                    None => changed.notified().await,
+                    None => {
+                        changed.notified().await;
+                        continue;
+                    }
+                };
+
+                if let Err(error) = write(&task_rt, &disk, &reserve, &inbox, state).await {
+                    // The state may or may not be on the disk, so nothing may be written after it.
+                    inbox.report(|reports| {
+                        reports.failed.get_or_insert(error);
+                    });
+                    return;
                 }
+                inbox.report(|reports| reports.persisted = Some(state));
             }
         });
 
@@ -85,13 +88,16 @@ async fn write(
 ) -> Result<(), MetaLogError> {
     loop {
         match quorum_state::write(disk, state).await {
+            Ok(()) => return Ok(()),
             Err(error) if milena_log::is_no_space(&error) && !inbox.is_to_stop() => {
                 space::make_room(rt, reserve).await;
             }
-            written => {
-                return written.map_err(|error| {
-                    MetaLogError::io(disk.path(), "writing `quorum-state`", &error)
-                });
+            Err(error) => {
+                return Err(MetaLogError::io(
+                    disk.path(),
+                    "writing `quorum-state`",
+                    &error,
+                ));
             }
         }
     }

@@ -61,14 +61,12 @@ impl Snapshots {
 
     /// The voter set in force at `end`, if `kraft.version` is above 0.
     fn voters_at(&self, end: Offset) -> Option<Voters> {
-        let newest_first = self.voters.iter().rev();
-        let mut below = newest_first
-            .filter(|voters| matches!(voters.origin, VotersOrigin::Log(at) if at < end));
-        below
-            .next()
-            .or(self.voters.first())
-            .filter(|voters| voters.kraft_version > 0)
-            .cloned()
+        let newest_below = self
+            .voters
+            .iter()
+            .rfind(|voters| is_recorded_below(voters, end));
+        let voters = newest_below.or(self.voters.first())?;
+        (voters.kraft_version > 0).then(|| voters.clone())
     }
 
     /// Adds a voter set that came into force.
@@ -81,6 +79,11 @@ impl Snapshots {
         self.voters
             .retain(|voters| !matches!(voters.origin, VotersOrigin::Log(at) if at >= end));
     }
+}
+
+/// Whether `voters` come from a record below `offset`.
+fn is_recorded_below(voters: &Voters, offset: Offset) -> bool {
+    matches!(voters.origin, VotersOrigin::Log(at) if at < offset)
 }
 
 /// Empties `log` and moves it to `end`, the end of a durable snapshot. Can be repeated after an
@@ -99,17 +102,22 @@ pub(crate) async fn restart_log_at(log: &mut Log, end: Offset) -> Result<(), Log
 impl Driver {
     /// Whether a snapshot is due. Checked after each commit.
     pub(crate) fn is_snapshot_due(&self) -> bool {
-        !self.snapshots.is_writing
-            && self
-                .snapshots
-                .trigger
-                .is_due(&self.config.snapshots, self.rt.now().monotonic)
+        if self.snapshots.is_writing {
+            return false;
+        }
+
+        let now = self.rt.now().monotonic;
+        self.snapshots.trigger.is_due(&self.config.snapshots, now)
     }
 
     /// Starts to write a snapshot of everything below `end`. Its last record was appended at
     /// `newest`.
     pub(crate) async fn take_snapshot(&mut self, end: Offset, newest: Timestamp, records: Records) {
         let view = self.log.view();
+        let Some(epoch) = view.epoch_at(end.plus(-1)) else {
+            return;
+        };
+        let is_in_log = end > view.log_start_offset.offset();
         let is_newer = self
             .snapshots
             .newest()
@@ -117,14 +125,10 @@ impl Driver {
         let is_committed = self
             .quorum
             .high_watermark()
-            .is_some_and(|watermark| end <= HighWatermark::offset(watermark));
-        let epoch = view
-            .epoch_at(end.plus(-1))
-            .filter(|_| end > view.log_start_offset.offset());
-        let Some(epoch) = epoch.filter(|_| is_newer && is_committed && self.is_snapshot_due())
-        else {
+            .is_some_and(|watermark| end <= watermark.offset());
+        if !(is_in_log && is_newer && is_committed && self.is_snapshot_due()) {
             return;
-        };
+        }
 
         let id = SnapshotId { end, epoch };
         let voters = self.snapshots.voters_at(end);
@@ -136,25 +140,25 @@ impl Driver {
 
         let disk = self.disk.clone();
         let inbox = self.inbox.clone();
-        self.rt
-            .spawn(Lane::Control, "metadata snapshot", async move {
-                let contents = Contents {
-                    newest,
-                    voters,
-                    records: records(),
-                };
+        let task = async move {
+            let contents = Contents {
+                newest,
+                voters,
+                records: records(),
+            };
 
-                let written = snapshot::files::write(&disk, id, &contents).await;
-                let written = written
-                    .map_err(|error| error.to_string())
-                    .and_then(|written| written);
-                if written.is_err() {
-                    // if the unfinished file cannot be removed now, the next start removes it
-                    let _ = snapshot::files::remove(&disk, &[names::partial(id, "taken")]).await;
-                }
+            let written = match snapshot::files::write(&disk, id, &contents).await {
+                Ok(written) => written,
+                Err(error) => Err(error.to_string()),
+            };
+            if written.is_err() {
+                // If the unfinished file cannot be removed now, the next start removes it.
+                let _ = snapshot::files::remove(&disk, &[names::partial(id, "taken")]).await;
+            }
 
-                inbox.report(|reports| reports.taken = Some((id, written)));
-            });
+            inbox.report(|reports| reports.taken = Some((id, written)));
+        };
+        self.rt.spawn(Lane::Control, "metadata snapshot", task);
     }
 
     /// Handles the result of writing a snapshot.
@@ -177,18 +181,23 @@ impl Driver {
         };
 
         if self.snapshots.newest().is_some_and(|newest| id <= newest) {
-            // a newer snapshot of the leader arrived in the meantime
+            // A newer snapshot of the leader arrived in the meantime.
             sometimes!("metalog: a snapshot was older than a fetched one");
             return self.remove_files(&[id]).await;
         }
 
         sometimes!("metalog: a snapshot was taken");
-        tracing::info!(end = %id.end, epoch = %id.epoch, bytes = snapshot.bytes, "metadata snapshot taken");
+        tracing::info!(
+            end = %id.end,
+            epoch = %id.epoch,
+            bytes = snapshot.bytes,
+            "metadata snapshot taken"
+        );
         self.snapshots.stored.push(snapshot);
         let deleted = self.apply_retention().await?;
 
-        // readers open the newest published snapshot, so a file is deleted only after a newer one
-        // is published
+        // Readers open the newest published snapshot, so a file is deleted only after a newer one
+        // is published.
         self.publish_snapshots().await?;
         self.remove_files(&deleted).await
     }
@@ -210,33 +219,34 @@ impl Driver {
         ) {
             let start = self.snapshots.stored[1].id.end;
             if let Err(error) = self.log.raise_start(start, watermark).await {
-                // the next snapshot tries again
-                tracing::warn!(%error, "old records of the metadata log could not be deleted; the next snapshot tries again");
+                tracing::warn!(
+                    %error,
+                    "old records of the metadata log could not be deleted; the next snapshot tries \
+                     again"
+                );
                 return Ok(deleted);
             }
 
             sometimes!("metalog: the log start moved to the end of a snapshot");
             deleted.push(self.snapshots.stored.remove(0).id);
 
-            match self.log.retain(watermark, self.rt.now().wall).await {
-                Ok(_) => drop(self.trash.remove_due().await),
-                Err(error) => {
-                    return Err(MetaLogError::log(
-                        &self.directory,
-                        "dropping old segments",
-                        &error,
-                    ));
-                }
+            if let Err(error) = self.log.retain(watermark, self.rt.now().wall).await {
+                let what = "dropping old segments";
+                return Err(MetaLogError::log(&self.directory, what, &error));
             }
+            drop(self.trash.remove_due().await);
         }
 
+        // Of the voter sets below the log start, only the newest is still in force there.
         let start = self.log.log_start_offset().offset();
-        let first_needed = self
-            .snapshots
-            .voters
+        let voters = &mut self.snapshots.voters;
+        if let Some(first_needed) = voters
             .iter()
-            .rposition(|voters| matches!(voters.origin, VotersOrigin::Log(at) if at < start));
-        self.snapshots.voters.drain(..first_needed.unwrap_or(0));
+            .rposition(|voters| is_recorded_below(voters, start))
+        {
+            voters.drain(..first_needed);
+        }
+
         Ok(deleted)
     }
 
@@ -247,8 +257,11 @@ impl Driver {
             .collect();
 
         if let Err(error) = snapshot::files::remove(&self.disk, &paths).await {
-            // nothing uses the file
-            tracing::warn!(%error, "an old metadata snapshot could not be deleted; the next start tries again");
+            // Nothing uses the file, so it can stay.
+            tracing::warn!(
+                %error,
+                "an old metadata snapshot could not be deleted; the next start tries again"
+            );
         }
         Ok(())
     }
@@ -268,13 +281,12 @@ impl Driver {
             return Ok(());
         };
 
-        let log_start = self.log.log_start_offset().offset();
-        self.event(Event::Snapshots {
+        let event = Event::Snapshots {
             oldest: oldest.id,
             newest,
-            log_start,
-        })
-        .await
+            log_start: self.log.log_start_offset().offset(),
+        };
+        self.event(event).await
     }
 
     /// Answers with a chunk of a snapshot, read in a task of its own.
@@ -291,39 +303,40 @@ impl Driver {
             .iter()
             .any(|snapshot| snapshot.id == id);
 
-        self.rt
-            .spawn(Lane::Control, "metadata snapshot chunk", async move {
-                let chunk = if is_known {
-                    snapshot::files::read_chunk(&disk, id, position, max_bytes).await
-                } else {
-                    Ok(None)
-                };
+        let task = async move {
+            let chunk = if is_known {
+                snapshot::files::read_chunk(&disk, id, position, max_bytes).await
+            } else {
+                Ok(None)
+            };
 
-                match chunk {
-                    Ok(Some((_, size))) if position >= size => {
-                        reply.response.error = ErrorCode::PositionOutOfRange;
-                    }
-                    Ok(Some((chunk, size))) => {
-                        sometimes!("metalog: a snapshot chunk was served");
-                        let bytes = chunk.len() as u64;
-                        reply.response.body = Body::FetchSnapshot {
-                            id,
-                            size,
-                            position,
-                            bytes,
-                        };
-                        reply.records = chunk;
-                    }
-                    Ok(None) => reply.response.error = ErrorCode::SnapshotNotFound,
-                    Err(error) => {
-                        tracing::warn!(?id, %error, "a metadata snapshot cannot be read");
-                        reply.response.error = ErrorCode::SnapshotNotFound;
-                    }
+            match chunk {
+                Ok(Some((_, size))) if position >= size => {
+                    reply.response.error = ErrorCode::PositionOutOfRange;
                 }
+                Ok(Some((chunk, size))) => {
+                    sometimes!("metalog: a snapshot chunk was served");
+                    let bytes = chunk.len() as u64;
+                    reply.response.body = Body::FetchSnapshot {
+                        id,
+                        size,
+                        position,
+                        bytes,
+                    };
+                    reply.records = chunk;
+                }
+                Ok(None) => reply.response.error = ErrorCode::SnapshotNotFound,
+                Err(error) => {
+                    tracing::warn!(?id, %error, "a metadata snapshot cannot be read");
+                    reply.response.error = ErrorCode::SnapshotNotFound;
+                }
+            }
 
-                // the caller may have stopped waiting
-                let _ = sender.send(reply);
-            });
+            // The caller may have stopped waiting.
+            let _ = sender.send(reply);
+        };
+        self.rt
+            .spawn(Lane::Control, "metadata snapshot chunk", task);
     }
 
     /// Stores a chunk of the leader's snapshot. After the last chunk, the snapshot replaces the
@@ -339,21 +352,15 @@ impl Driver {
         let chunk = std::mem::take(&mut self.snapshots.chunk);
 
         loop {
-            match self
-                .write_chunk(&partial, position, chunk.clone(), is_last)
-                .await
-            {
+            let written = self.write_chunk(&partial, position, chunk.clone(), is_last);
+            match written.await {
+                Ok(()) => break,
                 Err(error) if milena_log::is_no_space(&error) && !self.inbox.is_to_stop() => {
                     space::make_room(&self.rt, &self.reserve).await;
                 }
-                written => {
-                    break written.map_err(|error| {
-                        MetaLogError::io(
-                            &self.directory,
-                            "storing a snapshot from the leader",
-                            &error,
-                        )
-                    })?;
+                Err(error) => {
+                    let what = "storing a snapshot from the leader";
+                    return Err(MetaLogError::io(&self.directory, what, &error));
                 }
             }
         }
@@ -364,17 +371,12 @@ impl Driver {
 
         self.snapshots.fetched = None;
         let failed = |error: io::Error| {
-            MetaLogError::io(
-                &self.directory,
-                "installing a snapshot from the leader",
-                &error,
-            )
+            let what = "installing a snapshot from the leader";
+            MetaLogError::io(&self.directory, what, &error)
         };
 
-        match snapshot::files::read(&self.disk, &partial, id)
-            .await
-            .map_err(failed)?
-        {
+        let read = snapshot::files::read(&self.disk, &partial, id).await;
+        match read.map_err(failed)? {
             Ok((snapshot, contents)) => {
                 snapshot::files::publish(&self.disk, &partial, id)
                     .await
@@ -404,9 +406,10 @@ impl Driver {
         chunk: Bytes,
         is_last: bool,
     ) -> io::Result<()> {
-        let file = match self.snapshots.fetched.clone().filter(|_| position > 0) {
-            Some(file) => file,
-            None => {
+        // A chunk at position 0 starts the file over.
+        let file = match &self.snapshots.fetched {
+            Some(file) if position > 0 => file.clone(),
+            _ => {
                 let file = self.disk.open(partial, Open::Write).await?;
                 file.set_len(position).await?;
                 self.snapshots.fetched = Some(file.clone());
@@ -435,7 +438,7 @@ impl Driver {
         );
         let id = snapshot.id;
 
-        // concurrent readers would find files that are being emptied
+        // Readers must leave the log first, or they would find files that are being emptied.
         self.published
             .change(|state| {
                 state.replaced_below = id.end;
@@ -445,26 +448,26 @@ impl Driver {
 
         loop {
             match restart_log_at(&mut self.log, id.end).await {
+                Ok(()) => break,
                 Err(LogError::NoSpace { .. }) if !self.inbox.is_to_stop() => {
                     space::make_room(&self.rt, &self.reserve).await;
                 }
-                restarted => {
+                Err(error) => {
                     let what = "moving the log to the end of a snapshot";
-                    break restarted
-                        .map_err(|error| MetaLogError::log(&self.directory, what, &error))?;
+                    return Err(MetaLogError::log(&self.directory, what, &error));
                 }
             }
         }
 
         sometimes!("metalog: a leader's snapshot took the place of the log");
-        tracing::info!(end = %id.end, epoch = %id.epoch, "a snapshot from the leader replaced the metadata log");
-        let replaced: Vec<SnapshotId> = self
-            .snapshots
-            .stored
-            .iter()
-            .map(|snapshot| snapshot.id)
-            .collect();
-        self.snapshots.stored = vec![snapshot];
+        tracing::info!(
+            end = %id.end,
+            epoch = %id.epoch,
+            "a snapshot from the leader replaced the metadata log"
+        );
+
+        let replaced = std::mem::replace(&mut self.snapshots.stored, vec![snapshot]);
+        let replaced: Vec<SnapshotId> = replaced.iter().map(|snapshot| snapshot.id).collect();
         self.uncommitted.truncated(Offset::ZERO);
         self.snapshots.truncated(Offset::ZERO);
         if let Some(voters) = &voters {
@@ -482,14 +485,10 @@ impl Driver {
     /// The epoch at the end of the log: that of its snapshot or of its last batch.
     pub(crate) fn last_epoch(&self) -> LeaderEpoch {
         let end = self.log.log_end_offset().offset();
-        let covering = self
-            .snapshots
-            .stored
-            .iter()
-            .find(|snapshot| snapshot.id.end == end);
-        covering
-            .map(|snapshot| snapshot.id.epoch)
-            .or(self.log.latest_epoch())
-            .unwrap_or(LeaderEpoch(0))
+        let mut stored = self.snapshots.stored.iter();
+        match stored.find(|snapshot| snapshot.id.end == end) {
+            Some(snapshot) => snapshot.id.epoch,
+            None => self.log.latest_epoch().unwrap_or(LeaderEpoch(0)),
+        }
     }
 }

@@ -34,50 +34,47 @@ pub(crate) fn encode(
     contents: &Contents,
 ) -> impl Iterator<Item = Result<Bytes, String>> + '_ {
     let now = contents.newest;
-    let mut next = Offset::ZERO;
-    let mut close = move |batch: BatchBuilder| {
-        let base = next;
-        next = next.plus(i64::from(batch.count()));
-        batch.build(base)
-    };
-
-    let new_batch = move || BatchBuilder::new(Compression::None).leader_epoch(id.epoch);
     let mut records = contents.records.iter();
+    let mut next_offset = Offset::ZERO;
     let mut has_header = false;
     let mut has_ended = false;
+
     std::iter::from_fn(move || {
         if has_ended {
             return None;
         }
 
-        let mut batch = new_batch();
-        if !std::mem::replace(&mut has_header, true) {
-            add_header(&mut batch, contents);
-            return Some(Ok(close(batch)));
-        }
-
-        while batch.len() < BATCH_BYTES
-            && let Some(record) = records.next()
-        {
-            match batches::encode(record) {
-                Ok(value) => drop(batch.append(now, None, Some(&value), &[])),
-                Err(error) => {
-                    has_ended = true;
-                    return Some(Err(format!("{} cannot be written: {error}", record.name())));
+        let mut batch = BatchBuilder::new(Compression::None).leader_epoch(id.epoch);
+        if has_header {
+            while batch.len() < BATCH_BYTES
+                && let Some(record) = records.next()
+            {
+                match batches::encode(record) {
+                    Ok(value) => drop(batch.append(now, None, Some(&value), &[])),
+                    Err(error) => {
+                        has_ended = true;
+                        return Some(Err(format!("{} cannot be written: {error}", record.name())));
+                    }
                 }
             }
+
+            // No records are left, so this batch is the footer.
+            if batch.is_empty() {
+                has_ended = true;
+                let footer = SnapshotFooterRecord {
+                    version: 0,
+                    ..SnapshotFooterRecord::default()
+                };
+                batches::put(&mut batch, now, ControlRecordType::SnapshotFooter, &footer);
+            }
+        } else {
+            has_header = true;
+            add_header(&mut batch, contents);
         }
 
-        if batch.is_empty() {
-            has_ended = true;
-            let footer = SnapshotFooterRecord {
-                version: 0,
-                ..SnapshotFooterRecord::default()
-            };
-            batches::put(&mut batch, now, ControlRecordType::SnapshotFooter, &footer);
-        }
-
-        Some(Ok(close(batch)))
+        let base = next_offset;
+        next_offset = base.plus(i64::from(batch.count()));
+        Some(Ok(batch.build(base)))
     })
 }
 
@@ -90,33 +87,29 @@ fn add_header(batch: &mut BatchBuilder, contents: &Contents) {
     };
     batches::put(batch, now, ControlRecordType::SnapshotHeader, &header);
 
-    if let Some(Voters {
-        set, kraft_version, ..
-    }) = &contents.voters
-    {
+    if let Some(voters) = &contents.voters {
         let version = KRaftVersionRecord {
             version: 0,
-            k_raft_version: *kraft_version,
+            k_raft_version: voters.kraft_version,
             ..KRaftVersionRecord::default()
         };
         batches::put(batch, now, ControlRecordType::KRaftVersion, &version);
-        batches::put(batch, now, ControlRecordType::KRaftVoters, &set.to_wire());
+        let set = voters.set.to_wire();
+        batches::put(batch, now, ControlRecordType::KRaftVoters, &set);
     }
 }
 
 /// Decodes the snapshot `id`. The error says what is wrong with the bytes.
 pub(crate) fn decode(id: SnapshotId, mut bytes: Bytes) -> Result<Contents, String> {
     let mut newest = None;
-    let mut is_whole = false;
+    let mut has_footer = false;
     let mut next = Offset::ZERO;
-    let mut kraft_version = 0;
-    let mut set = None;
+    let mut voters = VoterRecords::default();
     let mut records = Vec::new();
+
     while !bytes.is_empty() {
-        let batch = Batch::split_first(&mut bytes).map_err(|error| error.to_string())?;
-        let batch = batch.ok_or("it ends within a batch")?;
-        batch.check_crc().map_err(|error| error.to_string())?;
-        if is_whole || batch.header.base_offset != next {
+        let batch = next_batch(&mut bytes)?;
+        if has_footer || batch.header.base_offset != next {
             return Err(format!(
                 "the batch at {} is out of order",
                 batch.header.base_offset
@@ -135,77 +128,105 @@ pub(crate) fn decode(id: SnapshotId, mut bytes: Bytes) -> Result<Contents, Strin
             if newest.is_none() {
                 return Err("it does not start with a header".to_owned());
             }
-            records.extend(batches::read_data(&batch).map_err(|error| error.to_string())?);
+            records.extend(batches::read_data(&batch).map_err(reason)?);
             continue;
         }
 
-        for (_, record) in batches::read_control_batch(&batch).map_err(|error| error.to_string())? {
+        voters.read(&batch)?;
+        has_footer = read_frame(&batch, &mut newest)?;
+    }
+
+    let newest = match newest {
+        Some(newest) if has_footer => newest,
+        _ => {
+            return Err("its header or footer is missing, so it is incomplete".to_owned());
+        }
+    };
+
+    // The voter set was committed and in force at the end of the snapshot.
+    let origin = VotersOrigin::Log(id.end.plus(-1));
+    Ok(Contents {
+        newest,
+        voters: voters.into_voters(origin),
+        records,
+    })
+}
+
+/// The voter set and the `kraft.version` in the control batches of a snapshot.
+#[derive(Default)]
+pub(super) struct VoterRecords {
+    kraft_version: i16,
+    set: Option<VoterSet>,
+}
+
+impl VoterRecords {
+    /// Takes what the control batch `batch` holds of them.
+    pub(super) fn read(&mut self, batch: &Batch) -> Result<(), String> {
+        for (_, record) in batches::read_control_batch(batch).map_err(reason)? {
             match record {
-                ControlRecord::KRaftVersion(record) => kraft_version = record.k_raft_version,
+                ControlRecord::KRaftVersion(record) => self.kraft_version = record.k_raft_version,
                 ControlRecord::Voters(record) => {
-                    set = Some(VoterSet::from_wire(&record).map_err(|error| error.to_string())?);
+                    self.set = Some(VoterSet::from_wire(&record).map_err(reason)?);
                 }
                 ControlRecord::LeaderChange(_) => {}
             }
         }
 
-        is_whole = read_frame(&batch, &mut newest)?;
+        Ok(())
     }
 
-    match newest {
-        Some(newest) if is_whole => {
-            // the voter set was committed and in force at the end of the snapshot
-            let origin = VotersOrigin::Log(id.end.plus(-1));
-            let voters = set.map(|set| Voters {
-                set,
-                kraft_version,
-                origin,
-            });
-            Ok(Contents {
-                newest,
-                voters,
-                records,
-            })
-        }
-        _ => Err("its header or footer is missing, so it is incomplete".to_owned()),
+    /// `None` if no batch held a voter set.
+    pub(super) fn into_voters(self, origin: VotersOrigin) -> Option<Voters> {
+        Some(Voters {
+            set: self.set?,
+            kraft_version: self.kraft_version,
+            origin,
+        })
     }
+}
+
+/// Splits off the first batch of `bytes`, which must be complete and intact.
+pub(super) fn next_batch(bytes: &mut Bytes) -> Result<Batch, String> {
+    let batch = Batch::split_first(bytes).map_err(reason)?;
+    let batch = batch.ok_or("it ends within a batch")?;
+    batch.check_crc().map_err(reason)?;
+    Ok(batch)
+}
+
+/// The text of `error`, as the reason why a snapshot is invalid.
+pub(super) fn reason(error: impl ToString) -> String {
+    error.to_string()
 }
 
 /// Stores the timestamp of the header in `newest`, if the batch has a header. Returns whether it
 /// has the footer.
 fn read_frame(batch: &Batch, newest: &mut Option<Timestamp>) -> Result<bool, String> {
-    let mut is_last = false;
-    for record in batch
-        .records(&Limits::default())
-        .map_err(|error| error.to_string())?
-    {
-        let record = record.map_err(|error| error.to_string())?;
-        match read_control(&record)
-            .map_err(|error| error.to_string())?
-            .kind
-        {
+    let mut has_footer = false;
+    for record in batch.records(&Limits::default()).map_err(reason)? {
+        let record = record.map_err(reason)?;
+        match read_control(&record).map_err(reason)?.kind {
             ControlRecordType::SnapshotHeader if newest.is_none() => {
                 let value = record.value.ok_or("its header has no value")?;
-                let header: SnapshotHeaderRecord =
-                    milena_wire::decode(value, 0).map_err(|error| error.to_string())?;
+                let header: SnapshotHeaderRecord = milena_wire::decode(value, 0).map_err(reason)?;
                 *newest = Some(Timestamp(header.last_contained_log_timestamp));
             }
             ControlRecordType::SnapshotHeader => return Err("it has two headers".to_owned()),
-            ControlRecordType::SnapshotFooter => is_last = true,
+            ControlRecordType::SnapshotFooter => has_footer = true,
             _ if newest.is_none() => return Err("it does not start with a header".to_owned()),
             _ => {}
         }
     }
 
-    Ok(is_last)
+    Ok(has_footer)
 }
 
 /// All batches of `encode` in one buffer.
 #[cfg(test)]
 pub(crate) fn encode_whole(id: SnapshotId, contents: &Contents) -> Bytes {
     let mut whole = bytes::BytesMut::new();
-    encode(id, contents)
-        .for_each(|batch| whole.extend_from_slice(&batch.expect("the records can be encoded")));
+    for batch in encode(id, contents) {
+        whole.extend_from_slice(&batch.expect("the records can be encoded"));
+    }
     whole.freeze()
 }
 

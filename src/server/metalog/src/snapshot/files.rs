@@ -20,12 +20,11 @@ const SNAPSHOT_BYTES_MAX: u64 = 2 << 30;
 pub(crate) async fn list(disk: &Arc<dyn Disk>) -> io::Result<(Vec<SnapshotId>, Vec<String>)> {
     let mut ids = Vec::new();
     let mut unfinished = Vec::new();
-    for entry in disk
-        .list(names::DIR)
-        .await?
-        .into_iter()
-        .filter(|entry| entry.kind == EntryKind::File)
-    {
+    for entry in disk.list(names::DIR).await? {
+        if entry.kind != EntryKind::File {
+            continue;
+        }
+
         match names::checkpoint_of(&entry.name) {
             Some(id) if id.end.get() > 0 => ids.push(id),
             None if entry.name.ends_with(names::PARTIAL_SUFFIX) => {
@@ -54,17 +53,16 @@ pub(crate) async fn read(
     let mut bytes = vec![0; len as usize];
     file.read_exact_at(0, &mut bytes).await?;
 
-    let read = decode(id, bytes.into());
-    Ok(read.map(|contents| {
-        (
-            StoredSnapshot {
-                id,
-                bytes: len,
-                newest: contents.newest,
-            },
-            contents,
-        )
-    }))
+    let contents = match decode(id, bytes.into()) {
+        Ok(contents) => contents,
+        Err(reason) => return Ok(Err(reason)),
+    };
+    let snapshot = StoredSnapshot {
+        id,
+        bytes: len,
+        newest: contents.newest,
+    };
+    Ok(Ok((snapshot, contents)))
 }
 
 /// Writes `contents` durably as the snapshot `id`. The inner error says why they cannot be encoded.
@@ -128,19 +126,16 @@ pub(crate) async fn read_chunk(
     position: u64,
     max_bytes: usize,
 ) -> io::Result<Option<(Bytes, u64)>> {
-    let file = match disk
-        .open(&names::checkpoint(id.end, id.epoch), Open::Read)
-        .await
-    {
+    let path = names::checkpoint(id.end, id.epoch);
+    let file = match disk.open(&path, Open::Read).await {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
+
     let len = file.len().await?;
-    let wanted = usize::try_from(len.saturating_sub(position))
-        .unwrap_or(usize::MAX)
-        .min(max_bytes);
-    let mut bytes = vec![0; wanted];
+    let remaining = usize::try_from(len.saturating_sub(position)).unwrap_or(usize::MAX);
+    let mut bytes = vec![0; remaining.min(max_bytes)];
     file.read_exact_at(position, &mut bytes).await?;
     Ok(Some((bytes.into(), len)))
 }

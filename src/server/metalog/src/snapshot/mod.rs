@@ -5,13 +5,14 @@
 
 use bytes::{Bytes, BytesMut};
 use milena_batch::{Batch, BatchBuilder, Compression, ControlRecordType, Limits, read_control};
-use milena_quorum::{ControlRecord, VoterSet, Voters, VotersOrigin};
+use milena_quorum::{VoterSet, Voters, VotersOrigin};
 use milena_types::{LeaderEpoch, Offset, Timestamp};
 use milena_wire::messages::k_raft_version_record::KRaftVersionRecord;
 use milena_wire::messages::snapshot_footer_record::SnapshotFooterRecord;
 use milena_wire::messages::snapshot_header_record::SnapshotHeaderRecord;
 
 use crate::batches;
+use contents::{VoterRecords, next_batch, reason};
 
 pub(crate) mod contents;
 pub(crate) mod files;
@@ -25,7 +26,7 @@ pub fn bootstrap(voters: &VoterSet, now: Timestamp) -> Bytes {
     let mut first = BatchBuilder::new(Compression::None).leader_epoch(EPOCH);
     let header = SnapshotHeaderRecord {
         version: 0,
-        // the snapshot covers no records; Kafka's formatter uses the current time here
+        // The snapshot covers no records. Kafka's formatter uses the current time here.
         last_contained_log_timestamp: now.get(),
         ..SnapshotHeaderRecord::default()
     };
@@ -34,14 +35,10 @@ pub fn bootstrap(voters: &VoterSet, now: Timestamp) -> Bytes {
         k_raft_version: 1,
         ..KRaftVersionRecord::default()
     };
+    let set = voters.to_wire();
     batches::put(&mut first, now, ControlRecordType::SnapshotHeader, &header);
     batches::put(&mut first, now, ControlRecordType::KRaftVersion, &version);
-    batches::put(
-        &mut first,
-        now,
-        ControlRecordType::KRaftVoters,
-        &voters.to_wire(),
-    );
+    batches::put(&mut first, now, ControlRecordType::KRaftVoters, &set);
 
     let mut last = BatchBuilder::new(Compression::None).leader_epoch(EPOCH);
     let footer = SnapshotFooterRecord {
@@ -59,56 +56,32 @@ pub fn bootstrap(voters: &VoterSet, now: Timestamp) -> Bytes {
 /// Reads the voter set from a bootstrap checkpoint. `None` if it has none (`kraft.version` 0). The
 /// error says what is wrong with the bytes.
 pub fn read_bootstrap(mut bytes: Bytes) -> Result<Option<Voters>, String> {
-    let mut kraft_version = 0;
-    let mut set = None;
-    let mut whole = false;
+    let mut voters = VoterRecords::default();
+    let mut has_footer = false;
     while !bytes.is_empty() {
-        let batch = Batch::split_first(&mut bytes).map_err(|error| error.to_string())?;
-        let batch = batch.ok_or("it ends within a batch")?;
-        batch.check_crc().map_err(|error| error.to_string())?;
-        if !batch.header.attributes.is_control() {
-            // records for the first controller: see `bootstrap_records.rs`
-            continue;
+        let batch = next_batch(&mut bytes)?;
+        // Other batches hold records for the first controller: see `bootstrap_records.rs`.
+        if batch.header.attributes.is_control() {
+            voters.read(&batch)?;
+            has_footer = ends_with_footer(&batch)?;
         }
-
-        for (_, record) in batches::read_control_batch(&batch).map_err(|error| error.to_string())? {
-            match record {
-                ControlRecord::KRaftVersion(record) => kraft_version = record.k_raft_version,
-                ControlRecord::Voters(record) => {
-                    set = Some(VoterSet::from_wire(&record).map_err(|error| error.to_string())?);
-                }
-                ControlRecord::LeaderChange(_) => {}
-            }
-        }
-
-        whole = ends_snapshot(&batch)?;
     }
 
-    if !whole {
+    if !has_footer {
         return Err("its footer is missing, so it is incomplete".to_owned());
     }
 
-    Ok(set.map(|set| Voters {
-        set,
-        kraft_version,
-        origin: VotersOrigin::Bootstrap,
-    }))
+    Ok(voters.into_voters(VotersOrigin::Bootstrap))
 }
 
-fn ends_snapshot(batch: &Batch) -> Result<bool, String> {
-    let mut ends = false;
-    for record in batch
-        .records(&Limits::default())
-        .map_err(|error| error.to_string())?
-    {
-        let record = record.map_err(|error| error.to_string())?;
-        let kind = read_control(&record)
-            .map_err(|error| error.to_string())?
-            .kind;
-        ends = kind == ControlRecordType::SnapshotFooter;
+fn ends_with_footer(batch: &Batch) -> Result<bool, String> {
+    let mut is_footer = false;
+    for record in batch.records(&Limits::default()).map_err(reason)? {
+        let control = read_control(&record.map_err(reason)?).map_err(reason)?;
+        is_footer = control.kind == ControlRecordType::SnapshotFooter;
     }
 
-    Ok(ends)
+    Ok(is_footer)
 }
 
 #[cfg(test)]

@@ -81,12 +81,15 @@ pub(crate) fn should_delete_oldest(
         return false;
     };
 
-    let all = snapshots.iter().fold(log_bytes, |sum, snapshot| {
-        sum.saturating_add(snapshot.bytes)
-    });
-    let is_too_much = config.retention_bytes.is_some_and(|most| all > most);
-    let age = now.get().saturating_sub(oldest.newest.get());
-    is_too_much || config.retention_ms.is_some_and(|most| age > most)
+    let mut total_bytes = log_bytes;
+    for snapshot in snapshots {
+        total_bytes = total_bytes.saturating_add(snapshot.bytes);
+    }
+    let age_ms = now.get().saturating_sub(oldest.newest.get());
+
+    let is_too_large = config.retention_bytes.is_some_and(|max| total_bytes > max);
+    let is_too_old = config.retention_ms.is_some_and(|max| age_ms > max);
+    is_too_large || is_too_old
 }
 
 #[cfg(test)]

@@ -4,15 +4,15 @@ use milena_quorum::{BeginQuorumEpochRequest, Body, Request, Response};
 use milena_types::{ErrorCode, LeaderEpoch, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::begin_quorum_epoch_request::{
-    self, BeginQuorumEpochRequest as WireRequest, LeaderEndpoint,
+    self, BeginQuorumEpochRequest as WireRequest,
 };
 use milena_wire::messages::begin_quorum_epoch_response;
 
-use super::endpoints::WireListener;
+use super::endpoints::{listeners_from_wire, listeners_to_wire};
 use super::epoch_responses::epoch_responses;
 use super::{
-    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level,
-    common_fields, key, leader_id, only,
+    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level, key,
+    leader_id, only,
 };
 use crate::names::TOPIC;
 
@@ -25,8 +25,13 @@ pub fn request_to_wire(
     version: i16,
     request: &BeginQuorumEpochRequest,
 ) -> WireRequest {
-    let has_keys = version >= KEYS_SINCE;
-    let voter = request.voter.filter(|_| has_keys);
+    let mut voter = None;
+    let mut leader_endpoints = Vec::new();
+    if version >= KEYS_SINCE {
+        voter = request.voter;
+        leader_endpoints = listeners_to_wire(&request.endpoints);
+    }
+
     let partition = begin_quorum_epoch_request::PartitionData {
         partition_index: PARTITION,
         voter_directory_id: voter.map(|voter| voter.directory).unwrap_or_default(),
@@ -45,12 +50,7 @@ pub fn request_to_wire(
         cluster_id: context.cluster_id(),
         voter_id: leader_id(voter.map(|voter| voter.id)),
         topics: vec![topic],
-        leader_endpoints: request
-            .endpoints
-            .iter()
-            .filter(|_| has_keys)
-            .map(LeaderEndpoint::from_endpoint)
-            .collect(),
+        leader_endpoints,
         ..Default::default()
     }
 }
@@ -66,11 +66,7 @@ pub fn request_from_wire(context: Context, request: &WireRequest) -> Result<Requ
         voter: key(request.voter_id, partition.voter_directory_id),
         epoch: LeaderEpoch(partition.leader_epoch),
         leader: NodeId(partition.leader_id),
-        endpoints: request
-            .leader_endpoints
-            .iter()
-            .map(LeaderEndpoint::to_endpoint)
-            .collect(),
+        endpoints: listeners_from_wire(&request.leader_endpoints),
     }))
 }
 

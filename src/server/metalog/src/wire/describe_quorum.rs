@@ -10,10 +10,13 @@ use milena_wire::messages::describe_quorum_response::{
     DescribeQuorumResponse, Node, PartitionData, ReplicaState, TopicData,
 };
 
-use super::endpoints::WireListener;
+use super::endpoints::listeners_to_wire;
 use super::{PARTITION, check_partition, only};
 use crate::names::TOPIC;
 use crate::peers::QuorumDescription;
+
+/// The first version with directory ids and nodes (KIP-853).
+const KEYS_SINCE: i16 = 2;
 
 /// Checks that the request is for the metadata partition only.
 pub fn check_request(request: &DescribeQuorumRequest) -> Result<(), ErrorCode> {
@@ -23,7 +26,7 @@ pub fn check_request(request: &DescribeQuorumRequest) -> Result<(), ErrorCode> {
         .map_err(|_| ErrorCode::UnknownTopicOrPartition)
 }
 
-/// Converts a description for `version`. Directory ids and nodes exist since version 2 (KIP-853).
+/// Converts a description for `version`.
 pub fn response_to_wire(
     described: &QuorumDescription,
     leader: i32,
@@ -35,9 +38,10 @@ pub fn response_to_wire(
         at,
     } = described;
 
+    let has_keys = version >= KEYS_SINCE;
     let state = |replica: &ReplicaProgress| ReplicaState {
         replica_id: replica.key.id.get(),
-        replica_directory_id: if version >= 2 {
+        replica_directory_id: if has_keys {
             replica.key.directory
         } else {
             DirectoryId::ZERO
@@ -60,15 +64,16 @@ pub fn response_to_wire(
         ..Default::default()
     };
 
-    let nodes = voters.iter().filter(|_| version >= 2).map(|voter| Node {
-        node_id: voter.key.id.get(),
-        listeners: voter
-            .endpoints
-            .iter()
-            .map(WireListener::from_endpoint)
-            .collect(),
-        ..Default::default()
-    });
+    let mut nodes = Vec::new();
+    if has_keys {
+        for voter in voters.iter() {
+            nodes.push(Node {
+                node_id: voter.key.id.get(),
+                listeners: listeners_to_wire(&voter.endpoints),
+                ..Default::default()
+            });
+        }
+    }
 
     let topic = TopicData {
         topic_name: Str::from(TOPIC),
@@ -77,29 +82,29 @@ pub fn response_to_wire(
     };
     DescribeQuorumResponse {
         topics: vec![topic],
-        nodes: nodes.collect(),
+        nodes,
         ..Default::default()
     }
 }
 
 /// An error for each requested partition, as in Kafka.
 pub fn error_response(request: &DescribeQuorumRequest, error: ErrorCode) -> DescribeQuorumResponse {
-    let topics = request.topics.iter().map(|topic| TopicData {
-        topic_name: topic.topic_name.detached(),
-        partitions: topic
-            .partitions
-            .iter()
-            .map(|partition| PartitionData {
-                partition_index: partition.partition_index,
-                error_code: error.code(),
-                ..Default::default()
-            })
-            .collect(),
-        ..Default::default()
-    });
+    let mut topics = Vec::new();
+    for topic in &request.topics {
+        let partitions = topic.partitions.iter().map(|partition| PartitionData {
+            partition_index: partition.partition_index,
+            error_code: error.code(),
+            ..Default::default()
+        });
+        topics.push(TopicData {
+            topic_name: topic.topic_name.detached(),
+            partitions: partitions.collect(),
+            ..Default::default()
+        });
+    }
 
     DescribeQuorumResponse {
-        topics: topics.collect(),
+        topics,
         ..Default::default()
     }
 }

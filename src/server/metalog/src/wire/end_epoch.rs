@@ -4,15 +4,15 @@ use milena_quorum::{Body, EndQuorumEpochRequest, ReplicaKey, Request, Response};
 use milena_types::{ErrorCode, LeaderEpoch, NodeId, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::end_quorum_epoch_request::{
-    self, EndQuorumEpochRequest as WireRequest, LeaderEndpoint, ReplicaInfo,
+    self, EndQuorumEpochRequest as WireRequest, ReplicaInfo,
 };
 use milena_wire::messages::end_quorum_epoch_response;
 
-use super::endpoints::WireListener;
+use super::endpoints::{listeners_from_wire, listeners_to_wire};
 use super::epoch_responses::epoch_responses;
 use super::{
     Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level,
-    common_fields, leader_id, only,
+    leader_id, only,
 };
 use crate::names::TOPIC;
 
@@ -25,31 +25,26 @@ pub fn request_to_wire(
     version: i16,
     request: &EndQuorumEpochRequest,
 ) -> WireRequest {
-    let has_keys = version >= KEYS_SINCE;
-    let candidate = |key: &ReplicaKey| ReplicaInfo {
-        candidate_id: key.id.get(),
-        candidate_directory_id: key.directory,
-        ..Default::default()
-    };
-
-    let partition = end_quorum_epoch_request::PartitionData {
+    let mut partition = end_quorum_epoch_request::PartitionData {
         partition_index: PARTITION,
         leader_id: request.leader.get(),
         leader_epoch: request.epoch.get(),
-        preferred_successors: request
-            .preferred
-            .iter()
-            .filter(|_| !has_keys)
-            .map(|key| key.id.get())
-            .collect(),
-        preferred_candidates: request
-            .preferred
-            .iter()
-            .filter(|_| has_keys)
-            .map(candidate)
-            .collect(),
         ..Default::default()
     };
+
+    let mut leader_endpoints = Vec::new();
+    if version >= KEYS_SINCE {
+        leader_endpoints = listeners_to_wire(&request.endpoints);
+        for key in &request.preferred {
+            partition.preferred_candidates.push(ReplicaInfo {
+                candidate_id: key.id.get(),
+                candidate_directory_id: key.directory,
+                ..Default::default()
+            });
+        }
+    } else {
+        partition.preferred_successors = request.preferred.iter().map(|key| key.id.get()).collect();
+    }
 
     let topic = end_quorum_epoch_request::TopicData {
         topic_name: Str::from(TOPIC),
@@ -60,12 +55,7 @@ pub fn request_to_wire(
     WireRequest {
         cluster_id: context.cluster_id(),
         topics: vec![topic],
-        leader_endpoints: request
-            .endpoints
-            .iter()
-            .filter(|_| has_keys)
-            .map(LeaderEndpoint::from_endpoint)
-            .collect(),
+        leader_endpoints,
         ..Default::default()
     }
 }
@@ -77,32 +67,28 @@ pub fn request_from_wire(context: Context, request: &WireRequest) -> Result<Requ
     let partition = only(&topic.partitions).ok_or(ErrorCode::InvalidRequest)?;
     check_partition(&topic.topic_name, partition.partition_index)?;
 
-    // version 1 has directory ids
-    let by_id = partition
-        .preferred_successors
-        .iter()
-        .map(|id| (*id, Uuid::ZERO));
-    let by_key = partition.preferred_candidates.iter();
-    let by_key = by_key.map(|info| (info.candidate_id, info.candidate_directory_id));
-    let preferred: Vec<(i32, Uuid)> = if partition.preferred_candidates.is_empty() {
-        by_id.collect()
-    } else {
-        by_key.collect()
-    };
-    let preferred = preferred.into_iter().map(|(id, directory)| ReplicaKey {
-        id: NodeId(id),
-        directory,
-    });
+    // Version 1 names the successors with their directory ids, version 0 by node id alone.
+    let mut preferred = Vec::new();
+    for candidate in &partition.preferred_candidates {
+        preferred.push(ReplicaKey {
+            id: NodeId(candidate.candidate_id),
+            directory: candidate.candidate_directory_id,
+        });
+    }
+    if preferred.is_empty() {
+        for &id in &partition.preferred_successors {
+            preferred.push(ReplicaKey {
+                id: NodeId(id),
+                directory: Uuid::ZERO,
+            });
+        }
+    }
 
     Ok(Request::EndQuorumEpoch(EndQuorumEpochRequest {
         epoch: LeaderEpoch(partition.leader_epoch),
         leader: NodeId(partition.leader_id),
-        preferred: preferred.collect(),
-        endpoints: request
-            .leader_endpoints
-            .iter()
-            .map(LeaderEndpoint::to_endpoint)
-            .collect(),
+        preferred,
+        endpoints: listeners_from_wire(&request.leader_endpoints),
     }))
 }
 

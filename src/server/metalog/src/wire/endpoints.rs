@@ -17,6 +17,16 @@ pub(super) trait WireListener {
     fn to_endpoint(&self) -> Endpoint;
 }
 
+/// Converts endpoints of the core.
+pub(super) fn listeners_to_wire<L: WireListener>(endpoints: &[Endpoint]) -> Vec<L> {
+    endpoints.iter().map(L::from_endpoint).collect()
+}
+
+/// Converts listeners to endpoints of the core.
+pub(super) fn listeners_from_wire<L: WireListener>(listeners: &[L]) -> Vec<Endpoint> {
+    listeners.iter().map(L::to_endpoint).collect()
+}
+
 /// A node with its endpoint on the listener between controllers.
 pub(super) trait WireNodeEndpoint {
     /// Converts an endpoint of `node`.
@@ -29,12 +39,20 @@ macro_rules! impl_wire_listener {
     ($($module:ident :: $name:ident),*) => {$(
         impl WireListener for $module::$name {
             fn from_endpoint(endpoint: &Endpoint) -> Self {
-                let (name, host) = (Str::copy_from(&endpoint.name), Str::copy_from(&endpoint.host));
-                Self { name, host, port: endpoint.port, ..Default::default() }
+                Self {
+                    name: Str::copy_from(&endpoint.name),
+                    host: Str::copy_from(&endpoint.host),
+                    port: endpoint.port,
+                    ..Default::default()
+                }
             }
 
             fn to_endpoint(&self) -> Endpoint {
-                Endpoint { name: self.name.to_string(), host: self.host.to_string(), port: self.port }
+                Endpoint {
+                    name: self.name.to_string(),
+                    host: self.host.to_string(),
+                    port: self.port,
+                }
             }
         }
     )*};
@@ -52,11 +70,15 @@ macro_rules! impl_wire_node_endpoint {
     ($($module:ident),*) => {$(
         impl WireNodeEndpoint for $module::NodeEndpoint {
             fn from_endpoint(node: NodeId, endpoint: &Endpoint) -> Self {
-                let host = Str::copy_from(&endpoint.host);
-                Self { node_id: node.get(), host, port: endpoint.port.into(), ..Default::default() }
+                Self {
+                    node_id: node.get(),
+                    host: Str::copy_from(&endpoint.host),
+                    port: endpoint.port.into(),
+                    ..Default::default()
+                }
             }
 
-            // only one of these messages has a signed port
+            // Only one of these messages has a signed port.
             #[allow(clippy::useless_conversion, clippy::unnecessary_fallible_conversions)]
             fn address(&self) -> Option<(NodeId, &Str, u16)> {
                 Some((NodeId(self.node_id), &self.host, self.port.try_into().ok()?))

@@ -46,19 +46,14 @@ macro_rules! epoch_responses {
             check_top_level(response.error_code)?;
             let partition = only(&response.topics).and_then(|topic| only(&topic.partitions));
             let partition = partition.ok_or(NOT_ONE_PARTITION)?;
-            let (error, epoch, leader) = common_fields(
+
+            Ok(context.response(
                 partition.error_code,
                 partition.leader_epoch,
                 partition.leader_id,
-            );
-            let endpoints = context.endpoints_from_wire(leader, &response.node_endpoints);
-            Ok(Response {
-                error,
-                epoch,
-                leader,
-                endpoints,
-                body: $body,
-            })
+                &response.node_endpoints,
+                $body,
+            ))
         }
     };
 }

@@ -3,12 +3,10 @@
 //! last fetched record.
 
 use bytes::Bytes;
-use milena_quorum::{
-    Body, FetchOutcome, FetchRequest, LogEnd, ReplicaKey, Request, Response, SnapshotId,
-};
-use milena_types::{ErrorCode, HighWatermark, LeaderEpoch, NodeId, Offset, Uuid};
+use milena_quorum::{Body, FetchOutcome, FetchRequest, LogEnd, ReplicaKey, Request, SnapshotId};
+use milena_types::{ErrorCode, HighWatermark, LeaderEpoch, NodeId, Offset};
 use milena_wire::messages::fetch_request::{
-    FetchPartition, FetchRequest as WireRequest, FetchTopic, ReplicaState,
+    FetchPartition, FetchRequest as WireRequest, FetchTopic,
 };
 use milena_wire::messages::fetch_response::{
     self, EpochEndOffset, FetchResponse as WireResponse, FetchableTopicResponse, LeaderIdAndEpoch,
@@ -17,8 +15,7 @@ use milena_wire::messages::fetch_response::{
 use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use super::{
-    Context, PARTITION, ResponseError, check_partition, check_top_level, common_fields, leader_id,
-    only, take_only,
+    Context, PARTITION, ResponseError, check_partition, check_top_level, leader_id, only, take_only,
 };
 use crate::names::{TOPIC, TOPIC_ID};
 use crate::peers::Reply;
@@ -52,54 +49,37 @@ pub fn request_to_wire(
     request: &FetchRequest,
     limits: FetchLimits,
 ) -> WireRequest {
-    let replica = request.replica.id.get();
-    let known = request
-        .high_watermark
-        .filter(|_| version >= WATERMARK_SINCE);
-    let partition = FetchPartition {
+    let mut partition = FetchPartition {
         partition: PARTITION,
         current_leader_epoch: request.epoch.get(),
         fetch_offset: request.log.end.get(),
         last_fetched_epoch: request.log.epoch.get(),
         partition_max_bytes: limits.max_bytes,
-        replica_directory_id: if version < DIRECTORY_SINCE {
-            Uuid::ZERO
-        } else {
-            request.replica.directory
-        },
-        high_watermark: known.map_or(NO_WATERMARK, Offset::get),
+        high_watermark: NO_WATERMARK,
         ..Default::default()
     };
+    if version >= DIRECTORY_SINCE {
+        partition.replica_directory_id = request.replica.directory;
+    }
+    if version >= WATERMARK_SINCE
+        && let Some(known) = request.high_watermark
+    {
+        partition.high_watermark = known.get();
+    }
 
-    let by_name = version < TOPIC_IDS_SINCE;
-    let topic = FetchTopic {
-        topic: if by_name {
-            Str::from(TOPIC)
-        } else {
-            Str::new()
-        },
-        topic_id: if by_name {
-            Default::default()
-        } else {
-            TOPIC_ID
-        },
+    let mut topic = FetchTopic {
         partitions: vec![partition],
         ..Default::default()
     };
+    if version < TOPIC_IDS_SINCE {
+        topic.topic = Str::from(TOPIC);
+    } else {
+        topic.topic_id = TOPIC_ID;
+    }
 
-    let state = ReplicaState {
-        replica_id: replica,
-        ..Default::default()
-    };
-
-    WireRequest {
+    let mut fetch = WireRequest {
         cluster_id: context.cluster_id(),
-        replica_id: if version < STATE_SINCE { replica } else { -1 },
-        replica_state: if version < STATE_SINCE {
-            ReplicaState::default()
-        } else {
-            state
-        },
+        replica_id: NodeId::NONE.get(),
         max_wait_ms: if request.may_wait {
             limits.max_wait_ms
         } else {
@@ -108,7 +88,14 @@ pub fn request_to_wire(
         max_bytes: limits.max_bytes,
         topics: vec![topic],
         ..Default::default()
+    };
+    if version < STATE_SINCE {
+        fetch.replica_id = request.replica.id.get();
+    } else {
+        fetch.replica_state.replica_id = request.replica.id.get();
     }
+
+    fetch
 }
 
 /// Converts a request for the core. Fails if the core must not see it.
@@ -140,6 +127,11 @@ pub fn request_from_wire(
         request.replica_state.replica_id
     };
 
+    let high_watermark = match partition.high_watermark {
+        NO_WATERMARK => None,
+        known => Some(Offset(known)),
+    };
+
     Ok(Request::Fetch(FetchRequest {
         replica: ReplicaKey {
             id: NodeId(id),
@@ -150,8 +142,7 @@ pub fn request_from_wire(
             end: Offset(partition.fetch_offset),
             epoch: LeaderEpoch(partition.last_fetched_epoch),
         },
-        high_watermark: (partition.high_watermark != NO_WATERMARK)
-            .then_some(Offset(partition.high_watermark)),
+        high_watermark,
         may_wait: request.max_wait_ms > 0,
     }))
 }
@@ -191,40 +182,30 @@ pub fn response_to_wire(
     match outcome {
         FetchOutcome::Nothing | FetchOutcome::Records { .. } => {}
         FetchOutcome::Diverging(LogEnd { end, epoch }) => {
-            let epoch = epoch.get();
-            let end_offset = end.get();
             partition.diverging_epoch = EpochEndOffset {
-                epoch,
-                end_offset,
+                epoch: epoch.get(),
+                end_offset: end.get(),
                 ..Default::default()
             };
         }
         FetchOutcome::Snapshot(SnapshotId { end, epoch }) => {
-            let epoch = epoch.get();
-            let end_offset = end.get();
             partition.snapshot_id = fetch_response::SnapshotId {
-                end_offset,
-                epoch,
+                end_offset: end.get(),
+                epoch: epoch.get(),
                 ..Default::default()
             };
         }
     }
 
-    let by_name = version < TOPIC_IDS_SINCE;
-    let topic = FetchableTopicResponse {
-        topic: if by_name {
-            Str::from(TOPIC)
-        } else {
-            Str::new()
-        },
-        topic_id: if by_name {
-            Default::default()
-        } else {
-            TOPIC_ID
-        },
+    let mut topic = FetchableTopicResponse {
         partitions: vec![partition],
         ..Default::default()
     };
+    if version < TOPIC_IDS_SINCE {
+        topic.topic = Str::from(TOPIC);
+    } else {
+        topic.topic_id = TOPIC_ID;
+    }
 
     let node_endpoints = context.endpoints_to_wire(&response, version >= ENDPOINTS_SINCE);
     WireResponse {
@@ -250,17 +231,14 @@ pub fn response_from_wire(
     check_top_level(response.error_code)?;
     let topic = take_only(response.responses)?;
     let partition = take_only(topic.partitions)?;
-    let current = &partition.current_leader;
-    let (error, epoch, leader) = common_fields(
-        partition.error_code,
-        current.leader_epoch,
-        current.leader_id,
-    );
-    let endpoints = context.endpoints_from_wire(leader, &response.node_endpoints);
 
-    let records = partition.records.map(Records::into_bytes);
-    let records = records.map_or(Some(Bytes::new()), |bytes| bytes);
-    let records = records.ok_or(ResponseError::Invalid("it has no records"))?;
+    let records = match partition.records {
+        Some(records) => records
+            .into_bytes()
+            .ok_or(ResponseError::Invalid("it has no records"))?,
+        None => Bytes::new(),
+    };
+
     let diverging = &partition.diverging_epoch;
     let snapshot = &partition.snapshot_id;
     let outcome = if diverging.epoch >= 0 && diverging.end_offset >= 0 {
@@ -286,21 +264,20 @@ pub fn response_from_wire(
         }
     };
 
-    let known = partition.high_watermark >= 0;
-    let high_watermark = known.then_some(HighWatermark(Offset(partition.high_watermark)));
+    let is_known = partition.high_watermark >= 0;
+    let high_watermark = is_known.then_some(HighWatermark(Offset(partition.high_watermark)));
     let body = Body::Fetch {
         high_watermark,
         outcome,
     };
 
-    Ok(Reply {
-        response: Response {
-            error,
-            epoch,
-            leader,
-            endpoints,
-            body,
-        },
-        records,
-    })
+    let current = &partition.current_leader;
+    let response = context.response(
+        partition.error_code,
+        current.leader_epoch,
+        current.leader_id,
+        &response.node_endpoints,
+        body,
+    );
+    Ok(Reply { response, records })
 }

@@ -1,7 +1,7 @@
 //! FetchSnapshot: versions 0 and 1 (KIP-630, KIP-853).
 
 use bytes::Bytes;
-use milena_quorum::{Body, FetchSnapshotRequest, ReplicaKey, Request, Response, SnapshotId};
+use milena_quorum::{Body, FetchSnapshotRequest, ReplicaKey, Request, SnapshotId};
 use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
 use milena_wire::messages::fetch_snapshot_request::{self, FetchSnapshotRequest as WireRequest};
 use milena_wire::messages::fetch_snapshot_response::{
@@ -10,8 +10,7 @@ use milena_wire::messages::fetch_snapshot_response::{
 use milena_wire::{Records, Str};
 
 use super::{
-    Context, PARTITION, ResponseError, check_partition, check_top_level, common_fields, leader_id,
-    only, take_only,
+    Context, PARTITION, ResponseError, check_partition, check_top_level, leader_id, only, take_only,
 };
 use crate::names::TOPIC;
 use crate::peers::Reply;
@@ -36,7 +35,7 @@ pub fn request_to_wire(
         partition: PARTITION,
         current_leader_epoch: request.epoch.get(),
         snapshot_id,
-        // no file is that large
+        // No file is that large.
         position: i64::try_from(request.position).unwrap_or(i64::MAX),
         replica_directory_id: if version < KEYS_SINCE {
             Uuid::ZERO
@@ -105,11 +104,9 @@ pub fn response_to_wire(context: Context, version: i16, reply: Reply) -> WireRes
     } = response.body
         && !response.error.is_error()
     {
-        let end_offset = id.end.get();
-        let epoch = id.epoch.get();
         partition.snapshot_id = fetch_snapshot_response::SnapshotId {
-            end_offset,
-            epoch,
+            end_offset: id.end.get(),
+            epoch: id.epoch.get(),
             ..Default::default()
         };
         partition.size = i64::try_from(size).unwrap_or(i64::MAX);
@@ -146,13 +143,6 @@ pub fn response_from_wire(
     check_top_level(response.error_code)?;
     let topic = take_only(response.topics)?;
     let partition = take_only(topic.partitions)?;
-    let current = &partition.current_leader;
-    let (error, epoch, leader) = common_fields(
-        partition.error_code,
-        current.leader_epoch,
-        current.leader_id,
-    );
-    let endpoints = context.endpoints_from_wire(leader, &response.node_endpoints);
     let records: Bytes = partition
         .unaligned_records
         .into_bytes()
@@ -172,14 +162,13 @@ pub fn response_from_wire(
         bytes: records.len() as u64,
     };
 
-    Ok(Reply {
-        response: Response {
-            error,
-            epoch,
-            leader,
-            endpoints,
-            body,
-        },
-        records,
-    })
+    let current = &partition.current_leader;
+    let response = context.response(
+        partition.error_code,
+        current.leader_epoch,
+        current.leader_id,
+        &response.node_endpoints,
+        body,
+    );
+    Ok(Reply { response, records })
 }

@@ -12,7 +12,7 @@ pub mod fetch_snapshot;
 pub mod vote;
 pub mod voters;
 
-use milena_quorum::{Endpoint, ReplicaKey, Response};
+use milena_quorum::{Body, Endpoint, ReplicaKey, Response};
 use milena_types::{ErrorCode, LeaderEpoch, NodeId, Uuid};
 use milena_wire::Str;
 
@@ -37,7 +37,8 @@ pub enum ResponseError {
     /// The request was rejected before the other core saw it.
     #[error("{}", match .0 {
         ErrorCode::InconsistentClusterId =>
-            "it belongs to another cluster: check that `controller.quorum.bootstrap.servers` names controllers of this cluster".to_owned(),
+            "it belongs to another cluster: check that `controller.quorum.bootstrap.servers` names \
+             controllers of this cluster".to_owned(),
         other => format!("it rejects the request: {}", other.name()),
     })]
     Rejected(ErrorCode),
@@ -53,9 +54,9 @@ impl Context<'_> {
 
     /// Checks that a request is for this cluster. Old versions do not send the cluster id.
     fn check_cluster(&self, cluster_id: Option<&Str>) -> Result<(), ErrorCode> {
-        match cluster_id.filter(|id| id.as_ref() != self.cluster_id) {
-            Some(_) => Err(ErrorCode::InconsistentClusterId),
-            None => Ok(()),
+        match cluster_id {
+            Some(id) if id.as_ref() != self.cluster_id => Err(ErrorCode::InconsistentClusterId),
+            _ => Ok(()),
         }
     }
 
@@ -65,7 +66,8 @@ impl Context<'_> {
             .endpoints
             .iter()
             .find(|endpoint| endpoint.name == self.listener);
-        Some((response.leader?, named.or(response.endpoints.first())?))
+        let endpoint = named.or(response.endpoints.first())?;
+        Some((response.leader?, endpoint))
     }
 
     /// The leader's endpoint for a response; empty unless the version `has_endpoints`.
@@ -74,26 +76,37 @@ impl Context<'_> {
         response: &Response,
         has_endpoints: bool,
     ) -> Vec<N> {
-        let leader = self.leader_endpoint(response).filter(|_| has_endpoints);
-        leader
-            .map(|(node, endpoint)| N::from_endpoint(node, endpoint))
-            .into_iter()
-            .collect()
+        match self.leader_endpoint(response) {
+            Some((node, endpoint)) if has_endpoints => vec![N::from_endpoint(node, endpoint)],
+            _ => Vec::new(),
+        }
     }
 
-    /// The endpoints of `leader` in a response.
-    fn endpoints_from_wire<N: WireNodeEndpoint>(
+    /// Builds the core's response from `body` and the fields that Kafka's responses share. Of the
+    /// endpoints in `nodes` it keeps the leader's.
+    fn response<N: WireNodeEndpoint>(
         &self,
-        leader: Option<NodeId>,
+        error: i16,
+        epoch: i32,
+        leader_id: i32,
         nodes: &[N],
-    ) -> Vec<Endpoint> {
-        let of_leader = nodes
-            .iter()
-            .filter_map(N::address)
-            .filter(|(node, ..)| leader == Some(*node));
-        of_leader
-            .map(|(_, host, port)| self.endpoint(host, port))
-            .collect()
+        body: Body,
+    ) -> Response {
+        let leader = leader(leader_id);
+        let mut endpoints = Vec::new();
+        for (node, host, port) in nodes.iter().filter_map(N::address) {
+            if leader == Some(node) {
+                endpoints.push(self.endpoint(host, port));
+            }
+        }
+
+        Response {
+            error: error_code(error),
+            epoch: LeaderEpoch(epoch),
+            leader,
+            endpoints,
+            body,
+        }
     }
 
     fn endpoint(&self, host: &Str, port: u16) -> Endpoint {
@@ -110,11 +123,9 @@ const NOT_ONE_PARTITION: ResponseError =
     ResponseError::Invalid("it does not have exactly one partition");
 
 /// Takes the only item out of `items`. Fails if there is not exactly one.
-fn take_only<T>(mut items: Vec<T>) -> Result<T, ResponseError> {
-    items
-        .pop()
-        .filter(|_| items.is_empty())
-        .ok_or(NOT_ONE_PARTITION)
+fn take_only<T>(items: Vec<T>) -> Result<T, ResponseError> {
+    let [item] = <[T; 1]>::try_from(items).map_err(|_| NOT_ONE_PARTITION)?;
+    Ok(item)
 }
 
 /// The only item of `items`. `None` if there is not exactly one.
@@ -162,15 +173,6 @@ fn check_top_level(error: i16) -> Result<(), ResponseError> {
         ErrorCode::None => Ok(()),
         rejected => Err(ResponseError::Rejected(rejected)),
     }
-}
-
-/// The fields that all responses have.
-fn common_fields(
-    error: i16,
-    epoch: i32,
-    leader_id: i32,
-) -> (ErrorCode, LeaderEpoch, Option<NodeId>) {
-    (error_code(error), LeaderEpoch(epoch), leader(leader_id))
 }
 
 #[cfg(test)]

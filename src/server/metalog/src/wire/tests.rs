@@ -99,7 +99,7 @@ proptest! {
             wanted.pre_vote &= version >= vote::PRE_VOTE_SINCE;
             let request = sent(&vote::request_to_wire(HERE, version, &wanted), version);
             if version < 1 {
-                (wanted.voter, wanted.candidate) = (None, without_directory(wanted.candidate));
+                wanted.voter = None; wanted.candidate = without_directory(wanted.candidate);
             }
             prop_assert_eq!(vote::request_from_wire(HERE, &request), Ok(Request::Vote(wanted)));
             prop_assert_eq!(vote::request_from_wire(ELSEWHERE, &request), Err(ErrorCode::InconsistentClusterId));
@@ -136,7 +136,7 @@ proptest! {
             let begin_request = sent(&begin_epoch::request_to_wire(HERE, version, &begin), version);
             let end_request = sent(&end_epoch::request_to_wire(HERE, version, &end), version);
             if version < 1 {
-                (begin.voter, begin.endpoints) = (None, Vec::new());
+                begin.voter = None; begin.endpoints = Vec::new();
                 end.endpoints.clear();
                 end.preferred = end.preferred.into_iter().map(without_directory).collect();
             }

@@ -8,8 +8,8 @@ use milena_wire::messages::vote_request::{self, VoteRequest as WireRequest};
 use milena_wire::messages::vote_response::{self, VoteResponse as WireResponse};
 
 use super::{
-    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level,
-    common_fields, key, leader_id, only,
+    Context, NOT_ONE_PARTITION, PARTITION, ResponseError, check_partition, check_top_level, key,
+    leader_id, only,
 };
 use crate::names::TOPIC;
 
@@ -27,7 +27,7 @@ pub fn request_to_wire(context: Context, version: i16, request: &VoteRequest) ->
     );
 
     let has_keys = version >= KEYS_SINCE;
-    let voter = request.voter.filter(|_| has_keys);
+    let voter = if has_keys { request.voter } else { None };
     let partition = vote_request::PartitionData {
         partition_index: PARTITION,
         replica_epoch: request.epoch.get(),
@@ -121,20 +121,15 @@ pub fn response_from_wire(
     check_top_level(response.error_code)?;
     let partition = only(&response.topics).and_then(|topic| only(&topic.partitions));
     let partition = partition.ok_or(NOT_ONE_PARTITION)?;
-    let (error, epoch, leader) = common_fields(
+
+    let body = Body::Vote {
+        granted: partition.vote_granted,
+    };
+    Ok(context.response(
         partition.error_code,
         partition.leader_epoch,
         partition.leader_id,
-    );
-
-    let endpoints = context.endpoints_from_wire(leader, &response.node_endpoints);
-    Ok(Response {
-        error,
-        epoch,
-        leader,
-        endpoints,
-        body: Body::Vote {
-            granted: partition.vote_granted,
-        },
-    })
+        &response.node_endpoints,
+        body,
+    ))
 }

@@ -15,7 +15,7 @@ use milena_wire::messages::update_raft_voter_request::{
 };
 use milena_wire::messages::update_raft_voter_response::{CurrentLeader, UpdateRaftVoterResponse};
 
-use super::endpoints::WireListener;
+use super::endpoints::{listeners_from_wire, listeners_to_wire};
 use super::{Context, error_code, leader, leader_id};
 
 /// A request to change the voter set.
@@ -41,11 +41,7 @@ pub fn request_to_wire(
             timeout_ms,
             voter_id: voter.key.id.get(),
             voter_directory_id: voter.key.directory,
-            listeners: voter
-                .endpoints
-                .iter()
-                .map(WireListener::from_endpoint)
-                .collect(),
+            listeners: listeners_to_wire(&voter.endpoints),
             ack_when_committed: request.ack_when_committed,
             ..Default::default()
         }),
@@ -62,11 +58,7 @@ pub fn request_to_wire(
                 current_leader_epoch: request.epoch.map_or(-1, LeaderEpoch::get),
                 voter_id: voter.key.id.get(),
                 voter_directory_id: voter.key.directory,
-                listeners: voter
-                    .endpoints
-                    .iter()
-                    .map(WireListener::from_endpoint)
-                    .collect(),
+                listeners: listeners_to_wire(&voter.endpoints),
                 k_raft_version_feature: KRaftVersionFeature {
                     min_supported_version,
                     max_supported_version,
@@ -94,22 +86,17 @@ pub fn add_from_wire(
         endpoints: listeners(request),
         kraft_versions,
     };
-    let change = Change::Add(voter);
-    let ack_when_committed = request.ack_when_committed;
+
     Ok(Request::ChangeVoters(ChangeVotersRequest {
-        change,
+        change: Change::Add(voter),
         epoch: None,
-        ack_when_committed,
+        ack_when_committed: request.ack_when_committed,
     }))
 }
 
 /// The endpoints of the new voter.
 pub fn listeners(request: &AddRaftVoterRequest) -> Vec<Endpoint> {
-    request
-        .listeners
-        .iter()
-        .map(WireListener::to_endpoint)
-        .collect()
+    listeners_from_wire(&request.listeners)
 }
 
 /// The error message for operators. Empty without an error.
@@ -126,12 +113,14 @@ pub fn error_message(error: ErrorCode) -> &'static str {
             "No voter has that id and directory id, or it is the only voter."
         }
         ErrorCode::RequestTimedOut => {
-            "Not now: the voter does not answer or has not caught up with the leader, the remaining voters would have no \
-             majority that answers, or an earlier change is not committed. A change that takes long may still succeed: check \
-             the voter set before you try again."
+            "Not now: the voter does not answer or has not caught up with the leader, the \
+             remaining voters would have no majority that answers, or an earlier change is not \
+             committed. A change that takes long may still succeed: check the voter set before you \
+             try again."
         }
         ErrorCode::UnsupportedVersion => {
-            "The quorum's kraft.version is 0, so the voters are defined by controller.quorum.voters."
+            "The quorum's kraft.version is 0, so the voters are defined by \
+             controller.quorum.voters."
         }
         ErrorCode::InvalidRequest => {
             "The voter does not support the quorum's kraft.version, or the request has no endpoint."
@@ -152,9 +141,9 @@ pub fn remove_from_wire(
         id: NodeId(request.voter_id),
         directory: request.voter_directory_id,
     };
-    let change = Change::Remove(key);
+
     Ok(Request::ChangeVoters(ChangeVotersRequest {
-        change,
+        change: Change::Remove(key),
         epoch: None,
         ack_when_committed: true,
     }))
@@ -172,39 +161,31 @@ pub fn update_from_wire(
             id: NodeId(request.voter_id),
             directory: request.voter_directory_id,
         },
-        endpoints: request
-            .listeners
-            .iter()
-            .map(WireListener::to_endpoint)
-            .collect(),
+        endpoints: listeners_from_wire(&request.listeners),
         kraft_versions: (feature.min_supported_version, feature.max_supported_version),
     };
 
-    let epoch = Some(LeaderEpoch(request.current_leader_epoch));
-    let change = Change::Update(voter);
     Ok(Request::ChangeVoters(ChangeVotersRequest {
-        change,
-        epoch,
+        change: Change::Update(voter),
+        epoch: Some(LeaderEpoch(request.current_leader_epoch)),
         ack_when_committed: false,
     }))
 }
 
 /// The response to AddRaftVoter. `message` is used only with an error.
 pub fn add_response(error: ErrorCode, message: &str) -> AddRaftVoterResponse {
-    let error_message = error.is_error().then(|| Str::copy_from(message));
     AddRaftVoterResponse {
         error_code: error.code(),
-        error_message,
+        error_message: error.is_error().then(|| Str::copy_from(message)),
         ..Default::default()
     }
 }
 
 /// The response to RemoveRaftVoter. `message` is used only with an error.
 pub fn remove_response(error: ErrorCode, message: &str) -> RemoveRaftVoterResponse {
-    let error_message = error.is_error().then(|| Str::copy_from(message));
     RemoveRaftVoterResponse {
         error_code: error.code(),
-        error_message,
+        error_message: error.is_error().then(|| Str::copy_from(message)),
         ..Default::default()
     }
 }
@@ -240,9 +221,8 @@ pub fn update_error_response(error: ErrorCode) -> UpdateRaftVoterResponse {
 /// Converts the response to AddRaftVoter or RemoveRaftVoter, which has no epoch and no leader.
 /// `epoch` is that of the request.
 pub fn response_from_wire(error: i16, epoch: LeaderEpoch) -> Response {
-    let error = error_code(error);
     Response {
-        error,
+        error: error_code(error),
         epoch,
         leader: None,
         endpoints: Vec::new(),
@@ -254,15 +234,16 @@ pub fn response_from_wire(error: i16, epoch: LeaderEpoch) -> Response {
 pub fn update_response_from_wire(context: Context, response: &UpdateRaftVoterResponse) -> Response {
     let current = &response.current_leader;
     let leader = leader(current.leader_id);
-    let port = u16::try_from(current.port).ok();
-    let endpoints = port
-        .filter(|_| leader.is_some())
-        .map(|port| context.endpoint(&current.host, port));
+    let endpoints = match u16::try_from(current.port) {
+        Ok(port) if leader.is_some() => vec![context.endpoint(&current.host, port)],
+        _ => Vec::new(),
+    };
+
     Response {
         error: error_code(response.error_code),
         epoch: LeaderEpoch(current.leader_epoch),
         leader,
-        endpoints: endpoints.into_iter().collect(),
+        endpoints,
         body: Body::ChangeVoters,
     }
 }
