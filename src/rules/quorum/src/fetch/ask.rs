@@ -44,6 +44,7 @@ impl Quorum {
             }
         };
         let leader = Peer::Node(follower.leader());
+        let snapshot = follower.snapshot;
 
         let is_idle = !self.connections.any_in_flight(now.monotonic);
         let change = if is_idle && self.connections.is_ready(leader, now.monotonic) {
@@ -57,9 +58,9 @@ impl Quorum {
             self.fetch_from_anyone(now, actions);
         } else if self.connections.is_backing_off(leader, now.monotonic) {
             self.fetch_from_anyone(now, actions);
-        } else if is_idle && let Role::Follower(follower) = &self.role {
-            let endpoints = follower.endpoints.clone();
-            let request = match (change, follower.snapshot) {
+        } else if is_idle {
+            let endpoints = self.role.leader_endpoints().to_vec();
+            let request = match (change, snapshot) {
                 (Some(change), _) => change,
                 (None, Some(partial)) => self.fetch_snapshot_request(partial),
                 (None, None) => self.fetch_request(),

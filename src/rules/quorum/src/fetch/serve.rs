@@ -49,7 +49,7 @@ impl Quorum {
         }
 
         let committed = self.leader_watermark();
-        let is_behind = is_news(committed, request.high_watermark);
+        let is_behind = is_watermark_newer(committed, request.high_watermark);
         if outcome == FetchOutcome::Nothing && request.may_wait && !is_behind {
             let parked = Parked {
                 token,
@@ -195,7 +195,7 @@ impl Quorum {
         let committed = self.leader_watermark();
         for parked in std::mem::take(&mut self.parked) {
             let outcome = self.fetch_outcome(parked.log);
-            let is_behind = is_news(committed, parked.high_watermark);
+            let is_behind = is_watermark_newer(committed, parked.high_watermark);
             if outcome == FetchOutcome::Nothing && !is_behind && now.monotonic < parked.until {
                 self.parked.push(parked);
                 continue;
@@ -223,7 +223,7 @@ impl Quorum {
 
 /// Whether the leader's high watermark is above the one that a replica reported as `known`. Such a
 /// fetch is answered at once (KIP-1166).
-fn is_news(committed: Option<HighWatermark>, known: Option<Offset>) -> bool {
+fn is_watermark_newer(committed: Option<HighWatermark>, known: Option<Offset>) -> bool {
     match (committed, known) {
         (Some(committed), Some(known)) => committed.offset() > known,
         _ => false,

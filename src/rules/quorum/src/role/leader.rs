@@ -189,8 +189,8 @@ impl Leader {
         }
 
         self.fetched.insert(replica.id);
-        let own_vote = usize::from(voters.contains(own));
-        if self.fetched.len() + own_vote >= voters.majority() {
+        let own_count = usize::from(voters.contains(own));
+        if self.fetched.len() + own_count >= voters.majority() {
             self.fetched.clear();
             self.check_deadline = until;
         }

@@ -98,7 +98,6 @@ impl Simulation {
                 } = flight.message
             {
                 // The sender notices the broken or refused connection.
-                let correlation = *correlation;
                 let message = match self.rng.below(2) {
                     0 => Message::Refused {
                         incarnation,

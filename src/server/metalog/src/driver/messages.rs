@@ -95,14 +95,12 @@ impl Driver {
             Incoming::Describe { reply } => {
                 let at = self.rt.now();
                 let voters = self.quorum.voters().set.clone();
-                let described =
-                    self.quorum
-                        .describe(at.monotonic)
-                        .map(|description| QuorumDescription {
-                            description,
-                            voters,
-                            at,
-                        });
+                let description = self.quorum.describe(at.monotonic);
+                let described = description.map(|description| QuorumDescription {
+                    description,
+                    voters,
+                    at,
+                });
 
                 // The caller may have stopped waiting.
                 let _ = reply.send(described);

@@ -234,7 +234,7 @@ impl Driver {
                 let what = "dropping old segments";
                 return Err(MetaLogError::log(&self.directory, what, &error));
             }
-            drop(self.trash.remove_due().await);
+            self.trash.remove_due().await;
         }
 
         // Of the voter sets below the log start, only the newest is still in force there.

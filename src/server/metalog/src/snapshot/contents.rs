@@ -45,7 +45,10 @@ pub(crate) fn encode(
         }
 
         let mut batch = BatchBuilder::new(Compression::None).leader_epoch(id.epoch);
-        if has_header {
+        if !has_header {
+            has_header = true;
+            add_header(&mut batch, contents);
+        } else {
             while batch.len() < BATCH_BYTES
                 && let Some(record) = records.next()
             {
@@ -58,7 +61,7 @@ pub(crate) fn encode(
                 }
             }
 
-            // No records are left, so this batch is the footer.
+            // When no records are left, this batch is the footer.
             if batch.is_empty() {
                 has_ended = true;
                 let footer = SnapshotFooterRecord {
@@ -67,9 +70,6 @@ pub(crate) fn encode(
                 };
                 batches::put(&mut batch, now, ControlRecordType::SnapshotFooter, &footer);
             }
-        } else {
-            has_header = true;
-            add_header(&mut batch, contents);
         }
 
         let base = next_offset;
