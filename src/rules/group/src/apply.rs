@@ -62,7 +62,7 @@ impl Groups {
             }
             GroupRecord::GroupMetadata(key, Some(value)) => {
                 let group = self.group_mut(&key.group);
-                // a group of another type was converted
+                // If the group had another type, it was converted.
                 group.typed = None;
                 if !std::mem::take(&mut group.is_downgrading) {
                     group.classic.apply(value);
@@ -91,25 +91,23 @@ impl Groups {
 
         let ends_group = is_tombstone && key.subject == Subject::Group;
         if self.is_active && !ends_group {
-            // the decision has changed the group already
+            // The decision has changed the group already.
             return;
         }
 
         let group = self.group_mut(group_id);
-        match group
+        let same_type = group
             .typed
             .as_mut()
-            .filter(|typed| typed.group_type() == group_type)
-        {
+            .filter(|typed| typed.group_type() == group_type);
+        match same_type {
             Some(_) if ends_group => group.typed = None,
             Some(typed) => typed.load(record),
             None if is_tombstone => {}
             None => {
                 group.classic = Classic::default();
-                group
-                    .typed
-                    .insert(Box::new(Typed::new(group_type)))
-                    .load(record);
+                let typed = group.typed.insert(Box::new(Typed::new(group_type)));
+                typed.load(record);
             }
         }
 
@@ -135,6 +133,7 @@ impl Groups {
             return group.offsets.commit(topic, partition, committed);
         };
 
+        // The offset takes effect only when the transaction commits.
         group
             .offsets
             .commit_later(topic, partition, producer, committed);

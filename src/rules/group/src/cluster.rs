@@ -72,13 +72,12 @@ impl Cluster for FixedCluster {
     }
 
     fn topic(&self, name: &str) -> Option<TopicInfo<'_>> {
-        self.topics
-            .get_key_value(name)
-            .map(|(name, &(id, partitions))| TopicInfo {
-                name,
-                id,
-                partitions,
-            })
+        let (name, &(id, partitions)) = self.topics.get_key_value(name)?;
+        Some(TopicInfo {
+            name,
+            id,
+            partitions,
+        })
     }
 
     fn topic_by_id(&self, id: TopicId) -> Option<TopicInfo<'_>> {
@@ -117,11 +116,8 @@ impl Cluster for FixedCluster {
     }
 
     fn may_describe(&self, client: &Client, topic: &str) -> bool {
-        !self
-            .denied
-            .iter()
-            .flatten()
-            .any(|(principal, name)| client.principal == principal.as_str() && name == topic)
+        let mut denied = self.denied.iter().flatten();
+        !denied.any(|(principal, name)| client.principal == principal.as_str() && name == topic)
     }
 }
 
@@ -132,12 +128,13 @@ pub(crate) fn metadata_hash<'a>(
     cluster: &dyn Cluster,
     names: impl Iterator<Item = &'a Str>,
 ) -> i64 {
-    let hashes = names.filter_map(|name| cluster.topic(name)).map(|topic| {
+    let mut sum = 0u64;
+    for topic in names.filter_map(|name| cluster.topic(name)) {
         let mut hasher = SipHasher13::new();
         hasher.write(&topic.id.0);
 
         for partition in 0..topic.partitions {
-            // the separators do not occur in UTF-8
+            // The separators do not occur in UTF-8.
             for rack in cluster.racks(topic.id, partition) {
                 hasher.write(rack.as_bytes());
                 hasher.write_u8(0xfe);
@@ -145,7 +142,7 @@ pub(crate) fn metadata_hash<'a>(
             hasher.write_u8(0xff);
         }
 
-        hasher.finish()
-    });
-    hashes.fold(0, u64::wrapping_add).cast_signed()
+        sum = sum.wrapping_add(hasher.finish());
+    }
+    sum.cast_signed()
 }

@@ -20,7 +20,7 @@ impl<K, V> Default for FlatMap<K, V> {
 
 impl<K: Ord, V> FlatMap<K, V> {
     fn find(&self, key: &K) -> Result<usize, usize> {
-        // records and sorted requests bring the keys in order
+        // Records and sorted requests bring the keys in order.
         match self.0.last() {
             Some((last, _)) if last < key => Err(self.0.len()),
             _ => self.0.binary_search_by(|(other, _)| other.cmp(key)),
@@ -59,8 +59,8 @@ impl<K: Ord, V> FlatMap<K, V> {
         }
     }
 
-    /// The value of `key`, which is created if there is none.
-    pub(crate) fn get_or_default(&mut self, key: &K, own: impl FnOnce(&K) -> K) -> &mut V
+    /// The value of `key`, which is created if there is none. Only then is `copy_key` called.
+    pub(crate) fn get_or_default(&mut self, key: &K, copy_key: impl FnOnce(&K) -> K) -> &mut V
     where
         V: Default,
     {
@@ -68,7 +68,7 @@ impl<K: Ord, V> FlatMap<K, V> {
             Ok(index) => index,
             Err(index) => {
                 self.reserve();
-                self.0.insert(index, (own(key), V::default()));
+                self.0.insert(index, (copy_key(key), V::default()));
                 index
             }
         };

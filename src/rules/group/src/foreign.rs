@@ -93,24 +93,17 @@ impl Membership for Foreign {
     }
 
     fn load(&mut self, record: &GroupRecord) {
-        let Some(TypedRecord {
-            key, is_tombstone, ..
-        }) = TypedRecord::of(record)
-        else {
+        let Some(record) = TypedRecord::of(record) else {
             return;
         };
 
-        if is_tombstone {
-            self.keys.remove(&key)
+        let mut key = record.key;
+        if record.is_tombstone {
+            self.keys.remove(&key);
         } else {
-            self.keys.insert(
-                Key {
-                    name: key.name.detached(),
-                    ..key
-                },
-                (),
-            )
-        };
+            key.name = key.name.detached();
+            self.keys.insert(key, ());
+        }
     }
 
     fn activate(&mut self, _: &mut Decision<'_>) {}
@@ -150,6 +143,9 @@ impl Membership for Foreign {
     }
 }
 
+/// Implements both directions between records and keys. A row has the type of the group, the
+/// [`Subject`], the record with the type of its key, and the field of the key that is
+/// [`Key::name`].
 macro_rules! records {
     ($($group_type:ident $subject:ident $record:ident($key:ident $(. $name:ident)?);)*) => {
         impl TypedRecord<'_> {
@@ -162,7 +158,10 @@ macro_rules! records {
                         key: Key {
                             subject: Subject::$subject,
                             record_type: $key::TYPE,
-                            name: Option::<&Str>::None$(.or(Some(&key.$name)))?.cloned().unwrap_or_default(),
+                            name: Option::<&Str>::None
+                                $(.or(Some(&key.$name)))?
+                                .cloned()
+                                .unwrap_or_default(),
                         },
                         is_tombstone: value.is_none(),
                     }),)*
@@ -191,19 +190,33 @@ records! {
     Consumer Detail ConsumerGroupPartitionMetadata(ConsumerGroupPartitionMetadataKey);
     Consumer Member ConsumerGroupMemberMetadata(ConsumerGroupMemberMetadataKey.member_id);
     Consumer Detail ConsumerGroupTargetAssignmentMetadata(ConsumerGroupTargetAssignmentMetadataKey);
-    Consumer Detail ConsumerGroupTargetAssignmentMember(ConsumerGroupTargetAssignmentMemberKey.member_id);
-    Consumer Detail ConsumerGroupCurrentMemberAssignment(ConsumerGroupCurrentMemberAssignmentKey.member_id);
-    Consumer Detail ConsumerGroupRegularExpression(ConsumerGroupRegularExpressionKey.regular_expression);
+    Consumer Detail ConsumerGroupTargetAssignmentMember(
+        ConsumerGroupTargetAssignmentMemberKey.member_id
+    );
+    Consumer Detail ConsumerGroupCurrentMemberAssignment(
+        ConsumerGroupCurrentMemberAssignmentKey.member_id
+    );
+    Consumer Detail ConsumerGroupRegularExpression(
+        ConsumerGroupRegularExpressionKey.regular_expression
+    );
+
     Share    Group  ShareGroupMetadata(ShareGroupMetadataKey);
     Share    Member ShareGroupMemberMetadata(ShareGroupMemberMetadataKey.member_id);
     Share    Detail ShareGroupTargetAssignmentMetadata(ShareGroupTargetAssignmentMetadataKey);
     Share    Detail ShareGroupTargetAssignmentMember(ShareGroupTargetAssignmentMemberKey.member_id);
-    Share    Detail ShareGroupCurrentMemberAssignment(ShareGroupCurrentMemberAssignmentKey.member_id);
+    Share    Detail ShareGroupCurrentMemberAssignment(
+        ShareGroupCurrentMemberAssignmentKey.member_id
+    );
     Share    Detail ShareGroupStatePartitionMetadata(ShareGroupStatePartitionMetadataKey);
+
     Streams  Group  StreamsGroupMetadata(StreamsGroupMetadataKey);
     Streams  Member StreamsGroupMemberMetadata(StreamsGroupMemberMetadataKey.member_id);
     Streams  Detail StreamsGroupTargetAssignmentMetadata(StreamsGroupTargetAssignmentMetadataKey);
-    Streams  Detail StreamsGroupTargetAssignmentMember(StreamsGroupTargetAssignmentMemberKey.member_id);
-    Streams  Detail StreamsGroupCurrentMemberAssignment(StreamsGroupCurrentMemberAssignmentKey.member_id);
+    Streams  Detail StreamsGroupTargetAssignmentMember(
+        StreamsGroupTargetAssignmentMemberKey.member_id
+    );
+    Streams  Detail StreamsGroupCurrentMemberAssignment(
+        StreamsGroupCurrentMemberAssignmentKey.member_id
+    );
     Streams  Detail StreamsGroupTopology(StreamsGroupTopologyKey);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::{Decide, Now, Outcome};
-use milena_probe::expensive;
+use milena_probe::{always, expensive, reachable};
 use milena_types::{ErrorCode, Instant, Offset, ProducerId};
 use milena_wire::Str;
 
@@ -114,6 +114,7 @@ impl Groups {
         }
 
         for group_id in too_large {
+            reachable!("group: a loaded group has more members than the limit");
             self.with_group(&group_id, now, &mut outcome, |group, decision| {
                 group.classic.shrink(decision)
             });
@@ -126,7 +127,7 @@ impl Groups {
     /// outcome can be dropped if its records cannot be written.
     pub fn only_writes(request: &Request) -> bool {
         match request {
-            // a commit also renews the member's session, but so would the refused request
+            // A commit also renews the member's session, but so would the refused request.
             Request::OffsetCommit { .. }
             | Request::TransactionalCommit { .. }
             | Request::EndTransaction { .. }
@@ -166,6 +167,7 @@ impl Groups {
             outcome,
         };
         let result = decide(group, &mut decision);
+
         expensive!(group.check().is_ok(), "{:?}", group.check());
         list_deadline(&mut self.deadlines, group);
         self.forget_if_unused(group_id);
@@ -177,11 +179,9 @@ impl Groups {
     pub fn check(&self) -> Result<(), String> {
         for group in self.groups.values() {
             group.check()?;
-            let is_listed = group.listed_at <= group.next_check()
-                && (group.listed_at == NEVER
-                    || self
-                        .deadlines
-                        .contains(&(group.listed_at, group.id.clone())));
+            let entry = (group.listed_at, group.id.clone());
+            let has_entry = group.listed_at == NEVER || self.deadlines.contains(&entry);
+            let is_listed = has_entry && group.listed_at <= group.next_check();
             if !is_listed || group.is_unused() {
                 return Err(format!("listed at {:?}: {group:?}", group.listed_at));
             }
@@ -244,12 +244,12 @@ impl Groups {
 
     /// Removes a group of which nothing is left.
     pub(crate) fn forget_if_unused(&mut self, group_id: &Str) {
-        if self
+        let is_unused = self
             .groups
             .get(group_id)
-            .is_some_and(|group| group.is_unused())
-            && let Some(group) = self.groups.remove(group_id)
-        {
+            .is_some_and(|group| group.is_unused());
+        if is_unused && let Some(group) = self.groups.remove(group_id) {
+            always!(self.group_bytes >= empty_bytes(&group.id));
             self.group_bytes -= empty_bytes(&group.id);
             self.deadlines.remove(&(group.listed_at, group.id));
         }
@@ -258,15 +258,17 @@ impl Groups {
     /// Checks the groups whose deadlines are over.
     fn expire_groups(&mut self, now: Now, outcome: &mut GroupsOutcome) {
         for _ in 0..CHECKED_GROUPS_MAX {
-            match self.deadlines.first() {
-                Some((at, group_id)) if *at <= now.monotonic => {
-                    let group_id = group_id.clone();
-                    self.with_group(&group_id, now, outcome, |group, decision| {
-                        group.expire(decision)
-                    });
-                }
-                _ => return,
+            let Some((deadline, group_id)) = self.deadlines.first() else {
+                return;
+            };
+            if *deadline > now.monotonic {
+                return;
             }
+
+            let group_id = group_id.clone();
+            self.with_group(&group_id, now, outcome, |group, decision| {
+                group.expire(decision)
+            });
         }
 
         self.paused_until = now.monotonic.after(PAUSE);
@@ -286,7 +288,7 @@ impl Groups {
             };
             group.delete_expired(&mut decision);
             if checked == CHECKED_GROUPS_MAX || outcome.records.len() >= EXPIRED_RECORDS_MAX {
-                // the group may have further expired offsets
+                // The group may have further expired offsets.
                 self.expiry_cursor = Some(group.id.clone());
                 self.paused_until = now.monotonic.after(PAUSE);
                 return;
@@ -305,14 +307,16 @@ fn empty_bytes(group_id: &Str) -> usize {
 
 /// Corrects the entry of `group` in the index of deadlines.
 fn list_deadline(deadlines: &mut BTreeSet<(Instant, Str)>, group: &mut Group) {
-    let at = group.next_check();
-    if at != group.listed_at {
-        deadlines.remove(&(group.listed_at, group.id.clone()));
-        if at != NEVER {
-            deadlines.insert((at, group.id.clone()));
-        }
-        group.listed_at = at;
+    let deadline = group.next_check();
+    if deadline == group.listed_at {
+        return;
     }
+
+    deadlines.remove(&(group.listed_at, group.id.clone()));
+    if deadline != NEVER {
+        deadlines.insert((deadline, group.id.clone()));
+    }
+    group.listed_at = deadline;
 }
 
 impl Decide for Groups {
@@ -331,7 +335,7 @@ impl Decide for Groups {
     fn expire(&mut self, now: Now) -> GroupsOutcome {
         let mut outcome = Outcome::nothing();
         self.expire_groups(now, &mut outcome);
-        // the records of both may be about the same group
+        // The records of both checks may be about the same group, so they are separate decisions.
         if self.expiry_at <= now.monotonic && outcome.records.is_empty() {
             self.expire_offsets(now, &mut outcome);
         }
@@ -343,12 +347,13 @@ impl Decide for Groups {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let group = self.deadlines.first().map(|(at, _)| *at);
-        let next = group
-            .into_iter()
-            .chain(Some(self.expiry_at))
-            .min()
-            .filter(|at| *at != NEVER)?;
+        let next = match self.deadlines.first() {
+            Some((deadline, _)) => self.expiry_at.min(*deadline),
+            None => self.expiry_at,
+        };
+        if next == NEVER {
+            return None;
+        }
         Some(next.max(self.paused_until))
     }
 }

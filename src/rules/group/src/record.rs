@@ -44,7 +44,7 @@ impl Record {
 fn value_version(record: &GroupRecord) -> i16 {
     match record {
         GroupRecord::GroupMetadata(..) => 3,
-        // later versions have no time of expiry
+        // Later versions have no time of expiry.
         GroupRecord::OffsetCommit(_, Some(value)) if value.expire_timestamp != -1 => 1,
         GroupRecord::OffsetCommit(..) => 4,
         other => other.version_newest(),

@@ -21,37 +21,45 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> ConsumerGroupHeartbeatResponse {
-        // in later versions clients choose their ids (KIP-1082)
+        // In version 0 the coordinator chooses the id of a new member. In later versions clients
+        // choose their ids (KIP-1082).
         if caller.version == 0 && request.member_epoch == 0 && request.member_id.is_empty() {
             request.member_id = Str::from(Uuid::from_entropy(high, low).to_string());
         }
 
-        let group_id = &request.group_id;
-        let result = check_form(&request)
-            .map_err(|message| (ErrorCode::InvalidRequest, message))
-            .and_then(|()| {
-                if request.member_epoch == 0 {
-                    self.create_for_member(group_id)?;
+        match self.try_consumer_heartbeat(caller, &request, now, outcome) {
+            Ok(response) => response,
+            Err((code, mut message)) => {
+                message.truncate(message.floor_char_boundary(ID_BYTES_MAX));
+                ConsumerGroupHeartbeatResponse {
+                    error_code: code.code(),
+                    error_message: Some(Str::from(message)),
+                    ..Default::default()
                 }
-
-                self.with_group(group_id, now, outcome, |group, decision| {
-                    group.consumer_heartbeat(decision, caller, &request)
-                })
-                .unwrap_or_else(|| {
-                    Err((
-                        ErrorCode::GroupIdNotFound,
-                        format!("Consumer group {group_id} not found."),
-                    ))
-                })
-            });
-
-        result.unwrap_or_else(|(code, mut message)| {
-            message.truncate(message.floor_char_boundary(ID_BYTES_MAX));
-            ConsumerGroupHeartbeatResponse {
-                error_code: code.code(),
-                error_message: Some(Str::from(message)),
-                ..Default::default()
             }
+        }
+    }
+
+    fn try_consumer_heartbeat(
+        &mut self,
+        caller: &Caller,
+        request: &ConsumerGroupHeartbeatRequest,
+        now: Now,
+        outcome: &mut GroupsOutcome,
+    ) -> Result<ConsumerGroupHeartbeatResponse, (ErrorCode, String)> {
+        check_form(request).map_err(|message| (ErrorCode::InvalidRequest, message))?;
+
+        let group_id = &request.group_id;
+        if request.member_epoch == 0 {
+            self.create_for_member(group_id)?;
+        }
+
+        let result = self.with_group(group_id, now, outcome, |group, decision| {
+            group.consumer_heartbeat(decision, caller, request)
+        });
+        result.unwrap_or_else(|| {
+            let message = format!("Consumer group {group_id} not found.");
+            Err((ErrorCode::GroupIdNotFound, message))
         })
     }
 

@@ -27,7 +27,6 @@ use milena_wire::messages::sync_group_request::SyncGroupRequest;
 
 use crate::classic::{Join, join_error, left_result, millis, sync_error};
 use crate::decision::{Decision, GroupsOutcome, Token};
-use crate::group::Group;
 use crate::group::offsets::{
     Offsets, check_new_group, check_new_transactional_group, commit, commit_in_transaction,
     refused_commit,
@@ -56,16 +55,13 @@ impl Groups {
                 entropy,
                 request,
             } => {
-                return self.join(
-                    Join {
-                        token,
-                        caller,
-                        entropy,
-                        request,
-                    },
-                    now,
-                    outcome,
-                );
+                let join = Join {
+                    token,
+                    caller,
+                    entropy,
+                    request,
+                };
+                return self.join(join, now, outcome);
             }
             Request::SyncGroup(request) => return self.sync(token, request, now, outcome),
             Request::Heartbeat(request) => Reply::Heartbeat(self.heartbeat(&request, now, outcome)),
@@ -133,16 +129,19 @@ impl Groups {
 
     fn join(&mut self, mut join: Join, now: Now, outcome: &mut GroupsOutcome) {
         if let Err(code) = self.check_join(&join.request) {
-            return outcome
-                .replies
-                .push((join.token, join_error(&join.request.member_id, code)));
+            let reply = join_error(&join.request.member_id, code);
+            outcome.replies.push((join.token, reply));
+            return;
         }
 
+        // Version 0 has no rebalance timeout.
         if join.caller.version == 0 {
             join.request.rebalance_timeout_ms = join.request.session_timeout_ms;
         }
 
         remove_duplicates(&mut join.request);
+
+        // The first join creates the group.
         let group_id = join.request.group_id.clone();
         self.group_mut(&group_id);
         self.with_group(&group_id, now, outcome, |group, decision| {
@@ -151,21 +150,22 @@ impl Groups {
     }
 
     fn check_join(&self, request: &JoinGroupRequest) -> Result<(), ErrorCode> {
-        let session = millis(request.session_timeout_ms);
-        let sessions = self.settings.min_session_timeout..=self.settings.max_session_timeout;
-
         if request.group_id.as_bytes().is_empty() {
-            Err(ErrorCode::InvalidGroupId)
-        } else if !sessions.contains(&session) {
-            Err(ErrorCode::InvalidSessionTimeout)
-        } else if !request.member_id.as_bytes().is_empty()
-            && !self.groups.contains_key(&request.group_id)
-        {
-            // new members have no id, and so create the group
-            Err(ErrorCode::UnknownMemberId)
-        } else {
-            self.check_room(&request.group_id)
+            return Err(ErrorCode::InvalidGroupId);
         }
+
+        let allowed = self.settings.min_session_timeout..=self.settings.max_session_timeout;
+        if !allowed.contains(&millis(request.session_timeout_ms)) {
+            return Err(ErrorCode::InvalidSessionTimeout);
+        }
+
+        // Only a new member, which has no id yet, may create the group.
+        let has_member_id = !request.member_id.as_bytes().is_empty();
+        if has_member_id && !self.groups.contains_key(&request.group_id) {
+            return Err(ErrorCode::UnknownMemberId);
+        }
+
+        self.check_room(&request.group_id)
     }
 
     fn sync(
@@ -176,22 +176,22 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) {
         let group_id = request.group_id.clone();
-        let error = if group_id.as_bytes().is_empty() {
-            ErrorCode::InvalidGroupId
-        } else {
-            ErrorCode::UnknownMemberId
-        };
-
-        let sync = |group: &mut Group, decision: &mut Decision<'_>| match group.consumer() {
-            Some(group) => {
-                let reply = group
-                    .classic_sync(decision, request)
-                    .unwrap_or_else(sync_error);
-                decision.reply(token, reply);
+        let found = self.with_group(&group_id, now, outcome, |group, decision| {
+            match group.consumer() {
+                Some(consumer) => {
+                    let result = consumer.classic_sync(decision, request);
+                    decision.reply(token, result.unwrap_or_else(sync_error));
+                }
+                None => group.classic.sync(decision, token, request),
             }
-            None => group.classic.sync(decision, token, request),
-        };
-        if self.with_group(&group_id, now, outcome, sync).is_none() {
+        });
+
+        if found.is_none() {
+            let error = if group_id.as_bytes().is_empty() {
+                ErrorCode::InvalidGroupId
+            } else {
+                ErrorCode::UnknownMemberId
+            };
             outcome.replies.push((token, sync_error(error)));
         }
     }
@@ -202,14 +202,15 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> HeartbeatResponse {
-        let heartbeat =
-            |group: &mut Group, decision: &mut Decision<'_>| group.heartbeat(decision, request);
         let result = if request.group_id.as_bytes().is_empty() {
             Err(ErrorCode::InvalidGroupId)
         } else {
-            self.with_group(&request.group_id, now, outcome, heartbeat)
-                .unwrap_or(Err(ErrorCode::UnknownMemberId))
+            self.with_group(&request.group_id, now, outcome, |group, decision| {
+                group.heartbeat(decision, request)
+            })
+            .unwrap_or(Err(ErrorCode::UnknownMemberId))
         };
+
         HeartbeatResponse {
             error_code: code(result),
             ..HeartbeatResponse::default()
@@ -224,9 +225,8 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) -> LeaveGroupResponse {
         if request.group_id.as_bytes().is_empty() {
-            let error_code = ErrorCode::InvalidGroupId as i16;
             return LeaveGroupResponse {
-                error_code,
+                error_code: ErrorCode::InvalidGroupId.code(),
                 ..LeaveGroupResponse::default()
             };
         }
@@ -239,11 +239,15 @@ impl Groups {
             }],
         };
 
-        let leave = |group: &mut Group, decision: &mut Decision<'_>| match group.consumer() {
-            Some(group) => group.classic_leave(decision, &members),
-            None => group.classic.leave(decision, &members),
-        };
-        let results = self.with_group(&request.group_id, now, outcome, leave);
+        let results = self.with_group(
+            &request.group_id,
+            now,
+            outcome,
+            |group, decision| match group.consumer() {
+                Some(consumer) => consumer.classic_leave(decision, &members),
+                None => group.classic.leave(decision, &members),
+            },
+        );
         let results = results.unwrap_or_else(|| {
             members
                 .iter()
@@ -271,12 +275,12 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) -> OffsetCommitResponse {
         if !self.groups.contains_key(&request.group_id) {
-            if let Err(code) =
-                check_new_group(request, version).and(self.check_room(&request.group_id))
-            {
+            let allowed = check_new_group(request, version).and(self.check_room(&request.group_id));
+            if let Err(code) = allowed {
                 return refused_commit(request, code);
             }
 
+            // Applying the records of the offsets creates the group.
             let mut decision = Decision {
                 group_id: &request.group_id,
                 settings: &self.settings,
@@ -288,13 +292,16 @@ impl Groups {
             return commit(&mut decision, request);
         }
 
-        let commit = |group: &mut Group, decision: &mut Decision<'_>| match group
-            .check_commit(decision, request, version)
-        {
-            Ok(()) => commit(decision, request),
-            Err(code) => refused_commit(request, code),
-        };
-        let response = self.with_group(&request.group_id, now, outcome, commit);
+        let response =
+            self.with_group(
+                &request.group_id,
+                now,
+                outcome,
+                |group, decision| match group.check_commit(decision, request, version) {
+                    Ok(()) => commit(decision, request),
+                    Err(code) => refused_commit(request, code),
+                },
+            );
         response.unwrap_or_else(|| refused_commit(request, ErrorCode::GroupIdNotFound))
     }
 
@@ -306,9 +313,9 @@ impl Groups {
         outcome: &mut GroupsOutcome,
     ) -> OffsetCommitResponse {
         if !self.groups.contains_key(&request.group_id) {
-            if let Err(code) =
-                check_new_transactional_group(request).and(self.check_room(&request.group_id))
-            {
+            let allowed =
+                check_new_transactional_group(request).and(self.check_room(&request.group_id));
+            if let Err(code) = allowed {
                 return refused_commit(request, code);
             }
 
@@ -323,13 +330,16 @@ impl Groups {
             return commit_in_transaction(&mut decision, transaction, request);
         }
 
-        let commit = |group: &mut Group, decision: &mut Decision<'_>| match group
-            .check_transactional_commit(request)
-        {
-            Ok(()) => commit_in_transaction(decision, transaction, request),
-            Err(code) => refused_commit(request, code),
-        };
-        let response = self.with_group(&request.group_id, now, outcome, commit);
+        let response =
+            self.with_group(
+                &request.group_id,
+                now,
+                outcome,
+                |group, decision| match group.check_transactional_commit(request) {
+                    Ok(()) => commit_in_transaction(decision, transaction, request),
+                    Err(code) => refused_commit(request, code),
+                },
+            );
         response.unwrap_or_else(|| refused_commit(request, ErrorCode::GroupIdNotFound))
     }
 
@@ -343,19 +353,17 @@ impl Groups {
             .get(&request.group_id)
             .filter(|group| !group.is_share());
 
-        // administrators and consumers outside of groups name no member
-        if let Some(typed) = group.and_then(|group| group.typed.as_ref())
-            && let member_id = request.member_id.clone().unwrap_or_default()
-            && (!member_id.is_empty() || request.member_epoch >= 0)
-            && let Err(code) = typed.check_fetch(&member_id, request.member_epoch)
-        {
-            let group_id = request.group_id.clone();
-            let error_code = code.code();
-            return OffsetFetchResponseGroup {
-                group_id,
-                error_code,
-                ..Default::default()
-            };
+        if let Some(typed) = group.and_then(|group| group.typed.as_ref()) {
+            // Administrators and consumers outside of groups name no member.
+            let member_id = request.member_id.clone().unwrap_or_default();
+            let names_member = !member_id.is_empty() || request.member_epoch >= 0;
+            if names_member && let Err(code) = typed.check_fetch(&member_id, request.member_epoch) {
+                return OffsetFetchResponseGroup {
+                    group_id: request.group_id.clone(),
+                    error_code: code.code(),
+                    ..Default::default()
+                };
+            }
         }
 
         match group {
@@ -370,15 +378,15 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> OffsetDeleteResponse {
-        let delete = |group: &mut Group, decision: &mut Decision<'_>| {
-            group.delete_offsets(decision, request)
-        };
         let result = if request.group_id.as_bytes().is_empty() {
             Err(ErrorCode::InvalidGroupId)
         } else {
-            self.with_group(&request.group_id, now, outcome, delete)
-                .unwrap_or(Err(ErrorCode::GroupIdNotFound))
+            self.with_group(&request.group_id, now, outcome, |group, decision| {
+                group.delete_offsets(decision, request)
+            })
+            .unwrap_or(Err(ErrorCode::GroupIdNotFound))
         };
+
         result.unwrap_or_else(|code| OffsetDeleteResponse {
             error_code: code as i16,
             ..OffsetDeleteResponse::default()
@@ -410,28 +418,23 @@ impl Groups {
     }
 
     fn describe(&self, version: i16, group_id: &Str) -> DescribedGroup {
-        match self.groups.get(group_id) {
-            Some(group) if group.typed.is_none() => group.described(),
-            found => {
-                let problem = if found.is_some() {
-                    "is not a classic group"
-                } else {
-                    "not found"
-                };
-                let mut absent = DescribedGroup {
-                    group_id: group_id.clone(),
-                    group_state: Str::from("Dead"),
-                    ..DescribedGroup::default()
-                };
+        let problem = match self.groups.get(group_id) {
+            Some(group) if group.typed.is_none() => return group.described(),
+            Some(_) => "is not a classic group",
+            None => "not found",
+        };
 
-                if version >= DESCRIBE_NOT_FOUND_SINCE {
-                    absent.error_code = ErrorCode::GroupIdNotFound as i16;
-                    absent.error_message = Some(Str::from(format!("Group {group_id} {problem}.")));
-                }
-
-                absent
-            }
+        let mut absent = DescribedGroup {
+            group_id: group_id.clone(),
+            group_state: Str::from("Dead"),
+            ..DescribedGroup::default()
+        };
+        if version >= DESCRIBE_NOT_FOUND_SINCE {
+            absent.error_code = ErrorCode::GroupIdNotFound as i16;
+            absent.error_message = Some(Str::from(format!("Group {group_id} {problem}.")));
         }
+
+        absent
     }
 
     fn list(&self, request: &ListGroupsRequest) -> Vec<ListedGroup> {
@@ -445,16 +448,16 @@ impl Groups {
             .iter()
             .map(|name| name.to_lowercase())
             .collect();
-        let is_selected = |group: &Group| {
-            let state = || group.state().to_lowercase();
-            (states.is_empty() || states.contains(&state()))
-                && (types.is_empty() || types.iter().any(|name| name == group.type_name()))
-        };
-        self.groups
-            .values()
-            .filter(|group| is_selected(group))
-            .map(|group| group.listed())
-            .collect()
+
+        let mut listed = Vec::new();
+        for group in self.groups.values() {
+            let has_state = states.is_empty() || states.contains(&group.state().to_lowercase());
+            let has_type = types.is_empty() || types.iter().any(|name| name == group.type_name());
+            if has_state && has_type {
+                listed.push(group.listed());
+            }
+        }
+        listed
     }
 
     fn delete(

@@ -24,44 +24,48 @@ impl Groups {
         now: Now,
         outcome: &mut GroupsOutcome,
     ) -> StreamsHeartbeatReply {
+        match self.try_streams_heartbeat(caller, request, now, outcome) {
+            Ok(reply) => reply,
+            Err((code, message)) => StreamsHeartbeatReply {
+                response: StreamsGroupHeartbeatResponse {
+                    error_code: code.code(),
+                    error_message: Some(message.into()),
+                    ..Default::default()
+                },
+                missing_topics: Vec::new(),
+            },
+        }
+    }
+
+    fn try_streams_heartbeat(
+        &mut self,
+        caller: &Caller,
+        request: &StreamsGroupHeartbeatRequest,
+        now: Now,
+        outcome: &mut GroupsOutcome,
+    ) -> Result<StreamsHeartbeatReply, Refusal> {
+        let topology = validate(request)?;
+
         let group_id = &request.group_id;
         let joins = request.member_epoch == JOIN;
-        let reply = validate(request).and_then(|topology| {
+        if joins {
+            self.create_for_member(group_id)?;
+        }
+
+        let reply = self.with_group(group_id, now, outcome, |group, decision| {
             if joins {
-                self.create_for_member(group_id)?;
+                group.convert_empty(decision, GroupType::Streams);
             }
 
-            let reply = self.with_group(group_id, now, outcome, |group, decision| {
-                if joins {
-                    group.convert_empty(decision, GroupType::Streams);
+            match group.typed.as_deref_mut() {
+                Some(Typed::Streams(group)) if request.member_epoch < JOIN => {
+                    group.leave(decision, request)
                 }
-
-                match group.typed.as_deref_mut() {
-                    Some(Typed::Streams(group)) if request.member_epoch < JOIN => {
-                        group.leave(decision, request)
-                    }
-                    Some(Typed::Streams(group)) => {
-                        group.heartbeat(decision, caller, request, topology)
-                    }
-                    _ => Err(not_found(group_id, true)),
-                }
-            });
-            reply.unwrap_or_else(|| Err(not_found(group_id, false)))
+                Some(Typed::Streams(group)) => group.heartbeat(decision, caller, request, topology),
+                _ => Err(not_found(group_id, true)),
+            }
         });
-
-        reply.unwrap_or_else(|(code, message)| {
-            let error_code = code.code();
-            let error_message = Some(message.into());
-            let response = StreamsGroupHeartbeatResponse {
-                error_code,
-                error_message,
-                ..Default::default()
-            };
-            StreamsHeartbeatReply {
-                response,
-                missing_topics: Vec::new(),
-            }
-        })
+        reply.unwrap_or_else(|| Err(not_found(group_id, false)))
     }
 
     pub(crate) fn describe_streams(&self, group_id: Str) -> DescribedGroup {

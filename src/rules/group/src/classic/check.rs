@@ -12,11 +12,6 @@ impl Classic {
     /// contradiction.
     pub(crate) fn check(&self) -> Result<(), String> {
         let members = &self.members;
-        let mut supporters: BTreeMap<&Str, usize> = BTreeMap::new();
-        for protocol in members.values().flat_map(|member| &member.protocols) {
-            *supporters.entry(&protocol.name).or_default() += 1;
-        }
-
         let ensure = |holds: bool, what: &str| {
             if holds {
                 Ok(())
@@ -25,22 +20,21 @@ impl Classic {
             }
         };
 
-        ensure(
-            supporters
-                .into_iter()
-                .eq(self.supporters.iter().map(|(name, count)| (name, *count))),
-            "supporters",
-        )?;
+        let mut supporters: BTreeMap<&Str, usize> = BTreeMap::new();
+        for protocol in members.values().flat_map(|member| &member.protocols) {
+            *supporters.entry(&protocol.name).or_default() += 1;
+        }
+        let counted = self.supporters.iter().map(|(name, count)| (name, *count));
+        ensure(supporters.into_iter().eq(counted), "supporters")?;
 
         let joining = members
             .values()
             .filter(|member| member.join.is_some())
             .count();
         ensure(joining == self.joining, "joining")?;
-        ensure(
-            members.values().map(|member| member.bytes()).sum::<usize>() == self.bytes,
-            "bytes",
-        )?;
+
+        let bytes: usize = members.values().map(|member| member.bytes()).sum();
+        ensure(bytes == self.bytes, "bytes")?;
 
         let instances = members
             .iter()
@@ -54,19 +48,15 @@ impl Classic {
                 .is_some_and(|member| member.instance_id.as_ref() == Some(instance_id))
         };
         ensure(self.static_members.iter().all(is_current), "static members")?;
-        ensure(
-            self.pending
-                .keys()
-                .all(|pending| !members.contains(pending)),
-            "pending members",
-        )?;
-        ensure(
-            self.leader
-                .as_ref()
-                .is_none_or(|leader| members.contains(leader)),
-            "leader",
-        )?;
-        ensure(members.is_empty() || self.leader.is_some(), "no leader")?;
+
+        let are_disjoint = self.pending.keys().all(|id| !members.contains(id));
+        ensure(are_disjoint, "pending members")?;
+
+        match &self.leader {
+            Some(leader) => ensure(members.contains(leader), "leader")?,
+            None => ensure(members.is_empty(), "no leader")?,
+        }
+
         self.check_phase_of_members()
             .map_err(|what| format!("{what}: {self:?}"))
     }

@@ -41,6 +41,7 @@ impl Classic {
         if self.phase_deadline() <= now {
             self.expire_phase(decision);
         }
+
         self.next_check = self.earliest_deadline().max(now.after(CHECK_INTERVAL_MIN));
     }
 
@@ -67,13 +68,13 @@ impl Classic {
     fn expire_sessions(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
         let mut failed: Vec<Str> = Vec::new();
-        for (member_id, member) in self
-            .members
-            .iter_mut()
-            .filter(|(_, member)| member.deadline <= now)
-        {
+        for (member_id, member) in self.members.iter_mut() {
+            if member.deadline > now {
+                continue;
+            }
+
             if member.is_waiting() {
-                // its session begins again when it gets its answer
+                // Its session begins again when it gets its answer.
                 member.deadline = NEVER;
             } else {
                 failed.push(member_id.clone())
@@ -96,6 +97,7 @@ impl Classic {
     fn expire_phase(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
         match &mut self.phase {
+            // Members are still arriving, so the first rebalance waits for one more delay.
             Phase::Preparing {
                 until,
                 initial: Some(initial),
@@ -115,7 +117,7 @@ impl Classic {
     }
 
     /// Removes members that did not ask for their assignment in time. If the leader is one of them,
-    /// no member else has got an assignment.
+    /// no other member has got an assignment.
     fn expire_syncs(&mut self, decision: &mut Decision<'_>) {
         if let Phase::Stable { sync_until } = &mut self.phase {
             *sync_until = NEVER;
@@ -144,10 +146,7 @@ impl Classic {
     pub(super) fn earliest_deadline(&self) -> Instant {
         let sessions = self.members.values().map(|member| member.deadline);
         let pending = self.pending.values().copied();
-        sessions
-            .chain(pending)
-            .min()
-            .unwrap_or(NEVER)
-            .min(self.phase_deadline())
+        let earliest = sessions.chain(pending).min().unwrap_or(NEVER);
+        earliest.min(self.phase_deadline())
     }
 }

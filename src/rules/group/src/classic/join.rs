@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use milena_probe::{always, reachable};
 use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
@@ -53,6 +54,7 @@ impl Classic {
     pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
         let member_id = &join.request.member_id;
         if !self.has_room_for(&join.request, decision.settings.max_size) {
+            reachable!("group: a classic group is full");
             decision.note(format_args!("refused a member, because the group is full"));
             decision.reply(
                 join.token,
@@ -82,11 +84,11 @@ impl Classic {
     /// Whether a member may join. While the group rebalances, those count that have joined already,
     /// so that the last ones are refused after the limit was lowered.
     fn has_room_for(&self, request: &JoinGroupRequest, max_size: usize) -> bool {
-        let predecessor = || self.static_members.get(request.group_instance_id.as_ref()?);
-        let known = self
-            .members
-            .get(&request.member_id)
-            .or_else(|| self.members.get(predecessor()?));
+        // A static member that has restarted takes the place of its predecessor.
+        let known = self.members.get(&request.member_id).or_else(|| {
+            let instance_id = request.group_instance_id.as_ref()?;
+            self.members.get(self.static_members.get(instance_id)?)
+        });
 
         let has_place = match self.phase {
             Phase::Empty => true,
@@ -98,12 +100,13 @@ impl Classic {
             }
         };
 
-        let protocols = request
+        let requested_bytes: usize = request
             .protocols
             .iter()
-            .map(|own| own.name.as_bytes().len() + own.metadata.len());
-        let others = self.bytes - known.map_or(0, |member| member.bytes());
-        has_place && others + protocols.sum::<usize>() <= MEMBERS_BYTES_MAX
+            .map(|protocol| protocol.name.as_bytes().len() + protocol.metadata.len())
+            .sum();
+        let other_bytes = self.bytes - known.map_or(0, |member| member.bytes());
+        has_place && other_bytes + requested_bytes <= MEMBERS_BYTES_MAX
     }
 
     /// Whether all members support one of the protocols.
@@ -112,29 +115,31 @@ impl Classic {
             return !request.protocol_type.as_bytes().is_empty() && !request.protocols.is_empty();
         }
 
-        let supporters = |name: &Str| self.supporters.get(name).copied().unwrap_or(0);
-        self.protocol_type.as_ref() == Some(&request.protocol_type)
-            && request
-                .protocols
-                .iter()
-                .any(|protocol| supporters(&protocol.name) == self.members.len())
+        if self.protocol_type.as_ref() != Some(&request.protocol_type) {
+            return false;
+        }
+
+        request.protocols.iter().any(|protocol| {
+            let supporters = self.supporters.get(&protocol.name).copied().unwrap_or(0);
+            supporters == self.members.len()
+        })
     }
 
     fn join_without_id(&mut self, decision: &mut Decision<'_>, join: Join) {
         let instance_id = join.request.group_instance_id.clone();
         let member_id = self.new_member_id(&join);
-        let replaced = instance_id
-            .as_ref()
-            .and_then(|instance_id| self.static_members.get(instance_id))
-            .cloned();
-        if let Some(replaced) = replaced {
+
+        if let Some(instance_id) = &instance_id
+            && let Some(replaced) = self.static_members.get(instance_id).cloned()
+        {
             return self.replace_static_member(decision, join, &replaced, member_id);
         }
 
+        // A client that retries without an id would add a member each time. So it first gets an id,
+        // and joins again with it (KIP-394).
         if instance_id.is_none() && join.caller.version >= MEMBER_ID_REQUIRED_SINCE {
-            let until = decision
-                .time()
-                .after(super::millis(join.request.session_timeout_ms));
+            let session = super::millis(join.request.session_timeout_ms);
+            let until = decision.time().after(session);
             self.add_pending(member_id.clone(), until);
             return decision.reply(
                 join.token,
@@ -146,13 +151,13 @@ impl Classic {
     }
 
     fn join_with_id(&mut self, decision: &mut Decision<'_>, join: Join) {
-        let Join {
-            token, ref request, ..
-        } = join;
+        let token = join.token;
+        let request = &join.request;
         let member_id = &request.member_id;
         if request.group_instance_id.is_none() && self.pending.contains(member_id) {
             return self.add_member(decision, &join, member_id.detached());
         }
+
         if let Err(code) = self.check_member(member_id, request.group_instance_id.as_ref()) {
             return decision.reply(token, join_error(member_id, code));
         }
@@ -161,13 +166,12 @@ impl Classic {
             .members
             .get(member_id)
             .is_some_and(|member| member.has_protocols(&request.protocols));
-
         let is_leader = self.leader.as_ref() == Some(member_id);
         let needs_rebalance = match self.phase {
             Phase::Empty | Phase::Preparing { .. } => true,
-            // the member may have missed the answer to its first request
+            // The member may have missed the answer to its first request.
             Phase::Completing { .. } => !is_unchanged,
-            // a leader joins again to assign anew, for example because topics have more partitions
+            // A leader joins again to assign anew, for example because topics have more partitions.
             Phase::Stable { .. } => is_leader || !is_unchanged,
         };
         if !needs_rebalance {
@@ -176,6 +180,7 @@ impl Classic {
 
         self.update_member(member_id, request);
         self.wait_for_members(decision, member_id, token);
+
         let role = if is_leader { "the leader" } else { "a member" };
         self.rebalance(
             decision,
@@ -186,13 +191,14 @@ impl Classic {
     /// Adds a member to the group, which rebalances.
     fn add_member(&mut self, decision: &mut Decision<'_>, join: &Join, member_id: Str) {
         self.pending.remove(&member_id);
+
         let mut member = Member::joining(&join.caller, &join.request);
         member.deadline = decision.time().after(NEW_MEMBER_JOIN_TIMEOUT);
         member.join = Some(join.token);
+
         if self.members.is_empty() {
             self.protocol_type = Some(join.request.protocol_type.detached());
         }
-
         self.leader.get_or_insert_with(|| member_id.clone());
         if let Phase::Preparing {
             initial: Some(initial),
@@ -247,6 +253,7 @@ impl Classic {
     }
 
     fn add_pending(&mut self, member_id: Str, until: Instant) {
+        always!(self.pending.len() <= PENDING_MEMBERS_MAX);
         if self.pending.len() >= PENDING_MEMBERS_MAX
             && let Some((oldest, _)) = self.pending.iter().min_by_key(|(_, until)| **until)
         {
@@ -284,16 +291,16 @@ impl Classic {
 
 /// Random numbers in the form of a random UUID.
 fn uuid(high: u64, low: u64) -> String {
+    // The bits of the version (4) and of the variant are fixed.
     let high = high & !0xf000 | 0x4000;
     let low = low & !(0b11 << 62) | 0b10 << 62;
+
     let first = high >> 32;
     let second = high >> 16 & 0xffff;
     let third = high & 0xffff;
-    format!(
-        "{first:08x}-{second:04x}-{third:04x}-{:04x}-{:012x}",
-        low >> 48,
-        low & 0xffff_ffff_ffff
-    )
+    let fourth = low >> 48;
+    let fifth = low & 0xffff_ffff_ffff;
+    format!("{first:08x}-{second:04x}-{third:04x}-{fourth:04x}-{fifth:012x}")
 }
 
 #[cfg(test)]

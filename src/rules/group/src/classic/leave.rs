@@ -34,20 +34,21 @@ impl Classic {
         identity: &MemberIdentity,
     ) -> Result<bool, ErrorCode> {
         let instance_id = identity.group_instance_id.as_ref();
-        let member_id = match (identity.member_id.as_bytes().is_empty(), instance_id) {
-            // an administrator knows only the instance id
-            (true, Some(instance_id)) => self
-                .static_members
-                .get(instance_id)
-                .cloned()
-                .ok_or(ErrorCode::UnknownMemberId)?,
+        let member_id = match instance_id {
+            // An administrator knows only the instance id.
+            Some(instance_id) if identity.member_id.as_bytes().is_empty() => {
+                let current = self.static_members.get(instance_id);
+                current.ok_or(ErrorCode::UnknownMemberId)?.clone()
+            }
             _ => identity.member_id.clone(),
         };
+
         if self.pending.remove(&member_id).is_some() {
             return Ok(false);
         }
 
         self.check_member(&member_id, instance_id)?;
+
         let reason = identity
             .reason
             .as_ref()

@@ -92,22 +92,19 @@ impl Member {
 
     /// Takes what the log says about the member. Keeps its further protocols and its requests.
     pub(crate) fn take_record(&mut self, record: &MemberMetadata, protocol: Option<&Str>) {
-        let same = |own: &Str, recorded: &Str| own == recorded;
+        // Only what differs is copied out of the record.
         if self.instance_id != record.group_instance_id {
             self.instance_id = record.group_instance_id.as_ref().map(Str::detached);
         }
-
-        if !same(&self.client_id, &record.client_id) {
+        if self.client_id != record.client_id {
             self.client_id = record.client_id.detached();
         }
-
-        if !same(&self.client_host, &record.client_host) {
+        if self.client_host != record.client_host {
             self.client_host = record.client_host.detached();
         }
 
-        // version 0 of the record had one timeout
-        let one_timeout = record.rebalance_timeout == -1;
-        self.rebalance_timeout = if one_timeout {
+        // Version 0 of the record had only the session timeout.
+        self.rebalance_timeout = if record.rebalance_timeout == -1 {
             record.session_timeout
         } else {
             record.rebalance_timeout
@@ -138,22 +135,21 @@ impl Member {
 
     /// Whether the member supports exactly these protocols, with the same metadata.
     pub(crate) fn has_protocols(&self, requested: &[JoinGroupRequestProtocol]) -> bool {
-        self.protocols.len() == requested.len()
-            && self
-                .protocols
-                .iter()
-                .zip(requested)
-                .all(|(own, requested)| {
-                    own.name == requested.name && own.metadata == requested.metadata
-                })
+        let kept = self
+            .protocols
+            .iter()
+            .map(|protocol| (&protocol.name, &protocol.metadata));
+        kept.eq(requested
+            .iter()
+            .map(|protocol| (&protocol.name, &protocol.metadata)))
     }
 
     /// The member's metadata for a protocol.
     pub(crate) fn metadata(&self, protocol: &Str) -> Option<&Bytes> {
         self.protocols
             .iter()
-            .find(|own| own.name == *protocol)
-            .map(|own| &own.metadata)
+            .find(|supported| supported.name == *protocol)
+            .map(|supported| &supported.metadata)
     }
 
     /// The session timeout.
@@ -169,20 +165,14 @@ impl Member {
 
     /// The bytes that the client sent and the coordinator keeps.
     pub(crate) fn bytes(&self) -> usize {
-        let protocols = self
-            .protocols
-            .iter()
-            .map(|own| own.name.as_bytes().len() + own.metadata.len());
-        let texts = [
-            Some(&self.client_id),
-            Some(&self.client_host),
-            self.instance_id.as_ref(),
-        ];
-        let texts = texts
-            .into_iter()
-            .flatten()
-            .map(|text| text.as_bytes().len());
-        protocols.chain(texts).sum()
+        let mut bytes = self.client_id.as_bytes().len() + self.client_host.as_bytes().len();
+        if let Some(instance_id) = &self.instance_id {
+            bytes += instance_id.as_bytes().len();
+        }
+        for protocol in &self.protocols {
+            bytes += protocol.name.as_bytes().len() + protocol.metadata.len();
+        }
+        bytes
     }
 }
 
@@ -192,9 +182,11 @@ pub(crate) fn millis(millis: i32) -> Duration {
 }
 
 fn protocols(requested: &[JoinGroupRequestProtocol]) -> Vec<Protocol> {
-    let own = |requested: &JoinGroupRequestProtocol| Protocol {
-        name: requested.name.detached(),
-        metadata: detached(&requested.metadata),
-    };
-    requested.iter().map(own).collect()
+    requested
+        .iter()
+        .map(|protocol| Protocol {
+            name: protocol.name.detached(),
+            metadata: detached(&protocol.metadata),
+        })
+        .collect()
 }

@@ -20,6 +20,7 @@ mod sync;
 use std::time::Duration;
 
 use bytes::Bytes;
+use milena_probe::always;
 use milena_types::{ErrorCode, Instant, Timestamp};
 use milena_wire::Str;
 use milena_wire::messages::join_group_request::JoinGroupRequest;
@@ -146,7 +147,7 @@ impl Classic {
     pub(crate) fn is_consumer(&self) -> bool {
         self.protocol_type
             .as_ref()
-            .is_some_and(|own| *own == CONSUMER)
+            .is_some_and(|protocol_type| *protocol_type == CONSUMER)
     }
 
     /// The topics that members consume.
@@ -157,13 +158,12 @@ impl Classic {
 
         let mut topics = FlatMap::default();
         let protocol = self.protocol.clone().unwrap_or_default();
-
         for member in self.members.values() {
-            match member.metadata(&protocol).and_then(subscribed_topics) {
-                Some(subscribed) => subscribed.into_iter().for_each(|topic| {
-                    topics.insert(topic, ());
-                }),
-                None => return Subscriptions::Unknown,
+            let Some(subscribed) = member.metadata(&protocol).and_then(subscribed_topics) else {
+                return Subscriptions::Unknown;
+            };
+            for topic in subscribed {
+                topics.insert(topic, ());
             }
         }
 
@@ -192,9 +192,9 @@ impl Classic {
         }
     }
 
-    /// Requires a check of the deadlines at `at`, or earlier.
-    fn check_at(&mut self, at: Instant) {
-        self.next_check = self.next_check.min(at);
+    /// Requires a check of the deadlines at `deadline`, or earlier.
+    fn check_at(&mut self, deadline: Instant) {
+        self.next_check = self.next_check.min(deadline);
     }
 
     /// Begins the session of a member again.
@@ -208,6 +208,8 @@ impl Classic {
 
     /// Adds a member that is not in the group.
     fn insert_member(&mut self, member_id: Str, member: Box<Member>) {
+        always!(!self.members.contains(&member_id));
+
         self.count(&member);
         if let Some(instance_id) = &member.instance_id {
             self.static_members
@@ -297,7 +299,7 @@ impl Classic {
         };
 
         match member.join.replace(token) {
-            // the client has sent the request again, and does not wait for the first answer
+            // The client has sent the request again, and does not wait for the first answer.
             Some(earlier) => decision.reply(
                 earlier,
                 join_error(member_id, ErrorCode::RebalanceInProgress),
@@ -307,6 +309,7 @@ impl Classic {
     }
 
     fn has_all_joined(&self) -> bool {
+        always!(self.joining <= self.members.len());
         self.members.len() == self.joining && self.pending.is_empty()
     }
 }

@@ -6,7 +6,7 @@ use std::fmt::Arguments;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_probe::sometimes;
+use milena_probe::{always, reachable, sometimes};
 use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 
@@ -45,6 +45,7 @@ impl Classic {
     }
 
     fn begin_rebalance(&mut self, decision: &mut Decision<'_>, reason: Arguments<'_>) {
+        always!(!matches!(self.phase, Phase::Preparing { .. }));
         decision.note(format_args!(
             "rebalance after generation {}, because {reason}",
             self.generation
@@ -69,10 +70,9 @@ impl Classic {
                 initial: None,
             },
         };
-
         self.check_phase();
 
-        // they join again
+        // Members that wait for an assignment must join again.
         self.refuse_syncs(decision, ErrorCode::RebalanceInProgress);
     }
 
@@ -98,12 +98,13 @@ impl Classic {
 
     /// Begins the next generation with the members that have joined.
     pub(super) fn complete_join(&mut self, decision: &mut Decision<'_>) {
-        let is_missing =
-            |member: &super::Member| member.join.is_none() && member.instance_id.is_none();
+        always!(matches!(self.phase, Phase::Preparing { .. }));
+
+        // A static member keeps its place until its session ends, even if it does not join.
         let missing: Vec<Str> = self
             .members
             .iter()
-            .filter(|(_, member)| is_missing(member))
+            .filter(|(_, member)| member.join.is_none() && member.instance_id.is_none())
             .map(|(id, _)| id.clone())
             .collect();
         for member_id in &missing {
@@ -111,6 +112,7 @@ impl Classic {
         }
 
         if !missing.is_empty() {
+            reachable!("group: members did not join a rebalance in time");
             decision.note(format_args!(
                 "removed {} members that did not join in time",
                 missing.len()
@@ -136,22 +138,21 @@ impl Classic {
 
     /// Makes a member the leader that has joined. Returns whether there is one.
     fn elect_joined_leader(&mut self) -> bool {
-        let has_joined = |id: &Str| {
-            self.members
-                .get(id)
-                .is_some_and(|member| member.join.is_some())
-        };
-
-        if !self.leader.as_ref().is_some_and(has_joined) {
-            let joined = self
-                .members
-                .iter()
-                .find(|(_, member)| member.join.is_some())
-                .map(|(id, _)| id.clone());
-            let Some(joined) = joined else { return false };
-            self.leader = Some(joined);
+        if let Some(leader) = &self.leader
+            && let Some(member) = self.members.get(leader)
+            && member.join.is_some()
+        {
+            return true;
         }
 
+        let joined = self
+            .members
+            .iter()
+            .find(|(_, member)| member.join.is_some());
+        let Some((member_id, _)) = joined else {
+            return false;
+        };
+        self.leader = Some(member_id.clone());
         true
     }
 
@@ -160,7 +161,7 @@ impl Classic {
         self.protocol = None;
         self.leader = None;
 
-        // a group that never had an assignment needs no record
+        // A group that never had an assignment needs no record.
         if self.is_recorded || decision.has_offsets {
             decision.note(format_args!("is empty in generation {}", self.generation));
             let record = self.to_record(decision.group_id, decision.now.wall, |_, _| Bytes::new());
@@ -170,6 +171,8 @@ impl Classic {
 
     /// Tells the members about the new generation.
     fn begin_sync(&mut self, decision: &mut Decision<'_>) {
+        always!(self.leader.is_some());
+
         self.protocol = Some(self.select_protocol());
         self.phase = Phase::Completing {
             until: decision.time().after(self.rebalance_timeout()),
@@ -180,9 +183,9 @@ impl Classic {
             self.generation,
             self.members.len()
         ));
+
         let mut joined = Vec::with_capacity(self.joining);
         let now = decision.time();
-
         for (member_id, member) in self.members.iter_mut() {
             member.is_new = false;
             member.has_synced = false;
@@ -204,18 +207,18 @@ impl Classic {
         let is_common = |name: &Str| self.supporters.get(name) == Some(&self.members.len());
         let mut votes: BTreeMap<&Str, usize> = BTreeMap::new();
         for member in self.members.values() {
-            if let Some(preferred) = member
+            let preferred = member
                 .protocols
                 .iter()
-                .find(|protocol| is_common(&protocol.name))
-            {
+                .find(|protocol| is_common(&protocol.name));
+            if let Some(preferred) = preferred {
                 *votes.entry(&preferred.name).or_default() += 1;
             }
         }
 
-        // the first in alphabetical order, if several have as many votes
-        let most = votes.into_iter().rev().max_by_key(|(_, votes)| *votes);
-        most.map(|(name, _)| name.clone()).unwrap_or_default()
+        // Of several with as many votes, the first in alphabetical order wins.
+        let winner = votes.into_iter().rev().max_by_key(|(_, votes)| *votes);
+        winner.map(|(name, _)| name.clone()).unwrap_or_default()
     }
 
     /// The longest time that a member asks for.

@@ -54,14 +54,15 @@ impl Classic {
 
     /// Takes the state in a record. Members that are in the group already keep their soft state.
     pub(crate) fn apply(&mut self, value: &GroupMetadataValue) {
-        let text = |text: &Str| (!text.as_bytes().is_empty()).then(|| text.detached());
         self.is_recorded = true;
         self.generation = value.generation;
         self.since = Timestamp(value.current_state_timestamp);
-        self.protocol_type = text(&value.protocol_type);
+        let has_type = !value.protocol_type.as_bytes().is_empty();
+        self.protocol_type = has_type.then(|| value.protocol_type.detached());
         self.protocol = value.protocol.as_ref().map(Str::detached);
         self.leader = value.leader.as_ref().map(Str::detached);
         self.apply_members(&value.members);
+
         self.phase = match self.phase {
             _ if self.members.is_empty() => Phase::Empty,
             Phase::Completing { until } => Phase::Stable { sync_until: until },
@@ -84,12 +85,10 @@ impl Classic {
                 ),
             };
 
-            // no broker writes a member or an instance twice
+            // No broker writes a member or an instance twice, but any log must load.
             self.take_member(&member_id);
-            if member
-                .instance_id
-                .as_ref()
-                .is_some_and(|id| self.static_members.contains(id))
+            if let Some(instance_id) = &member.instance_id
+                && self.static_members.contains(instance_id)
             {
                 member.instance_id = None;
             }

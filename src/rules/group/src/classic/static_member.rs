@@ -30,10 +30,12 @@ impl Classic {
             replaced_id,
             ErrorCode::FencedInstanceId,
         );
+
         let former_leader = self.leader.clone();
         if self.leader.as_ref() == Some(replaced_id) {
             self.leader = Some(member_id.clone());
         }
+
         let mut member = Member::joining(&join.caller, &join.request);
         member.assignment = replaced.assignment.clone();
         member.has_synced = replaced.has_synced;
@@ -46,6 +48,7 @@ impl Classic {
             sometimes!("a static member was replaced without a rebalance");
             return self.keep_assignment(decision, &join, &member_id, former_leader);
         }
+
         self.wait_for_members(decision, &member_id, join.token);
         self.rebalance(
             decision,
@@ -70,7 +73,7 @@ impl Classic {
         if join.caller.version >= SKIP_ASSIGNMENT_SINCE {
             response.skip_assignment = self.leader.as_ref() == Some(member_id);
         } else {
-            // a leader that cannot skip the assignment must not learn that it leads
+            // A leader that cannot skip the assignment must not learn that it leads.
             response.leader = former_leader.unwrap_or_default();
             response.members = Vec::new();
         }

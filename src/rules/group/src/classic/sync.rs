@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use milena_probe::reachable;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
@@ -40,7 +41,8 @@ impl Classic {
         }
 
         if let Some(earlier) = member.sync.replace(token) {
-            // the client has sent the request again, and does not wait for the first answer
+            // The client has sent the request again, and does not wait for the first answer.
+            reachable!("group: a member repeated a SyncGroup request that was waiting");
             decision.reply(earlier, sync_error(ErrorCode::RebalanceInProgress));
         }
 
@@ -55,8 +57,8 @@ impl Classic {
             return Err(ErrorCode::IllegalGeneration);
         }
 
-        let differs = |requested: &Option<Str>, own: &Option<Str>| {
-            requested.is_some() && own.is_some() && requested != own
+        let differs = |requested: &Option<Str>, selected: &Option<Str>| {
+            requested.is_some() && selected.is_some() && requested != selected
         };
         if differs(&request.protocol_type, &self.protocol_type)
             || differs(&request.protocol_name, &self.protocol)
@@ -91,8 +93,8 @@ impl Classic {
             part_of(member_id)
         });
         decision.write(record);
-        let now = decision.time();
 
+        let now = decision.time();
         let mut waiting = Vec::with_capacity(self.members.len());
         for (member_id, member) in self.members.iter_mut() {
             if let Some(token) = member.sync.take() {

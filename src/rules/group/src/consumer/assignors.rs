@@ -47,18 +47,21 @@ pub(super) fn assign(
 
 /// Whether each partition is in the target of one subscriber, and nothing else is in a target.
 pub(super) fn is_complete(topics: &[Topic], targets: &Targets) -> bool {
-    let mut all = topics
-        .iter()
-        .flat_map(|topic| (0..topic.partitions).map(move |index| (topic, index)));
-    all.clone().count() == targets.iter().map(BTreeSet::len).sum::<usize>()
-        && all.all(|(topic, index)| {
-            topic
-                .subscribers
-                .iter()
-                .any(|member| targets[*member].contains(&(topic.id, index)))
-        })
+    let mut partitions = 0;
+    for topic in topics {
+        for index in 0..topic.partitions {
+            let is_owner = |member: &usize| targets[*member].contains(&(topic.id, index));
+            if !topic.subscribers.iter().any(is_owner) {
+                return false;
+            }
+            partitions += 1;
+        }
+    }
+
+    partitions == targets.iter().map(BTreeSet::len).sum::<usize>()
 }
 
+/// Cuts each topic into consecutive ranges, one for each subscriber. The longer ones come first.
 fn range(topics: &[Topic], members: usize) -> Targets {
     let mut targets = vec![BTreeSet::new(); members];
     for topic in topics {
@@ -80,22 +83,24 @@ fn uniform(cluster: &dyn Cluster, topics: &[Topic], members: &[Subscriber<'_>]) 
         loads[*member] += quota;
     }
 
-    pools.iter_mut().for_each(|pool| pool.fill(&mut loads));
+    for pool in &mut pools {
+        pool.fill(&mut loads);
+    }
+
     for _ in 0..BALANCING_PASSES_MAX {
-        if pools
-            .iter_mut()
-            .map(|pool| pool.balance(&mut loads))
-            .sum::<usize>()
-            == 0
-        {
+        let mut moved = 0;
+        for pool in &mut pools {
+            moved += pool.balance(&mut loads);
+        }
+        if moved == 0 {
             break;
         }
     }
 
     let mut targets = vec![BTreeSet::new(); members.len()];
-    pools
-        .into_iter()
-        .for_each(|pool| pool.place(cluster, members, &mut targets));
+    for pool in pools {
+        pool.place(cluster, members, &mut targets);
+    }
     targets
 }
 
@@ -110,28 +115,25 @@ struct Pool {
 /// The pools with the quotas of the last assignment. Those with the least choice of members come
 /// first.
 fn pools(topics: &[Topic], members: &[Subscriber<'_>]) -> Vec<Pool> {
-    let owners = members
-        .iter()
-        .enumerate()
-        .flat_map(|(member, of)| of.previous.iter().map(move |one| (*one, member)));
-    let owners: BTreeMap<Partition, usize> = owners.collect();
+    let mut owners: BTreeMap<Partition, usize> = BTreeMap::new();
+    for (member, subscriber) in members.iter().enumerate() {
+        for partition in subscriber.previous {
+            owners.insert(*partition, member);
+        }
+    }
 
     let mut pools = BTreeMap::new();
-    for Topic {
-        id,
-        partitions,
-        subscribers,
-    } in topics
-    {
-        let empty = || Pool {
-            partitions: Vec::new(),
-            quotas: subscribers.iter().map(|member| (*member, 0)).collect(),
-        };
+    for topic in topics {
+        let subscribers = &topic.subscribers;
         let pool = pools
             .entry((subscribers.len(), subscribers))
-            .or_insert_with(empty);
+            .or_insert_with(|| Pool {
+                partitions: Vec::new(),
+                quotas: subscribers.iter().map(|member| (*member, 0)).collect(),
+            });
 
-        for partition in (0..*partitions).map(|index| (*id, index)) {
+        for index in 0..topic.partitions {
+            let partition = (topic.id, index);
             let owner = owners
                 .get(&partition)
                 .copied()
@@ -151,6 +153,7 @@ impl Pool {
         self.quotas.entry(member).or_default()
     }
 
+    /// The subscribers as pairs of load and member, the lowest load first.
     fn by_load(&self, loads: &[usize]) -> BTreeSet<(usize, usize)> {
         self.quotas
             .keys()
@@ -198,21 +201,22 @@ impl Pool {
     /// owner.
     fn place(self, cluster: &dyn Cluster, members: &[Subscriber<'_>], targets: &mut Targets) {
         let Pool {
-            partitions: mut rest,
+            partitions: mut unplaced,
             mut quotas,
         } = self;
 
-        // in this order, each member gets partitions of all topics
-        rest.sort_by_key(|((_, index), _)| *index);
+        // In this order, each member gets partitions of all topics.
+        unplaced.sort_by_key(|((_, index), _)| *index);
+
         let mut everyone: Vec<usize> = quotas.keys().rev().copied().collect();
         let mut by_rack: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (rack, member) in everyone
-            .iter()
-            .filter_map(|member| Some((members[*member].rack?, *member)))
-        {
-            by_rack.entry(rack).or_default().push(member);
+        for &member in &everyone {
+            if let Some(rack) = members[member].rack {
+                by_rack.entry(rack).or_default().push(member);
+            }
         }
 
+        // Gives a partition to a member if its quota has room. Returns whether it did.
         let mut give = |member: usize, partition: Partition| {
             let Some(quota) = quotas.get_mut(&member).filter(|quota| **quota > 0) else {
                 return false;
@@ -224,36 +228,49 @@ impl Pool {
         if !by_rack.is_empty() {
             let racks = |(topic, index): Partition| cluster.racks(topic, index);
 
-            // for a member without a rack, every partition is as near as any other
-            let is_near = |member: usize, one| {
-                members[member]
+            // A last owner keeps a partition that is near it. For a member without a rack, every
+            // partition is as near as any other.
+            unplaced.retain(|&(partition, owner)| {
+                let Some(owner) = owner else {
+                    return true;
+                };
+                let is_near = members[owner]
                     .rack
-                    .is_none_or(|rack| racks(one).contains(&rack))
-            };
-            rest.retain(|&(one, owner)| {
-                !owner.is_some_and(|owner| is_near(owner, one) && give(owner, one))
+                    .is_none_or(|rack| racks(partition).contains(&rack));
+                let is_placed = is_near && give(owner, partition);
+                !is_placed
             });
 
-            rest.retain(|&(one, _)| {
-                !racks(one).iter().any(|rack| {
-                    by_rack
-                        .get_mut(*rack)
-                        .is_some_and(|near| offer(near, |member| give(member, one)))
-                })
+            // The others go to any member in the rack of a replica.
+            unplaced.retain(|&(partition, _)| {
+                for rack in racks(partition) {
+                    if let Some(near) = by_rack.get_mut(rack)
+                        && offer(near, |member| give(member, partition))
+                    {
+                        return false;
+                    }
+                }
+                true
             });
         }
 
-        rest.retain(|&(one, owner)| !owner.is_some_and(|owner| give(owner, one)));
-        for (one, _) in rest {
-            offer(&mut everyone, |member| give(member, one));
+        // What is left stays with its last owner, or goes to any member with room.
+        unplaced.retain(|&(partition, owner)| !owner.is_some_and(|owner| give(owner, partition)));
+        for (partition, _) in unplaced {
+            offer(&mut everyone, |member| give(member, partition));
         }
     }
 }
 
 /// Drops candidates from the end until one `takes`. Returns whether one did.
 fn offer(candidates: &mut Vec<usize>, mut takes: impl FnMut(usize) -> bool) -> bool {
-    while candidates.pop_if(|member| !takes(*member)).is_some() {}
-    !candidates.is_empty()
+    while let Some(&member) = candidates.last() {
+        if takes(member) {
+            return true;
+        }
+        candidates.pop();
+    }
+    false
 }
 
 #[cfg(test)]

@@ -26,7 +26,10 @@ impl Consumer {
         for member in self.members.values() {
             let current = &member.current;
             ensure(
-                member.target.iter().all(|one| targets.insert(one)),
+                member
+                    .target
+                    .iter()
+                    .all(|partition| targets.insert(partition)),
                 "G2: a partition is in one target",
             )?;
             ensure(
@@ -35,7 +38,9 @@ impl Consumer {
             )?;
 
             if current.epoch == self.epoch {
-                let has_released = current.owned().all(|one| member.target.contains(&one));
+                let has_released = current
+                    .owned()
+                    .all(|partition| member.target.contains(&partition));
                 ensure(
                     has_released,
                     "G3: a member in the newest epoch owns only its target",

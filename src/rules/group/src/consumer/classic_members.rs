@@ -42,20 +42,22 @@ impl Consumer {
         let config = &decision.config().consumer;
         let now = decision.time();
         let instance_id = request.group_instance_id.as_ref();
+
         let is_known = self.members.contains_key(&request.member_id)
             || self.static_member(instance_id).is_some();
-        let is_supported = request.protocol_type == CONSUMER
-            && request
-                .protocols
-                .iter()
-                .any(|protocol| self.is_common(&protocol.name))
-            && (is_known || config.allows_upgrade || config.allows_downgrade);
-        let (metadata, owned) = embedded::subscription(
-            decision.cluster,
-            &classic::Member::joining(&join.caller, request),
-        )
-        .filter(|_| is_supported)
-        .ok_or(ErrorCode::InconsistentGroupProtocol)?;
+        let may_join = is_known || config.allows_upgrade || config.allows_downgrade;
+        let has_common_protocol = request
+            .protocols
+            .iter()
+            .any(|protocol| self.is_common(&protocol.name));
+        if request.protocol_type != CONSUMER || !has_common_protocol || !may_join {
+            return Err(ErrorCode::InconsistentGroupProtocol);
+        }
+
+        let joining = classic::Member::joining(&join.caller, request);
+        let Some((metadata, owned)) = embedded::subscription(decision.cluster, &joining) else {
+            return Err(ErrorCode::InconsistentGroupProtocol);
+        };
 
         let mut member_id = request.member_id.clone();
         if member_id.is_empty() {
@@ -73,9 +75,9 @@ impl Consumer {
             .map_err(|(code, _)| code)?;
         sometimes!("a classic member joined a consumer group");
         self.update_target(decision, config, is_changed);
-        let epoch = self.members[&member_id].current.epoch;
 
-        // the successor of a static member owns nothing yet
+        // The successor of a static member owns nothing yet.
+        let epoch = self.members[&member_id].current.epoch;
         let owned = Some(if epoch > 0 { owned } else { Default::default() });
         self.reconcile(decision, &member_id, &Report { epoch, owned });
         self.renew(&member_id, now, OWN_SESSION, |member| {
@@ -94,6 +96,7 @@ impl Consumer {
         }))
     }
 
+    /// The member that sent a request, if it speaks the classic protocol and is in `generation`.
     fn classic_member(
         &self,
         decision: &Decision<'_>,
@@ -130,16 +133,19 @@ impl Consumer {
             request.generation_id,
         )?;
 
-        if protocol_type.as_ref().is_some_and(|name| *name != CONSUMER)
-            || protocol_name
-                .as_ref()
-                .is_some_and(|name| member.protocols().iter().all(|own| own.name != *name))
-        {
+        let has_other_type = protocol_type.as_ref().is_some_and(|name| *name != CONSUMER);
+        let has_other_protocol = protocol_name.as_ref().is_some_and(|name| {
+            member
+                .protocols()
+                .iter()
+                .all(|protocol| protocol.name != *name)
+        });
+        if has_other_type || has_other_protocol {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
 
-        if member.current.epoch < self.assignment_epoch && member.current.state != State::Unrevoked
-        {
+        let is_behind = member.current.epoch < self.assignment_epoch;
+        if is_behind && member.current.state != State::Unrevoked {
             return Err(self.ask_to_join(decision, &member_id));
         }
 
@@ -174,10 +180,11 @@ impl Consumer {
         let can_step = match current.state {
             State::Stable => false,
             State::Unrevoked => true,
-            // an eager consumer stops all its partitions for each join, so it waits until all new
-            // ones are free
-            State::Unreleased => target.iter().all(|one| {
-                current.assigned.contains_key(one) || !self.index.owned.contains_key(one)
+            // An eager consumer stops all its partitions for each join, so it waits until all new
+            // ones are free.
+            State::Unreleased => target.iter().all(|partition| {
+                current.assigned.contains_key(partition)
+                    || !self.index.owned.contains_key(partition)
             }),
         };
         if can_step || current.epoch < self.assignment_epoch {
@@ -190,6 +197,7 @@ impl Consumer {
         Ok(())
     }
 
+    /// Gives a member its rebalance timeout to join again. Returns the error that tells it so.
     fn ask_to_join(&mut self, decision: &Decision<'_>, member_id: &Str) -> ErrorCode {
         let now = decision.time();
         self.renew(member_id, now, OWN_SESSION, |member| {
@@ -205,16 +213,19 @@ impl Consumer {
         members: &[MemberIdentity],
     ) -> Vec<MemberResponse> {
         let mut leaving = BTreeMap::new();
-        let results = members.iter().map(|identity| {
+        let mut results = Vec::with_capacity(members.len());
+        for identity in members {
             let instance_id = identity.group_instance_id.as_ref();
             let found = match self.static_member(instance_id) {
                 Some(member) if identity.member_id.is_empty() => Ok(member),
                 _ => self.member(decision.group_id, &identity.member_id, instance_id),
             };
-            leaving.extend(found.iter().map(|member| (member.id.clone(), "left")));
-            left_result(identity, found.err().map(|(code, _)| code))
-        });
-        let results = results.collect();
+            if let Ok(member) = &found {
+                leaving.insert(member.id.clone(), "left");
+            }
+            results.push(left_result(identity, found.err().map(|(code, _)| code)));
+        }
+
         self.remove_members(decision, &leaving);
         results
     }

@@ -12,14 +12,12 @@ use crate::membership::Membership;
 
 impl Consumer {
     pub(crate) fn described(&self, group_id: Str, cluster: &dyn Cluster) -> DescribedGroup {
+        let assignor = self.assignor(&cluster.group_config(&group_id).consumer);
         DescribedGroup {
             group_state: Str::from(self.state()),
             group_epoch: self.epoch,
             assignment_epoch: self.assignment_epoch,
-            assignor_name: Str::from(
-                self.assignor(&cluster.group_config(&group_id).consumer)
-                    .name(),
-            ),
+            assignor_name: Str::from(assignor.name()),
             members: self
                 .members
                 .values()

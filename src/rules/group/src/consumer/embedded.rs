@@ -24,17 +24,24 @@ const VERSION_MAX: i16 = 3;
 /// The version in which to read `bytes`, and what follows it.
 fn versioned(bytes: &Bytes) -> Option<(i16, Bytes)> {
     let version = i16::from_be_bytes(*bytes.first_chunk()?);
-    (version >= 0).then(|| (version.min(VERSION_MAX), bytes.slice(size_of::<i16>()..)))
+    if version < 0 {
+        return None;
+    }
+    Some((version.min(VERSION_MAX), bytes.slice(size_of::<i16>()..)))
 }
 
+/// Names partitions by the ids of their topics. Leaves out topics that do not exist.
 fn with_ids<'a>(
     cluster: &dyn Cluster,
     topics: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>,
 ) -> BTreeSet<Partition> {
-    topics
-        .filter_map(|(name, indexes)| Some(of_topic(cluster.topic(name)?.id, indexes)))
-        .flatten()
-        .collect()
+    let mut partitions = BTreeSet::new();
+    for (name, indexes) in topics {
+        if let Some(topic) = cluster.topic(name) {
+            partitions.extend(of_topic(topic.id, indexes));
+        }
+    }
+    partitions
 }
 
 /// The metadata of a classic member, and the partitions that it owned when it joined. `None` if it
@@ -45,12 +52,10 @@ pub(super) fn subscription(
 ) -> Option<(Metadata, BTreeSet<Partition>)> {
     let (version, mut bytes) = versioned(&member.protocols.first()?.metadata)?;
     let subscription: ConsumerProtocolSubscription = decode_prefix(&mut bytes, version).ok()?;
+    let topics = subscription.owned_partitions.iter();
     let owned = with_ids(
         cluster,
-        subscription
-            .owned_partitions
-            .iter()
-            .map(|of| (&of.topic, &of.partitions)),
+        topics.map(|owned| (&owned.topic, &owned.partitions)),
     );
 
     let protocols = member.protocols.iter().map(|protocol| ClassicProtocol {
@@ -89,18 +94,14 @@ pub(super) fn read_assignment(
 
     let (version, mut bytes) = versioned(bytes)?;
     let assignment: ConsumerProtocolAssignment = decode_prefix(&mut bytes, version).ok()?;
+
+    let topics = assignment.assigned_partitions.iter();
     let partitions = with_ids(
         cluster,
-        assignment
-            .assigned_partitions
-            .iter()
-            .map(|of| (&of.topic, &of.partitions)),
+        topics.map(|assigned| (&assigned.topic, &assigned.partitions)),
     );
-
-    Some((
-        partitions,
-        assignment.user_data.is_some_and(|data| !data.is_empty()),
-    ))
+    let has_user_data = assignment.user_data.is_some_and(|data| !data.is_empty());
+    Some((partitions, has_user_data))
 }
 
 /// The assignment of a classic member, in the version of its subscription.
@@ -111,16 +112,18 @@ pub(super) fn assignment(cluster: &dyn Cluster, member: &Member) -> Bytes {
         .and_then(|first| versioned(&first.metadata))
         .unwrap_or_default();
 
-    let topics =
-        by_topic(member.current.assigned.keys().copied()).filter_map(|(id, partitions)| {
-            Some(TopicPartition {
-                topic: Str::copy_from(cluster.topic_by_id(id)?.name),
+    let mut assigned_partitions = Vec::new();
+    for (topic_id, partitions) in by_topic(member.current.assigned.keys().copied()) {
+        if let Some(topic) = cluster.topic_by_id(topic_id) {
+            assigned_partitions.push(TopicPartition {
+                topic: Str::copy_from(topic.name),
                 partitions,
-            })
-        });
+            });
+        }
+    }
 
     let assignment = ConsumerProtocolAssignment {
-        assigned_partitions: topics.collect(),
+        assigned_partitions,
         user_data: None,
     };
     let encoded = encode(&assignment, version).expect("topic names are short");

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use milena_config::ConsumerGroupConfig;
-use milena_probe::sometimes;
+use milena_probe::{reachable, sometimes};
 use milena_types::ErrorCode;
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use milena_wire::messages::consumer_group_heartbeat_response::{
@@ -38,6 +38,7 @@ impl Consumer {
         if epoch < 0 {
             return self.leave(decision, request);
         }
+
         let owned = request.topic_partitions.as_ref().map(|topics| {
             topics
                 .iter()
@@ -45,21 +46,24 @@ impl Consumer {
                 .collect()
         });
         let report = Report { epoch, owned };
-        let known = self.sender(request, &report)?;
+        let known = self.check_sender(request, &report)?;
         let is_behind = known.is_none_or(|known| known.current.epoch != epoch);
+
         let is_changed = match new_metadata(known, caller, request) {
             Some(metadata) => self.put_member(decision, member_id, metadata)?,
             None => false,
         };
+
+        // A pattern matches only the topics that its subscriber may describe, so it is matched
+        // again when its first subscriber is heard.
         if let Some(client) = &caller.client
-            && let Some(pattern) = self
-                .members
-                .get(member_id)
-                .and_then(|member| member.pattern())
+            && let Some(member) = self.members.get(member_id)
+            && let Some(pattern) = member.pattern()
             && self.patterns.heard(pattern, client)
         {
             self.refreshed = None;
         }
+
         self.update_target(decision, config, is_changed);
         let has_news = self.reconcile(decision, member_id, &report);
         self.renew(member_id, now, config.session_timeout, |member| {
@@ -67,41 +71,46 @@ impl Consumer {
         });
 
         let current = &self.members[member_id].current;
-        // clients send all fields after an error, which may have been the loss of a response
-        let is_full = request.rebalance_timeout_ms != -1 && report.owned.is_some();
         let is_waiting = current.state == State::Unreleased || self.assignment_epoch < self.epoch;
-        let interval = config.heartbeat_interval.min(if is_waiting {
-            WAITING_INTERVAL
+        let interval = if is_waiting {
+            config.heartbeat_interval.min(WAITING_INTERVAL)
         } else {
-            Duration::MAX
-        });
+            config.heartbeat_interval
+        };
+
+        // Clients send all fields after an error, which may have been the loss of a response.
+        let is_full = request.rebalance_timeout_ms != -1 && report.owned.is_some();
+        let needs_assignment = is_behind || is_full || has_news;
+
         Ok(ConsumerGroupHeartbeatResponse {
             member_id: Some(member_id.clone()),
             member_epoch: current.epoch,
             heartbeat_interval_ms: i32::try_from(interval.as_millis()).unwrap_or(i32::MAX),
-            assignment: (is_behind || is_full || has_news).then(|| assignment(current)),
+            assignment: needs_assignment.then(|| assignment(current)),
             ..Default::default()
         })
     }
 
     /// Checks the ids and the epoch of the sender. `None` if it joins.
-    fn sender(
+    fn check_sender(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
         report: &Report,
     ) -> Result<Option<&Member>, Refusal> {
         let instance_id = request.instance_id.as_ref();
         if report.epoch == 0 {
-            // classic members do not say when they stop, and a join may be sent again
-            let holds = |holder: &&Member| {
-                holder.current.epoch != AWAY
-                    && !holder.is_classic()
-                    && holder.id != request.member_id
-            };
-            let Some(holder) = self.static_member(instance_id).filter(holds) else {
+            let Some(holder) = self.static_member(instance_id) else {
                 return Ok(None);
             };
 
+            // The instance id is free if its holder has left. Classic members do not say when they
+            // stop, and the holder itself may send its join again.
+            if holder.current.epoch == AWAY || holder.is_classic() || holder.id == request.member_id
+            {
+                return Ok(None);
+            }
+
+            reachable!("group: a static member joined before its predecessor left");
             let message = format!(
                 "The instance id is in use by member {}, which has not left.",
                 holder.id
@@ -111,12 +120,16 @@ impl Consumer {
 
         let member = self.member(&request.group_id, &request.member_id, instance_id)?;
         let current = &member.current;
+
+        // If the response with the new epoch was lost, the member is still in its previous epoch.
+        // It may go on if it claims only partitions that are still its own.
         let has_lost_response = report.epoch < current.epoch
             && report.epoch == current.previous_epoch
-            && report
-                .owned
-                .as_ref()
-                .is_some_and(|owned| owned.iter().all(|one| current.owned_since(one).is_some()));
+            && report.owned.as_ref().is_some_and(|owned| {
+                owned
+                    .iter()
+                    .all(|partition| current.owned_since(partition).is_some())
+            });
         sometimes!(
             "a member of a consumer group had missed its new epoch",
             has_lost_response
@@ -125,10 +138,10 @@ impl Consumer {
             return Ok(Some(member));
         }
 
-        let sent = report.epoch;
-        let own = current.epoch;
+        reachable!("group: a member of a consumer group was fenced");
         let message = format!(
-            "The member has epoch {own}, not {sent}. It must give up its partitions and join again."
+            "The member has epoch {}, not {}. It must give up its partitions and join again.",
+            current.epoch, report.epoch
         );
         Err((ErrorCode::FencedMemberEpoch, message))
     }
@@ -143,6 +156,7 @@ impl Consumer {
         let member = self.member(&request.group_id, &member_id, request.instance_id.as_ref())?;
 
         if member_epoch == AWAY {
+            // A static member keeps its partitions for its successor.
             let assigned = member
                 .current
                 .assigned
@@ -177,11 +191,9 @@ fn new_metadata(
 ) -> Option<Metadata> {
     let says_nothing = request.rebalance_timeout_ms == -1
         && request.subscribed_topic_names.is_none()
-        && [
-            &request.subscribed_topic_regex,
-            &request.server_assignor,
-            &request.rack_id,
-        ] == [&None; 3];
+        && request.subscribed_topic_regex.is_none()
+        && request.server_assignor.is_none()
+        && request.rack_id.is_none();
     if says_nothing && known.is_some() {
         return None;
     }
@@ -211,13 +223,12 @@ fn new_metadata(
 }
 
 fn assignment(current: &Current) -> Assignment {
-    let topic = |(topic_id, partitions)| TopicPartitions {
-        topic_id,
-        partitions,
-        ..Default::default()
-    };
     let topic_partitions = by_topic(current.assigned.keys().copied())
-        .map(topic)
+        .map(|(topic_id, partitions)| TopicPartitions {
+            topic_id,
+            partitions,
+            ..Default::default()
+        })
         .collect();
     Assignment {
         topic_partitions,

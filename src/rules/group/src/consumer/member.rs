@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_probe::reachable;
 use milena_types::{ErrorCode, Instant};
 use milena_wire::Str;
 use milena_wire::messages::consumer_group_member_metadata_value::{
@@ -55,6 +56,7 @@ impl Current {
         self.assigned.keys().chain(self.revoking.keys()).copied()
     }
 
+    /// The epoch in which the member got `partition`. `None` if it does not own it.
     pub(super) fn owned_since(&self, partition: &Partition) -> Option<i32> {
         self.assigned
             .get(partition)
@@ -142,22 +144,24 @@ impl Member {
 }
 
 fn bytes(member_id: &Str, metadata: &Metadata) -> usize {
-    let protocols = metadata
-        .classic_member_metadata
-        .iter()
-        .flat_map(|classic| &classic.supported_protocols);
+    let mut bytes = RECORDS_PER_MEMBER * (RECORD_BYTES + member_id.len());
 
-    // a migration writes the topics of classic members twice
-    let protocols: usize = protocols
-        .map(|protocol| protocol.name.len() + 2 * protocol.metadata.len())
-        .sum();
+    if let Some(classic) = &metadata.classic_member_metadata {
+        for protocol in &classic.supported_protocols {
+            // A migration writes the topics of classic members twice.
+            bytes += protocol.name.len() + 2 * protocol.metadata.len();
+        }
+    }
+
     let texts = [
         Some(&metadata.client_id),
         metadata.instance_id.as_ref(),
         metadata.subscribed_topic_regex.as_ref(),
     ];
-    let texts: usize = texts.into_iter().flatten().map(|text| text.len()).sum();
-    RECORDS_PER_MEMBER * (RECORD_BYTES + member_id.len()) + protocols + texts
+    for text in texts.into_iter().flatten() {
+        bytes += text.len();
+    }
+    bytes
 }
 
 /// The metadata of a member that has said nothing. The record's own defaults are empty values, not
@@ -176,6 +180,7 @@ pub(super) fn blank() -> Metadata {
 pub(super) fn normalized(mut metadata: Metadata) -> Metadata {
     metadata.subscribed_topic_names.sort();
     metadata.subscribed_topic_names.dedup();
+
     let texts = [
         &mut metadata.client_id,
         &mut metadata.client_host,
@@ -187,21 +192,19 @@ pub(super) fn normalized(mut metadata: Metadata) -> Metadata {
         &mut metadata.server_assignor,
     ];
 
-    for text in texts
+    let all = texts
         .into_iter()
         .chain(optional.into_iter().flatten())
-        .chain(&mut metadata.subscribed_topic_names)
-    {
+        .chain(&mut metadata.subscribed_topic_names);
+    for text in all {
         *text = text.detached();
     }
 
-    for protocol in metadata
-        .classic_member_metadata
-        .iter_mut()
-        .flat_map(|classic| &mut classic.supported_protocols)
-    {
-        (protocol.name, protocol.metadata) =
-            (protocol.name.detached(), detached(&protocol.metadata));
+    if let Some(classic) = &mut metadata.classic_member_metadata {
+        for protocol in &mut classic.supported_protocols {
+            protocol.name = protocol.name.detached();
+            protocol.metadata = detached(&protocol.metadata);
+        }
     }
 
     metadata
@@ -209,9 +212,9 @@ pub(super) fn normalized(mut metadata: Metadata) -> Metadata {
 
 impl Consumer {
     pub(super) fn static_member(&self, instance_id: Option<&Str>) -> Option<&Member> {
-        self.members
-            .get(self.index.instances.get(instance_id?)?.keys().next()?)
-            .map(|member| &**member)
+        let member_ids = self.index.instances.get(instance_id?)?;
+        let member_id = member_ids.keys().next()?;
+        self.members.get(member_id).map(Box::as_ref)
     }
 
     /// The member that sent a request. Of several with the same instance id, only the current one
@@ -222,32 +225,31 @@ impl Consumer {
         member_id: &Str,
         instance_id: Option<&Str>,
     ) -> Result<&Member, Refusal> {
-        match (instance_id, self.static_member(instance_id)) {
-            (Some(instance_id), None) => Err((
-                ErrorCode::UnknownMemberId,
-                format!("Instance id {instance_id} is unknown."),
-            )),
-            (Some(instance_id), Some(Member { id, .. })) if id != member_id => Err((
-                ErrorCode::FencedInstanceId,
-                format!("Instance id {instance_id} now belongs to member {id}."),
-            )),
-            _ => self
-                .members
-                .get(member_id)
-                .map(|member| &**member)
-                .ok_or_else(|| {
-                    (
-                        ErrorCode::UnknownMemberId,
-                        format!("Member {member_id} is not a member of group {group_id}."),
-                    )
-                }),
+        if let Some(instance_id) = instance_id {
+            let Some(holder) = self.static_member(Some(instance_id)) else {
+                let message = format!("Instance id {instance_id} is unknown.");
+                return Err((ErrorCode::UnknownMemberId, message));
+            };
+            if holder.id != *member_id {
+                let message = format!(
+                    "Instance id {instance_id} now belongs to member {}.",
+                    holder.id
+                );
+                return Err((ErrorCode::FencedInstanceId, message));
+            }
         }
+
+        let Some(member) = self.members.get(member_id) else {
+            let message = format!("Member {member_id} is not a member of group {group_id}.");
+            return Err((ErrorCode::UnknownMemberId, message));
+        };
+        Ok(member)
     }
 
     /// Whether the records about all members fit into one decision, with `added` bytes more.
     pub(super) fn fits(&self, group_id: &Str, added: usize) -> bool {
-        self.index.bytes + added + RECORDS_PER_MEMBER * self.members.len() * group_id.len()
-            <= MEMBERS_BYTES_MAX
+        let group_id_bytes = RECORDS_PER_MEMBER * self.members.len() * group_id.len();
+        self.index.bytes + added + group_id_bytes <= MEMBERS_BYTES_MAX
     }
 
     /// Adds a member or changes its metadata. A static member takes over the partitions of its
@@ -282,16 +284,13 @@ impl Consumer {
             return Err((ErrorCode::GroupMaxSizeReached, message));
         }
 
-        let is_changed = known.is_none_or(
-            |Member {
-                 metadata: before, ..
-             }| {
-                before.subscribed_topic_names != metadata.subscribed_topic_names
-                    || before.subscribed_topic_regex != metadata.subscribed_topic_regex
-                    || before.server_assignor != metadata.server_assignor
-                    || before.rack_id != metadata.rack_id
-            },
-        );
+        let is_changed = known.is_none_or(|known| {
+            let before = &known.metadata;
+            before.subscribed_topic_names != metadata.subscribed_topic_names
+                || before.subscribed_topic_regex != metadata.subscribed_topic_regex
+                || before.server_assignor != metadata.server_assignor
+                || before.rack_id != metadata.rack_id
+        });
 
         let known = known.map(|known| known.id.clone());
         if known.as_ref() != Some(member_id) {
@@ -306,6 +305,8 @@ impl Consumer {
         if member.id == *member_id {
             member.write_metadata(decision);
         } else {
+            // The records of the predecessor move to the new member id.
+            reachable!("group: a static member took over the partitions of its predecessor");
             member.delete(decision);
             member.id = member_id.detached();
             member.current.epoch = 0;
@@ -319,9 +320,9 @@ impl Consumer {
     }
 
     fn take_member(&mut self, member_id: &Str) -> Option<Box<Member>> {
-        self.members
-            .remove(member_id)
-            .inspect(|member| self.index.count(member, -1))
+        let member = self.members.remove(member_id)?;
+        self.index.count(&member, -1);
+        Some(member)
     }
 
     /// Removes members, each with a reason for operators. Their partitions are free at once.
@@ -340,7 +341,7 @@ impl Consumer {
 
         self.patterns.follow(decision, &self.index.patterns);
 
-        // the epoch comes first, since a failover may keep only the first records of a timeout
+        // The epoch comes first, since a failover may keep only the first records of a timeout.
         self.next_epoch(decision);
         for member in removed {
             decision.note(format_args!(
@@ -352,7 +353,7 @@ impl Consumer {
         }
 
         if self.members.is_empty() {
-            // no heartbeat would compute the empty assignment (KAFKA-20442)
+            // No heartbeat would compute the empty assignment (KAFKA-20442).
             self.assignment_epoch = self.epoch;
             self.assigned_at = 0;
             self.write_assignment_epoch(decision);

@@ -1,7 +1,7 @@
 //! Converts a classic group with members into a consumer group, and back. Members keep their
 //! partitions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use milena_config::ConsumerGroupConfig;
 use milena_probe::sometimes;
@@ -44,27 +44,25 @@ impl Consumer {
         std::mem::take(classic).hand_over(decision);
         decision.write(group_tombstone(decision));
 
-        // the classic assignment may be out of date or incomplete
+        // The classic assignment may be out of date or incomplete.
         group.next_epoch(decision);
-        group
-            .members
-            .values()
-            .for_each(|member| member.write_all(decision));
+        for member in group.members.values() {
+            member.write_all(decision);
+        }
         group.write_assignment_epoch(decision);
         Ok(group)
     }
 
     fn from_classic(decision: &Decision<'_>, classic: &Classic) -> Result<Consumer, &'static str> {
         let epoch = classic.generation.max(1);
-        let mut members = Vec::new();
+        let mut converted = Vec::new();
         let mut taken = BTreeSet::new();
+        for (member_id, old) in classic.members().iter() {
+            // Members in their first rebalance own nothing, and join again.
+            if old.is_new && old.assignment.is_empty() {
+                continue;
+            }
 
-        // members in their first rebalance own nothing, and join again
-        for (member_id, old) in classic
-            .members()
-            .iter()
-            .filter(|(_, old)| !old.is_new || !old.assignment.is_empty())
-        {
             let (metadata, owned) =
                 embedded::subscription(decision.cluster, old).ok_or(MALFORMED)?;
             let (target, has_own_data) =
@@ -79,26 +77,25 @@ impl Consumer {
             member.current.assigned = target.iter().map(|partition| (*partition, epoch)).collect();
             member.metadata = normalized(metadata);
             member.target = target;
-            members.push((member, owned));
+            converted.push((member, owned));
         }
 
-        let members = members.into_iter().map(|(mut member, owned)| {
-            // a cooperative consumer may still read what the last assignment took from it (KIP-429)
-            for partition in owned
-                .into_iter()
-                .filter(|partition| taken.insert(*partition))
-            {
-                member.current.revoking.insert(partition, epoch);
-                member.current.state = State::Unrevoked;
+        // A cooperative consumer may still read what the last assignment took from it (KIP-429).
+        let mut members = BTreeMap::new();
+        for (mut member, owned) in converted {
+            for partition in owned {
+                if taken.insert(partition) {
+                    member.current.revoking.insert(partition, epoch);
+                    member.current.state = State::Unrevoked;
+                }
             }
-
-            (member.id.clone(), member)
-        });
+            members.insert(member.id.clone(), member);
+        }
 
         Ok(Consumer {
             epoch,
             assignment_epoch: epoch,
-            members: members.collect(),
+            members,
             ..Consumer::default()
         })
     }
@@ -109,43 +106,44 @@ impl Consumer {
             && self.members.len() <= decision.settings.max_size
             && decision.config().consumer.allows_downgrade
             && self.is_stable();
-        let leader = self.members.values().next().filter(|_| is_due)?;
-        let protocol = &leader
+        if !is_due {
+            return None;
+        }
+
+        let leader = self.members.values().next()?;
+        let common = leader
             .protocols()
             .iter()
-            .find(|protocol| self.is_common(&protocol.name))?
-            .name;
+            .find(|protocol| self.is_common(&protocol.name))?;
 
-        let members = self.members.values().map(|member| {
+        let mut members = Vec::new();
+        for member in self.members.values() {
             let metadata = &member.metadata;
-            Some(MemberMetadata {
+            let classic = metadata.classic_member_metadata.as_ref()?;
+            let protocol = member
+                .protocols()
+                .iter()
+                .find(|protocol| protocol.name == common.name)?;
+            members.push(MemberMetadata {
                 member_id: member.id.clone(),
                 group_instance_id: metadata.instance_id.clone(),
                 client_id: metadata.client_id.clone(),
                 client_host: metadata.client_host.clone(),
                 rebalance_timeout: metadata.rebalance_timeout_ms,
-                session_timeout: metadata
-                    .classic_member_metadata
-                    .as_ref()?
-                    .session_timeout_ms,
-                subscription: member
-                    .protocols()
-                    .iter()
-                    .find(|own| own.name == *protocol)?
-                    .metadata
-                    .clone(),
+                session_timeout: classic.session_timeout_ms,
+                subscription: protocol.metadata.clone(),
                 assignment: embedded::assignment(decision.cluster, member),
                 ..MemberMetadata::default()
-            })
-        });
+            });
+        }
 
         Some(GroupMetadataValue {
             protocol_type: Str::from(CONSUMER),
             generation: self.epoch,
-            protocol: Some(protocol.clone()),
+            protocol: Some(common.name.clone()),
             leader: Some(leader.id.clone()),
             current_state_timestamp: decision.now.wall.get(),
-            members: members.collect::<Option<_>>()?,
+            members,
             ..GroupMetadataValue::default()
         })
     }

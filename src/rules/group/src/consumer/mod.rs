@@ -88,13 +88,18 @@ struct Index {
 /// How many members have each key. No count is zero.
 type Counts<K> = BTreeMap<K, usize>;
 
+/// Adds `keys` with the `step` 1, or removes them with -1.
 fn count<K: Ord>(counts: &mut Counts<K>, keys: impl IntoIterator<Item = K>, step: isize) {
     for key in keys {
         match counts.entry(key) {
-            Entry::Vacant(entry) => _ = entry.insert(1),
-            Entry::Occupied(entry) if step < 0 && *entry.get() == 1 => _ = entry.remove(),
+            Entry::Vacant(entry) => {
+                entry.insert(1);
+            }
+            Entry::Occupied(entry) if step < 0 && *entry.get() == 1 => {
+                entry.remove();
+            }
             Entry::Occupied(mut entry) => {
-                *entry.get_mut() = entry.get().saturating_add_signed(step)
+                *entry.get_mut() = entry.get().saturating_add_signed(step);
             }
         }
     }
@@ -103,7 +108,9 @@ fn count<K: Ord>(counts: &mut Counts<K>, keys: impl IntoIterator<Item = K>, step
 impl Index {
     fn of(members: &BTreeMap<Str, Box<Member>>) -> Index {
         let mut index = Index::default();
-        members.values().for_each(|member| index.count(member, 1));
+        for member in members.values() {
+            index.count(member, 1);
+        }
         index
     }
 
@@ -117,22 +124,15 @@ impl Index {
             }
         }
 
+        let topics = member.metadata.subscribed_topic_names.iter().cloned();
+        let protocols = member
+            .protocols()
+            .iter()
+            .map(|protocol| protocol.name.clone());
         count(&mut self.owned, member.current.owned(), step);
-        count(
-            &mut self.topics,
-            member.metadata.subscribed_topic_names.iter().cloned(),
-            step,
-        );
+        count(&mut self.topics, topics, step);
         count(&mut self.patterns, member.pattern().cloned(), step);
-
-        count(
-            &mut self.protocols,
-            member
-                .protocols()
-                .iter()
-                .map(|protocol| protocol.name.clone()),
-            step,
-        );
+        count(&mut self.protocols, protocols, step);
 
         self.classic_members = self
             .classic_members
@@ -164,12 +164,10 @@ impl Default for Consumer {
 impl Consumer {
     /// Whether all members have their part of an up-to-date target assignment.
     fn is_stable(&self) -> bool {
-        let mut states = self
-            .members
-            .values()
-            .map(|member| (member.current.epoch, member.current.state));
         self.assignment_epoch == self.epoch
-            && states.all(|state| state == (self.epoch, State::Stable))
+            && self.members.values().all(|member| {
+                member.current.epoch == self.epoch && member.current.state == State::Stable
+            })
     }
 
     /// The topics that members name or that their patterns match.
@@ -193,9 +191,11 @@ impl Consumer {
             return;
         };
 
-        let classic = member.metadata.classic_member_metadata.as_ref();
-        member.session_until =
-            now.after(classic.map_or(session, |classic| millis(classic.session_timeout_ms)));
+        let session = match &member.metadata.classic_member_metadata {
+            Some(classic) => millis(classic.session_timeout_ms),
+            None => session,
+        };
+        member.session_until = now.after(session);
         member.action_until = action_until(member);
         self.next_check = self.next_check.min(member.deadline());
     }
@@ -227,11 +227,13 @@ impl Membership for Consumer {
     }
 
     fn activate(&mut self, decision: &mut Decision<'_>) {
-        // a compacted log shows states that never existed, so the index is built at its end
+        // A compacted log shows states that never existed, so the index is built at its end.
         self.index = Index::of(&self.members);
+
         let now = decision.time();
         let session = decision.config().consumer.session_timeout;
-        for member_id in self.members.keys().cloned().collect::<Vec<_>>() {
+        let member_ids: Vec<Str> = self.members.keys().cloned().collect();
+        for member_id in member_ids {
             self.renew(&member_id, now, session, |member| {
                 member.revocation_deadline(now)
             });
@@ -252,22 +254,16 @@ impl Membership for Consumer {
     fn expire(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
         if self.next_check <= now {
-            let reason = |member: &Member| {
+            let mut failed = BTreeMap::new();
+            for member in self.members.values() {
                 if member.session_until <= now {
-                    "sent no heartbeat in time"
-                } else {
-                    "did not finish its rebalance in time"
+                    failed.insert(member.id.clone(), "sent no heartbeat in time");
+                } else if member.action_until <= now {
+                    failed.insert(member.id.clone(), "did not finish its rebalance in time");
                 }
-            };
-
-            let failed = self
-                .members
-                .values()
-                .filter(|member| member.deadline() <= now);
-            let failed = failed
-                .map(|member| (member.id.clone(), reason(member)))
-                .collect();
+            }
             self.remove_members(decision, &failed);
+
             let earliest = self.members.values().map(|member| member.deadline()).min();
             self.next_check = earliest.unwrap_or(NEVER).max(now.after(CHECK_INTERVAL_MIN));
         }
@@ -288,36 +284,32 @@ impl Membership for Consumer {
             .get(&request.member_id)
             .ok_or(ErrorCode::UnknownMemberId)?;
 
-        if !member.is_classic()
-            && matches!(
-                kind,
-                CommitKind::Plain {
-                    version: ..MEMBER_EPOCH_SINCE
-                }
-            )
+        if let CommitKind::Plain { version } = kind
+            && version < MEMBER_EPOCH_SINCE
+            && !member.is_classic()
         {
             return Err(ErrorCode::UnsupportedVersion);
         }
 
         let epoch = request.generation_id_or_member_epoch;
-        let current = &member.current;
-        let mut partitions = request.topics.iter().flat_map(|topic| {
-            topic
-                .partitions
-                .iter()
-                .map(|partition| (topic.topic_id, partition.partition_index))
-        });
-        let is_still_owned = |partition| {
-            current
-                .owned_since(&partition)
-                .is_some_and(|since| since <= epoch)
-        };
-
-        if epoch == current.epoch || (epoch < current.epoch && partitions.all(is_still_owned)) {
-            Ok(())
-        } else {
-            Err(member.stale_epoch())
+        if epoch > member.current.epoch {
+            return Err(member.stale_epoch());
         }
+        if epoch == member.current.epoch {
+            return Ok(());
+        }
+
+        for topic in &request.topics {
+            for partition in &topic.partitions {
+                let since = member
+                    .current
+                    .owned_since(&(topic.topic_id, partition.partition_index));
+                if since.is_none_or(|since| since > epoch) {
+                    return Err(member.stale_epoch());
+                }
+            }
+        }
+        Ok(())
     }
 
     fn check_fetch(&self, member_id: &Str, epoch: i32) -> Result<(), ErrorCode> {
@@ -334,12 +326,8 @@ impl Membership for Consumer {
     }
 
     fn subscriptions(&self) -> Subscriptions {
-        if self
-            .index
-            .patterns
-            .keys()
-            .any(|pattern| !self.patterns.resolved.contains_key(pattern))
-        {
+        let mut patterns = self.index.patterns.keys();
+        if patterns.any(|pattern| !self.patterns.resolved.contains_key(pattern)) {
             return Subscriptions::Unknown;
         }
 

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use milena_probe::reachable;
 use milena_text::pattern::{Re2, Re2Error};
 use milena_types::Instant;
 use milena_wire::Str;
@@ -20,6 +21,9 @@ const PATTERN_BYTES_MAX: usize = 16 * 1024;
 /// The sizes of automata, in bytes. A pattern is charged for the first that it fits into, and
 /// refused if none.
 const SIZES: [usize; 4] = [2 << 10, 8 << 10, 64 << 10, 512 << 10];
+
+/// The largest of [`SIZES`].
+const SIZE_MAX: usize = SIZES[SIZES.len() - 1];
 
 /// The work of one slice. Matching costs at most the size of the automaton times the length of the
 /// name.
@@ -53,8 +57,7 @@ pub(super) fn compile(pattern: &str) -> Result<Compiled, String> {
     }
 
     Err(format!(
-        "it needs more than {} bytes when it is compiled",
-        SIZES[SIZES.len() - 1]
+        "it needs more than {SIZE_MAX} bytes when it is compiled"
     ))
 }
 
@@ -77,12 +80,31 @@ pub(super) struct Patterns {
     paused_until: Option<Instant>,
 }
 
+/// The matching of one pattern against all topics, which may take several slices.
 #[derive(Clone, Debug)]
 struct Scan {
     compiled: Compiled,
     /// The first name that is not matched yet.
     next: String,
     found: Vec<Str>,
+}
+
+impl Scan {
+    /// Compiles `pattern`, and charges that to `work` even if it fails.
+    fn begin(pattern: &Str, work: &mut usize) -> Result<Scan, String> {
+        let compiled = compile(pattern);
+        let size = match &compiled {
+            Ok(compiled) => compiled.size.max(8 * pattern.len()),
+            Err(_) => SIZE_MAX,
+        };
+        *work += COMPILING_WORK * size;
+
+        Ok(Scan {
+            compiled: compiled?,
+            next: String::new(),
+            found: Vec::new(),
+        })
+    }
 }
 
 /// Changes when a topic or an ACL is created or deleted.
@@ -114,53 +136,56 @@ impl Patterns {
     }
 
     fn is_visible(&self, cluster: &dyn Cluster, pattern: &Str, topic: &str) -> bool {
-        let was_found = |found: &Vec<Str>| {
-            found
-                .binary_search_by(|name| name.as_str().cmp(topic))
-                .is_ok()
-        };
-
-        match self.subscribers.get(pattern) {
-            Some(client) => cluster.may_describe(client, topic),
-            None => {
-                cluster.acl_fingerprint().is_none()
-                    || self.resolved.get(pattern).is_some_and(was_found)
-            }
+        if let Some(client) = self.subscribers.get(pattern) {
+            return cluster.may_describe(client, topic);
         }
+        if cluster.acl_fingerprint().is_none() {
+            return true;
+        }
+
+        // Until a subscriber is heard, the pattern keeps only the topics that it had.
+        let Some(found) = self.resolved.get(pattern) else {
+            return false;
+        };
+        found
+            .binary_search_by(|name| name.as_str().cmp(topic))
+            .is_ok()
     }
 
     /// Deletes the patterns that are not `used` any more, and queues the new ones.
     pub(super) fn follow(&mut self, decision: &mut Decision<'_>, used: &Counts<Str>) {
-        for (pattern, _) in self
+        let unused = self
             .resolved
-            .extract_if(.., |pattern, _| !used.contains_key(pattern))
-        {
+            .extract_if(.., |pattern, _| !used.contains_key(pattern));
+        for (pattern, _) in unused {
             record::write_pattern(decision, &pattern, None);
         }
 
         self.subscribers
             .retain(|pattern, _| used.contains_key(pattern));
 
-        if self
-            .queue
-            .front()
-            .is_some_and(|first| !used.contains_key(first))
+        if let Some(scanned) = self.queue.front()
+            && !used.contains_key(scanned)
         {
             self.scan = None;
         }
 
-        let mut new = used.clone();
-        self.queue.retain(|pattern| new.remove(pattern).is_some());
-        self.queue.extend(
-            new.into_keys()
-                .filter(|pattern| !self.resolved.contains_key(pattern)),
-        );
+        // Patterns that are queued already keep their places.
+        let mut unqueued = used.clone();
+        self.queue
+            .retain(|pattern| unqueued.remove(pattern).is_some());
+        for pattern in unqueued.into_keys() {
+            if !self.resolved.contains_key(&pattern) {
+                self.queue.push_back(pattern);
+            }
+        }
     }
 
     /// Does one slice of matching. Returns whether the topics of a pattern have changed.
     pub(super) fn resolve(&mut self, decision: &mut Decision<'_>) -> bool {
         self.paused_until.take_if(|until| *until <= decision.time());
-        if self.paused_until.is_some() || (self.queue.is_empty() && self.resolved.is_empty()) {
+        let has_no_patterns = self.queue.is_empty() && self.resolved.is_empty();
+        if self.paused_until.is_some() || has_no_patterns {
             return false;
         }
 
@@ -182,7 +207,7 @@ impl Patterns {
             };
 
             if self.queued_for != topics {
-                // the topics may change back before the queue is empty
+                // The topics may change back before the queue is empty.
                 self.queued_for = None;
             }
 
@@ -209,28 +234,13 @@ impl Patterns {
         pattern: &Str,
         work: &mut usize,
     ) -> Option<Vec<Str>> {
-        let begin = || {
-            let compiled = compile(pattern);
-            *work += COMPILING_WORK
-                * compiled
-                    .as_ref()
-                    .map_or(SIZES[SIZES.len() - 1], |compiled| {
-                        compiled.size.max(8 * pattern.len())
-                    });
-            compiled.map(|compiled| Scan {
-                compiled,
-                next: String::new(),
-                found: Vec::new(),
-            })
+        let scan = match self.scan.take() {
+            Some(scan) => Ok(scan),
+            None => Scan::begin(pattern, work),
         };
-
-        let Scan {
-            compiled,
-            next,
-            mut found,
-        } = match self.scan.take().map_or_else(begin, Ok) {
+        let mut scan = match scan {
             Ok(scan) => scan,
-            // a Kafka broker has accepted it
+            // A Kafka broker has accepted the pattern.
             Err(problem) => {
                 decision.warn(format_args!(
                     "the pattern {} finds no new topics: {problem}",
@@ -240,29 +250,25 @@ impl Patterns {
             }
         };
 
-        for topic in decision
-            .cluster
-            .topics()
-            .skip_while(|topic| topic.name < next.as_str())
-        {
+        let topics = decision.cluster.topics();
+        let next = std::mem::take(&mut scan.next);
+        for topic in topics.skip_while(|topic| topic.name < next.as_str()) {
             if *work >= SLICE_WORK_MAX {
-                self.scan = Some(Scan {
-                    compiled,
-                    next: topic.name.to_owned(),
-                    found,
-                });
+                reachable!("group: matching a pattern takes more than one slice");
+                scan.next = topic.name.to_owned();
+                self.scan = Some(scan);
                 return None;
             }
 
-            *work += compiled.size * topic.name.len();
-            if compiled.regex.matches(topic.name)
+            *work += scan.compiled.size * topic.name.len();
+            if scan.compiled.regex.matches(topic.name)
                 && self.is_visible(decision.cluster, pattern, topic.name)
             {
-                found.push(Str::copy_from(topic.name));
+                scan.found.push(Str::copy_from(topic.name));
             }
         }
 
-        Some(found)
+        Some(scan.found)
     }
 }
 

@@ -21,11 +21,10 @@ pub(super) struct Report {
 
 impl Report {
     fn may_own_any(&self, partitions: &BTreeMap<Partition, i32>) -> bool {
-        partitions.keys().any(|partition| {
-            self.owned
-                .as_ref()
-                .is_none_or(|owned| owned.contains(partition))
-        })
+        match &self.owned {
+            Some(owned) => partitions.keys().any(|partition| owned.contains(partition)),
+            None => !partitions.is_empty(),
+        }
     }
 }
 
@@ -39,9 +38,8 @@ impl Consumer {
     ) -> bool {
         let member = &self.members[member_id];
         let current = &member.current;
-        if (current.state == State::Stable && current.epoch == self.epoch)
-            || report.may_own_any(&current.revoking)
-        {
+        let has_arrived = current.state == State::Stable && current.epoch == self.epoch;
+        if has_arrived || report.may_own_any(&current.revoking) {
             return false;
         }
 
@@ -51,15 +49,11 @@ impl Consumer {
         }
 
         let is_changed = !next.assigned.keys().eq(current.assigned.keys());
-        self.set_current(
-            decision,
-            member_id,
-            Current {
-                previous_epoch: report.epoch,
-                ..next
-            },
-        );
-
+        let next = Current {
+            previous_epoch: report.epoch,
+            ..next
+        };
+        self.set_current(decision, member_id, next);
         is_changed
     }
 
@@ -95,11 +89,11 @@ impl Consumer {
             .partition(|(partition, _)| wanted.contains(partition));
 
         if report.may_own_any(&revoking) {
-            // the epoch rises with each release, so that late commits for the released partitions
-            // are refused
-            let raised = current
-                .epoch
-                .saturating_add(i32::from(!current.revoking.is_empty()));
+            // The epoch rises with each release, so that late commits for the released partitions
+            // are refused. It stays below the epoch of the assignment until the member has revoked
+            // everything, and never falls.
+            let has_released = !current.revoking.is_empty();
+            let raised = current.epoch.saturating_add(i32::from(has_released));
             let epoch = raised.min(self.assignment_epoch - 1).max(current.epoch);
             return Current {
                 epoch,
@@ -112,9 +106,9 @@ impl Consumer {
 
         let mut state = State::Stable;
         for partition in wanted {
-            // a partition may come back to the member that has just revoked it (KAFKA-16147)
-            if current.owned_since(partition).is_some() || !self.index.owned.contains_key(partition)
-            {
+            // A partition may come back to the member that has just revoked it (KAFKA-16147).
+            let is_own = current.owned_since(partition).is_some();
+            if is_own || !self.index.owned.contains_key(partition) {
                 assigned.entry(*partition).or_insert(self.assignment_epoch);
             } else {
                 state = State::Unreleased;
@@ -145,6 +139,7 @@ impl Consumer {
             next.epoch >= member.current.epoch || next.epoch == AWAY,
             "G3: the epoch of a member never falls"
         );
+
         count(&mut self.index.owned, member.current.owned(), -1);
         count(&mut self.index.owned, next.owned(), 1);
         member.current = next;

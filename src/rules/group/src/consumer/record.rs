@@ -31,9 +31,9 @@ pub(super) fn by_topic(
     partitions: impl IntoIterator<Item = Partition>,
 ) -> impl Iterator<Item = (TopicId, Vec<i32>)> {
     let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
-    partitions
-        .into_iter()
-        .for_each(|(topic, index)| topics.entry(topic).or_default().push(index));
+    for (topic, index) in partitions {
+        topics.entry(topic).or_default().push(index);
+    }
     topics.into_iter()
 }
 
@@ -84,9 +84,9 @@ impl Member {
     }
 
     pub(super) fn delete(&self, decision: &mut Decision<'_>) {
-        self.tombstones(decision.group_id)
-            .into_iter()
-            .for_each(|tombstone| decision.write(tombstone));
+        for tombstone in self.tombstones(decision.group_id) {
+            decision.write(tombstone);
+        }
     }
 
     pub(super) fn write_all(&self, decision: &mut Decision<'_>) {
@@ -100,12 +100,13 @@ impl Member {
     }
 
     pub(super) fn write_target(&self, decision: &mut Decision<'_>) {
-        let topic = |(topic_id, partitions)| TopicPartition {
-            topic_id,
-            partitions,
-            ..Default::default()
-        };
-        let topic_partitions = by_topic(self.target.iter().copied()).map(topic).collect();
+        let topic_partitions = by_topic(self.target.iter().copied())
+            .map(|(topic_id, partitions)| TopicPartition {
+                topic_id,
+                partitions,
+                ..Default::default()
+            })
+            .collect();
         let value = ConsumerGroupTargetAssignmentMemberValue {
             topic_partitions,
             ..Default::default()
@@ -114,57 +115,60 @@ impl Member {
     }
 
     pub(super) fn write_current(&self, decision: &mut Decision<'_>) {
-        let topics = |epochs: &BTreeMap<Partition, i32>| {
-            let topics = by_topic(epochs.keys().copied()).map(|(topic_id, partitions)| {
-                let assignment_epochs = Some(
-                    of_topic(topic_id, &partitions)
-                        .map(|one| epochs[&one])
-                        .collect(),
-                );
-                TopicPartitions {
-                    topic_id,
-                    partitions,
-                    assignment_epochs,
-                    ..Default::default()
-                }
-            });
-            topics.collect()
-        };
-
         let value = ConsumerGroupCurrentMemberAssignmentValue {
             member_epoch: self.current.epoch,
             previous_member_epoch: self.current.previous_epoch,
             state: self.current.state as i8,
-            assigned_partitions: topics(&self.current.assigned),
-            partitions_pending_revocation: topics(&self.current.revoking),
+            assigned_partitions: write_epochs(&self.current.assigned),
+            partitions_pending_revocation: write_epochs(&self.current.revoking),
             ..Default::default()
         };
         decision.write(self.current_record(decision.group_id, Some(value)));
     }
 }
 
-fn recorded_current(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Current {
-    let partitions = |topics: &[TopicPartitions]| {
-        let all = topics.iter().flat_map(|topic| {
-            // older versions of Kafka write no epochs
-            let epochs = topic.assignment_epochs.iter().flatten().copied();
-            of_topic(topic.topic_id, &topic.partitions)
-                .zip(epochs.chain(std::iter::repeat(value.member_epoch.max(0))))
+/// Partitions with the epochs in which a member got them, as a record lists them.
+fn write_epochs(epochs: &BTreeMap<Partition, i32>) -> Vec<TopicPartitions> {
+    let mut topics = Vec::new();
+    for (topic_id, partitions) in by_topic(epochs.keys().copied()) {
+        let assignment_epochs = of_topic(topic_id, &partitions)
+            .map(|partition| epochs[&partition])
+            .collect();
+        topics.push(TopicPartitions {
+            topic_id,
+            partitions,
+            assignment_epochs: Some(assignment_epochs),
+            ..Default::default()
         });
-        all.collect()
-    };
+    }
+    topics
+}
 
+/// The reverse of [`write_epochs`]. Older versions of Kafka write no epochs, so that of the member
+/// stands in.
+fn read_epochs(topics: &[TopicPartitions], member_epoch: i32) -> BTreeMap<Partition, i32> {
+    let mut epochs = BTreeMap::new();
+    for topic in topics {
+        let mut recorded = topic.assignment_epochs.iter().flatten().copied();
+        for partition in of_topic(topic.topic_id, &topic.partitions) {
+            epochs.insert(partition, recorded.next().unwrap_or(member_epoch.max(0)));
+        }
+    }
+    epochs
+}
+
+fn recorded_current(value: &ConsumerGroupCurrentMemberAssignmentValue) -> Current {
     Current {
         epoch: value.member_epoch,
         previous_epoch: value.previous_member_epoch,
         state: match value.state {
             0 => State::Stable,
             1 => State::Unrevoked,
-            // also states of newer versions, since the next heartbeat computes this one again
+            // This includes states of newer versions, since the next heartbeat computes it again.
             _ => State::Unreleased,
         },
-        assigned: partitions(&value.assigned_partitions),
-        revoking: partitions(&value.partitions_pending_revocation),
+        assigned: read_epochs(&value.assigned_partitions, value.member_epoch),
+        revoking: read_epochs(&value.partitions_pending_revocation, value.member_epoch),
     }
 }
 
@@ -182,7 +186,7 @@ fn pattern_record(
 
 /// Writes the topics of a pattern, or deletes it.
 pub(super) fn write_pattern(decision: &mut Decision<'_>, pattern: &Str, topics: Option<Vec<Str>>) {
-    // Kafka's version is the offset of the last record
+    // Kafka's version is the offset of the last record.
     let version = decision.cluster.version() - 1;
     let timestamp = decision.now.wall.get();
     let value = topics.map(|topics| ConsumerGroupRegularExpressionValue {
@@ -228,12 +232,9 @@ impl Consumer {
             .values()
             .flat_map(|member| member.tombstones(id))
             .collect();
-        all.extend(
-            self.patterns
-                .resolved
-                .keys()
-                .map(|pattern| pattern_record(id, pattern, None)),
-        );
+        for pattern in self.patterns.resolved.keys() {
+            all.push(pattern_record(id, pattern, None));
+        }
 
         let key = ConsumerGroupTargetAssignmentMetadataKey {
             group_id: id.clone(),
@@ -249,12 +250,10 @@ impl Consumer {
             all.push(GroupRecord::ConsumerGroupPartitionMetadata(key, None));
         }
 
-        all.push(GroupRecord::ConsumerGroupMetadata(
-            ConsumerGroupMetadataKey {
-                group_id: id.clone(),
-            },
-            None,
-        ));
+        let key = ConsumerGroupMetadataKey {
+            group_id: id.clone(),
+        };
+        all.push(GroupRecord::ConsumerGroupMetadata(key, None));
         all
     }
 
@@ -276,7 +275,7 @@ impl Consumer {
                 self.recorded_member(&key.member_id).metadata = normalized(value.clone());
             }
             GroupRecord::ConsumerGroupMemberMetadata(key, None) => {
-                _ = self.members.remove(&key.member_id)
+                self.members.remove(&key.member_id);
             }
             GroupRecord::ConsumerGroupTargetAssignmentMember(key, Some(value)) => {
                 let target = value
@@ -286,17 +285,17 @@ impl Consumer {
                 self.recorded_member(&key.member_id).target = target.collect();
             }
             GroupRecord::ConsumerGroupTargetAssignmentMember(key, None) => {
-                self.members
-                    .entry(key.member_id.clone())
-                    .and_modify(|member| member.target.clear());
+                if let Some(member) = self.members.get_mut(&key.member_id) {
+                    member.target.clear();
+                }
             }
             GroupRecord::ConsumerGroupCurrentMemberAssignment(key, Some(value)) => {
                 self.recorded_member(&key.member_id).current = recorded_current(value);
             }
             GroupRecord::ConsumerGroupCurrentMemberAssignment(key, None) => {
-                self.members
-                    .entry(key.member_id.clone())
-                    .and_modify(|member| member.current = Current::default());
+                if let Some(member) = self.members.get_mut(&key.member_id) {
+                    member.current = Current::default();
+                }
             }
             GroupRecord::ConsumerGroupRegularExpression(key, Some(value)) => {
                 let mut topics: Vec<Str> = value.topics.iter().map(Str::detached).collect();

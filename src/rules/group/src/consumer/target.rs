@@ -26,14 +26,19 @@ impl Consumer {
     ) {
         let version = decision.cluster.version();
         let now = decision.time();
-        let age = u64::try_from(decision.now.wall.get().saturating_sub(self.assigned_at));
 
-        // a time in the future is from the clock of another broker
-        let may_assign =
-            !age.is_ok_and(|age| Duration::from_millis(age) < config.assignment_interval);
-        let is_stale = self
-            .refreshed
-            .is_none_or(|(seen, at)| seen != version && at.after(REFRESH_INTERVAL) <= now);
+        // A time in the future is from the clock of another broker, and holds nothing back.
+        let age = u64::try_from(decision.now.wall.get().saturating_sub(self.assigned_at));
+        let is_recent =
+            age.is_ok_and(|age| Duration::from_millis(age) < config.assignment_interval);
+        let may_assign = !is_recent;
+
+        let is_stale = match self.refreshed {
+            Some((seen, refreshed_at)) => {
+                seen != version && refreshed_at.after(REFRESH_INTERVAL) <= now
+            }
+            None => true,
+        };
         if is_changed || is_stale || (may_assign && self.assignment_epoch < self.epoch) {
             self.refreshed = Some((version, now));
             self.patterns.follow(decision, &self.index.patterns);
@@ -60,13 +65,15 @@ impl Consumer {
 
     /// The assignor that most members ask for; of several, the first in the broker's list.
     pub(super) fn assignor(&self, config: &ConsumerGroupConfig) -> Assignor {
-        let wishes = || {
+        let votes = |assignor: &Assignor| {
+            let name = Some(assignor.name());
             self.members
                 .values()
-                .filter_map(|member| member.metadata.server_assignor.as_deref())
+                .filter(|member| member.metadata.server_assignor.as_deref() == name)
+                .count()
         };
 
-        let votes = |assignor: &Assignor| wishes().filter(|name| *name == assignor.name()).count();
+        // Of equal elements, `max_by_key` returns the last.
         config
             .assignors
             .iter()
@@ -91,39 +98,40 @@ impl Consumer {
     fn compute_target(&mut self, decision: &mut Decision<'_>, assignor: Assignor) {
         let mut members: Vec<&Member> = self.members.values().map(|member| &**member).collect();
 
-        // static members keep their places, and so their ranges, when their member ids change
+        // Static members keep their places, and so their ranges, when their member ids change.
         members.sort_by_key(|member| {
-            (
-                member.metadata.instance_id.is_none(),
-                &member.metadata.instance_id,
-            )
+            let instance_id = &member.metadata.instance_id;
+            (instance_id.is_none(), instance_id)
         });
 
         let mut by_name: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
         for (place, member) in members.iter().enumerate() {
-            self.topics_of(member)
-                .for_each(|name| by_name.entry(name).or_default().push(place));
+            for name in self.topics_of(member) {
+                by_name.entry(name).or_default().push(place);
+            }
         }
 
-        let topics = by_name.into_iter().filter_map(|(name, mut subscribers)| {
+        let mut topics = Vec::new();
+        for (name, mut subscribers) in by_name {
+            let Some(topic) = decision.cluster.topic(name) else {
+                continue;
+            };
             subscribers.dedup();
-            decision.cluster.topic(name).map(|topic| Topic {
+            topics.push(Topic {
                 id: topic.id,
                 partitions: topic.partitions,
                 subscribers,
+            });
+        }
+
+        let subscribers: Vec<Subscriber<'_>> = members
+            .iter()
+            .map(|member| Subscriber {
+                rack: member.metadata.rack_id.as_deref(),
+                previous: &member.target,
             })
-        });
-        let topics: Vec<Topic> = topics.collect();
-        let subscribers = members.iter().map(|member| Subscriber {
-            rack: member.metadata.rack_id.as_deref(),
-            previous: &member.target,
-        });
-        let targets = assign(
-            assignor,
-            decision.cluster,
-            &topics,
-            &subscribers.collect::<Vec<_>>(),
-        );
+            .collect();
+        let targets = assign(assignor, decision.cluster, &topics, &subscribers);
         expensive!(
             is_complete(&topics, &targets),
             "G2: each partition is in the target of one subscriber"
@@ -131,10 +139,8 @@ impl Consumer {
 
         let member_ids: Vec<Str> = members.iter().map(|member| member.id.clone()).collect();
         for (member_id, target) in member_ids.iter().zip(targets) {
-            if let Some(member) = self
-                .members
-                .get_mut(member_id)
-                .filter(|member| member.target != target)
+            if let Some(member) = self.members.get_mut(member_id)
+                && member.target != target
             {
                 member.target = target;
                 member.write_target(decision);

@@ -15,12 +15,13 @@ pub(crate) const ID_BYTES_MAX: usize = i16::MAX as usize;
 const TOPICS_BYTES_MAX: usize = 1024 * 1024;
 
 pub(crate) fn check_form(request: &ConsumerGroupHeartbeatRequest) -> Result<(), String> {
-    for (field, id) in [
+    let ids = [
         ("MemberId", Some(&request.member_id)),
         ("GroupId", Some(&request.group_id)),
         ("InstanceId", request.instance_id.as_ref()),
         ("RackId", request.rack_id.as_ref()),
-    ] {
+    ];
+    for (field, id) in ids {
         match id {
             Some(id) if id.trim().is_empty() => return Err(format!("{field} can't be empty.")),
             Some(id) if id.len() > ID_BYTES_MAX => {
@@ -31,13 +32,8 @@ pub(crate) fn check_form(request: &ConsumerGroupHeartbeatRequest) -> Result<(), 
     }
 
     let topics = &request.subscribed_topic_names;
-    if topics
-        .iter()
-        .flatten()
-        .map(|name| name.len() + 1)
-        .sum::<usize>()
-        > TOPICS_BYTES_MAX
-    {
+    let topics_bytes: usize = topics.iter().flatten().map(|name| name.len() + 1).sum();
+    if topics_bytes > TOPICS_BYTES_MAX {
         return Err(format!(
             "SubscribedTopicNames are longer than {TOPICS_BYTES_MAX} bytes."
         ));
@@ -51,7 +47,8 @@ pub(crate) fn check_form(request: &ConsumerGroupHeartbeatRequest) -> Result<(), 
             "TopicPartitions must be empty when (re-)joining."
         }
         0 if topics.is_none() && request.subscribed_topic_regex.is_none() => {
-            "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining."
+            "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null \
+             when (re-)joining."
         }
         AWAY if request.instance_id.is_none() => "InstanceId can't be null.",
         ..AWAY => "MemberEpoch is invalid.",
@@ -89,14 +86,16 @@ pub(crate) fn check_pattern(
     request: &ConsumerGroupHeartbeatRequest,
     group: Option<&Consumer>,
 ) -> Result<(), Refusal> {
-    if let Some(text) = request
-        .subscribed_topic_regex
-        .as_ref()
-        .filter(|_| request.member_epoch >= 0)
-        && !text.is_empty()
-        && !group.is_some_and(|group| group.index.patterns.contains_key(text))
-        && let Err(problem) = pattern::compile(text)
-    {
+    let Some(text) = &request.subscribed_topic_regex else {
+        return Ok(());
+    };
+    let is_leaving = request.member_epoch < 0;
+    let is_in_use = group.is_some_and(|group| group.index.patterns.contains_key(text));
+    if is_leaving || text.is_empty() || is_in_use {
+        return Ok(());
+    }
+
+    if let Err(problem) = pattern::compile(text) {
         let message = format!(
             "SubscribedTopicRegex {} is not a valid regular expression: {problem}.",
             Quoted(text)

@@ -34,12 +34,15 @@ impl Group {
         let config = &decision.config().consumer;
         check_assignor(request, config)?;
         check_pattern(request, self.consumer().as_deref())?;
-        let id = decision.group_id;
 
-        if request.member_epoch == 0
-            && !self.convert_empty(decision, GroupType::Consumer)
-            && self.typed.is_none()
-        {
+        // A member that joins converts a classic group: at once if it is empty, otherwise by an
+        // upgrade that takes over its members.
+        let id = decision.group_id;
+        let joins = request.member_epoch == 0;
+        if joins {
+            self.convert_empty(decision, GroupType::Consumer);
+        }
+        if joins && self.typed.is_none() {
             let group =
                 Consumer::upgrade(&mut self.classic, decision, config).map_err(|reason| {
                     let message = format!(
@@ -53,8 +56,8 @@ impl Group {
         let is_classic = self.typed.is_none();
         match self.consumer() {
             Some(group) => group.heartbeat(decision, config, caller, request),
-            // the removal of this member may have caused a downgrade, and the other error would
-            // stop it for good
+            // The removal of this member may have caused a downgrade, and the other error would
+            // stop it for good.
             None if is_classic && request.member_epoch > 0 => Err((
                 ErrorCode::UnknownMemberId,
                 format!("Group {id} is a classic group now. The member must join again."),
@@ -90,12 +93,10 @@ impl Group {
 
         self.classic = Classic::take_over(decision, &value);
         self.is_downgrading = true;
-        decision.write(GroupRecord::GroupMetadata(
-            GroupMetadataKey {
-                group: self.id.clone(),
-            },
-            Some(value),
-        ));
+        let key = GroupMetadataKey {
+            group: self.id.clone(),
+        };
+        decision.write(GroupRecord::GroupMetadata(key, Some(value)));
         Err(ErrorCode::RebalanceInProgress)
     }
 }

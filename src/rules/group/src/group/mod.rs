@@ -65,11 +65,10 @@ impl Group {
 
     /// No deadline of the group is earlier.
     pub(crate) fn next_check(&self) -> Instant {
-        self.classic.next_check.min(
-            self.typed
-                .as_ref()
-                .map_or(NEVER, |typed| typed.next_check()),
-        )
+        match &self.typed {
+            Some(typed) => self.classic.next_check.min(typed.next_check()),
+            None => self.classic.next_check,
+        }
     }
 
     /// Does what is due.
@@ -86,48 +85,36 @@ impl Group {
         self.typed.as_ref().map_or(Ok(()), |typed| typed.check())
     }
 
-    /// Makes an empty classic group one of `group_type`, with the same offsets. Returns whether the
-    /// group has that type afterwards.
-    pub(crate) fn convert_empty(
-        &mut self,
-        decision: &mut Decision<'_>,
-        group_type: GroupType,
-    ) -> bool {
+    /// Makes an empty classic group one of `group_type`, with the same offsets.
+    pub(crate) fn convert_empty(&mut self, decision: &mut Decision<'_>, group_type: GroupType) {
         if self.typed.is_none() && self.classic.is_empty() {
             if std::mem::take(&mut self.classic).is_recorded {
                 decision.write(group_tombstone(decision));
             }
             self.typed = Some(Box::new(Typed::new(group_type)));
         }
-
-        self.typed
-            .as_ref()
-            .is_some_and(|typed| typed.group_type() == group_type)
     }
 
     /// Handles a JoinGroup request. An empty group of another type becomes a classic one.
     pub(crate) fn join(&mut self, decision: &mut Decision<'_>, join: Join) {
         if let Some(group) = self.consumer().filter(|group| group.has_members()) {
-            let reply = group.classic_join(decision, &join);
-            return decision.reply(
-                join.token,
-                reply.unwrap_or_else(|code| join_error(&join.request.member_id, code)),
-            );
+            let result = group.classic_join(decision, &join);
+            let reply = result.unwrap_or_else(|code| join_error(&join.request.member_id, code));
+            return decision.reply(join.token, reply);
         }
 
-        if self
-            .typed
-            .as_ref()
-            .is_some_and(|typed| !typed.is_replaceable())
+        if let Some(typed) = &self.typed
+            && !typed.is_replaceable()
         {
-            return decision.reply(
-                join.token,
-                join_error(&Str::new(), ErrorCode::InconsistentGroupProtocol),
-            );
+            let reply = join_error(&Str::new(), ErrorCode::InconsistentGroupProtocol);
+            return decision.reply(join.token, reply);
         }
 
+        // The group of the other type ends only if the classic group has admitted the member.
         self.classic.join(decision, join);
-        if let Some(typed) = self.typed.as_ref().filter(|_| !self.classic.is_empty()) {
+        if let Some(typed) = &self.typed
+            && !self.classic.is_empty()
+        {
             typed.delete(decision);
         }
     }
@@ -136,7 +123,7 @@ impl Group {
     pub(crate) fn delete(&self, decision: &mut Decision<'_>) -> Result<(), ErrorCode> {
         match &self.typed {
             Some(typed) if typed.has_members() => return Err(ErrorCode::NonEmptyGroup),
-            // their state in another topic must be deleted first
+            // The state of a share group in another topic must be deleted first.
             Some(typed) if !typed.is_replaceable() => return Err(ErrorCode::UnsupportedVersion),
             None if !self.classic.is_empty() => return Err(ErrorCode::NonEmptyGroup),
             _ => {}
@@ -186,7 +173,7 @@ impl Group {
     pub(crate) fn described(&self) -> DescribedGroup {
         let group = &self.classic;
 
-        // the metadata of members belong to a protocol, which may change during a rebalance
+        // The metadata of members belong to a protocol, which may change during a rebalance.
         let protocol = match group.phase {
             Phase::Stable { .. } => group.protocol.clone().unwrap_or_default(),
             _ => Str::new(),

@@ -35,9 +35,9 @@ impl Typed {
 
     /// Writes the records that delete the group.
     pub(crate) fn delete(&self, decision: &mut Decision<'_>) {
-        self.tombstones(decision.group_id)
-            .into_iter()
-            .for_each(|tombstone| decision.write(tombstone));
+        for tombstone in self.tombstones(decision.group_id) {
+            decision.write(tombstone);
+        }
     }
 }
 

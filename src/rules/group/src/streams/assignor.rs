@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use milena_probe::always;
 use milena_wire::Str;
 
 use super::layout::TaskSet;
@@ -24,7 +25,7 @@ struct Placement {
 }
 
 /// The members while they get tasks.
-struct Seats {
+struct Assigner {
     /// The process of each member, and the number of the member in it.
     places: Vec<(usize, usize)>,
     /// The members of each process.
@@ -46,34 +47,33 @@ pub(super) fn assign(
         return Vec::new();
     }
 
-    let mut seats = Seats::new(members);
+    let mut assigner = Assigner::new(members);
     let mut tasks = placements(members, sets);
-    seats.place_active(&mut tasks);
-    let standbys = standbys.min(seats.threads.len() - 1);
+    assigner.place_active(&mut tasks);
+
+    // Only stateful tasks have standbys, and each copy needs a process of its own.
+    let standbys = standbys.min(assigner.threads.len() - 1);
     let active = tasks.len();
     tasks.retain(|(_, placement)| placement.is_stateful);
-
     let share = (active + tasks.len() * standbys).div_ceil(members.len());
-    seats.place_standbys(&mut tasks, standbys, share);
-    seats.targets
+    assigner.place_standbys(&mut tasks, standbys, share);
+    assigner.targets
 }
 
+/// All tasks, with what the members have of each.
 fn placements(members: &[&Member], sets: &BTreeMap<Str, TaskSet>) -> Vec<(Task, Placement)> {
     let mut all = BTreeMap::new();
     for (subtopology, set) in sets {
         for partition in 0..set.count {
+            let task = Task {
+                subtopology: subtopology.clone(),
+                partition,
+            };
             let placement = Placement {
                 is_stateful: set.is_stateful,
                 ..Placement::default()
             };
-
-            all.insert(
-                Task {
-                    subtopology: subtopology.clone(),
-                    partition,
-                },
-                placement,
-            );
+            all.insert(task, placement);
         }
     }
 
@@ -90,7 +90,7 @@ fn placements(members: &[&Member], sets: &BTreeMap<Str, TaskSet>) -> Vec<(Task, 
         }
     }
 
-    // a restarted process has new members, which report the state on its disk
+    // A restarted process has new members, which report the state on its disk.
     for (index, member) in members.iter().enumerate() {
         for task in member.offsets.keys() {
             if let Some(placement) = all.get_mut(task) {
@@ -102,8 +102,8 @@ fn placements(members: &[&Member], sets: &BTreeMap<Str, TaskSet>) -> Vec<(Task, 
     all.into_iter().collect()
 }
 
-impl Seats {
-    fn new(members: &[&Member]) -> Seats {
+impl Assigner {
+    fn new(members: &[&Member]) -> Assigner {
         let mut processes: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
         for (index, member) in members.iter().enumerate() {
             processes
@@ -115,10 +115,9 @@ impl Seats {
         let threads: Vec<Vec<usize>> = processes.into_values().collect();
         let mut places = vec![(0, 0); members.len()];
         for (process, members) in threads.iter().enumerate() {
-            members
-                .iter()
-                .enumerate()
-                .for_each(|(number, member)| places[*member] = (process, number));
+            for (number, member) in members.iter().enumerate() {
+                places[*member] = (process, number);
+            }
         }
 
         let by_load = places
@@ -126,7 +125,7 @@ impl Seats {
             .enumerate()
             .map(|(member, (_, number))| (0, *number, member))
             .collect();
-        Seats {
+        Assigner {
             places,
             threads,
             targets: vec![Tasks::new(); members.len()],
@@ -138,7 +137,13 @@ impl Seats {
         self.targets[member].len()
     }
 
+    /// Gives `member` the active task, or a standby if the active task is placed already.
     fn give(&mut self, member: usize, task: &Task, placement: &mut Placement) {
+        always!(
+            self.can_take(member, placement),
+            "no process gets a task twice"
+        );
+
         let (process, number) = self.places[member];
         self.by_load.remove(&(self.load(member), number, member));
         let role = if placement.processes.is_empty() {
@@ -165,31 +170,34 @@ impl Seats {
     /// A member with fewer than `limit` tasks that has the state of the task, or whose process has
     /// it.
     fn warm(&self, placement: &Placement, limit: usize) -> Option<usize> {
-        let own = || {
-            placement
-                .warm
-                .iter()
-                .copied()
-                .filter(|member| self.can_take(*member, placement))
-        };
-        let neighbours =
-            own().flat_map(|member| self.threads[self.places[member].0].iter().copied());
-        own()
-            .chain(neighbours)
+        let holders = placement
+            .warm
+            .iter()
+            .copied()
+            .filter(|member| self.can_take(*member, placement));
+        let same_process = holders.clone().flat_map(|member| {
+            let (process, _) = self.places[member];
+            self.threads[process].iter().copied()
+        });
+        holders
+            .chain(same_process)
             .find(|member| self.load(*member) < limit)
     }
 
     fn place_active(&mut self, tasks: &mut [(Task, Placement)]) {
+        // Each member gets `share` tasks, and `extra` members get one more.
         let share = tasks.len() / self.places.len();
         let mut extra = tasks.len() % self.places.len();
 
-        // in this order, a member with too many tasks keeps some of each subtopology
+        // First tasks stay where they were, then they move to where their state is. In this order
+        // of the tasks, a member with too many keeps some of each subtopology.
         tasks.sort_by_key(|(task, _)| task.partition);
         for may_move in [false, true] {
-            for (task, placement) in tasks
-                .iter_mut()
-                .filter(|(_, placement)| placement.processes.is_empty())
-            {
+            for (task, placement) in tasks.iter_mut() {
+                if !placement.processes.is_empty() {
+                    continue;
+                }
+
                 let limit = share + usize::from(extra > 0);
                 let member = if may_move {
                     self.warm(placement, limit)
@@ -200,19 +208,21 @@ impl Seats {
                 };
 
                 if let Some(member) = member {
-                    extra -= usize::from(self.load(member) == share);
+                    if self.load(member) == share {
+                        extra -= 1;
+                    }
                     self.give(member, task, placement);
                 }
             }
         }
 
-        // in this order, the tasks of a subtopology go to different members
-        tasks.sort_by(|(one, _), (other, _)| one.cmp(other));
-        for (task, placement) in tasks
-            .iter_mut()
-            .filter(|(_, placement)| placement.processes.is_empty())
-        {
-            if let Some(member) = self.least_loaded(placement) {
+        // The rest go to the least loaded members. In this order, the tasks of a subtopology go to
+        // different members.
+        tasks.sort_by(|(left, _), (right, _)| left.cmp(right));
+        for (task, placement) in tasks {
+            if placement.processes.is_empty()
+                && let Some(member) = self.least_loaded(placement)
+            {
                 self.give(member, task, placement);
             }
         }
@@ -228,6 +238,7 @@ impl Seats {
             }
         }
 
+        // The rest go to the least loaded members, of which one with the state is preferred.
         for (task, placement) in tasks {
             while placement.processes.len() <= standbys
                 && let Some(least) = self.least_loaded(placement)

@@ -49,69 +49,68 @@ impl Streams {
                 continue;
             };
 
-            let role = |role| {
-                if role == Role::Active {
-                    role
-                } else {
-                    Role::Standby
-                }
-            };
-
-            let tasks = member
-                .current
-                .assigned
-                .iter()
-                .map(|(task, held)| (task.clone(), role(held.role)));
-            endpoints
+            let tasks = endpoints
                 .entry((&endpoint.host, endpoint.port))
-                .or_default()
-                .extend(tasks);
+                .or_default();
+            for (task, held) in &member.current.assigned {
+                let role = match held.role {
+                    Role::Active => Role::Active,
+                    Role::Standby | Role::Warmup => Role::Standby,
+                };
+                tasks.insert(task.clone(), role);
+            }
         }
 
-        let parts = self.topology.iter().flat_map(Topology::parts);
-        let parts: BTreeMap<&Str, &Subtopology> =
-            parts.map(|part| (&part.subtopology_id, part)).collect();
-        let read = |subtopology: Str, tasks: Vec<i32>| -> Vec<TopicPartition> {
-            let of_topic = |topic: &Str| {
-                // the inputs of a subtopology may differ in size
-                let count = cluster.topic(topic).map_or(0, |topic| topic.partitions);
-                let partitions = tasks
-                    .iter()
-                    .copied()
-                    .take_while(|partition| *partition < count)
-                    .collect();
-                TopicPartition {
-                    topic: topic.clone(),
-                    partitions,
-                    ..Default::default()
+        let subtopologies = self.topology.iter().flat_map(Topology::subtopologies);
+        let subtopologies: BTreeMap<&Str, &Subtopology> = subtopologies
+            .map(|subtopology| (&subtopology.subtopology_id, subtopology))
+            .collect();
+
+        let mut entries = Vec::new();
+        for ((host, port), tasks) in endpoints {
+            let [active, standby, _] = to_lists(&tasks, |subtopology_id, partitions| {
+                match subtopologies.get(&subtopology_id) {
+                    Some(subtopology) => input_partitions(cluster, subtopology, &partitions),
+                    None => Vec::new(),
                 }
-            };
-
-            parts
-                .get(&subtopology)
-                .into_iter()
-                .flat_map(|part| inputs(part))
-                .map(of_topic)
-                .collect()
-        };
-
-        let entry = |((host, port), tasks): ((&Str, u16), Tasks)| {
-            let [active_partitions, standby_partitions, _] =
-                to_lists(&tasks, read).map(|lists| lists.concat());
-            let user_endpoint = Endpoint {
-                host: host.clone(),
-                port,
+            });
+            entries.push(EndpointToPartitions {
+                user_endpoint: Endpoint {
+                    host: host.clone(),
+                    port,
+                    ..Default::default()
+                },
+                active_partitions: active.concat(),
+                standby_partitions: standby.concat(),
                 ..Default::default()
-            };
-            EndpointToPartitions {
-                user_endpoint,
-                active_partitions,
-                standby_partitions,
-                ..Default::default()
-            }
-        };
-        endpoints.into_iter().map(entry).collect()
+            });
+        }
+        entries
     }
+}
+
+/// The partitions that some tasks of a subtopology read. `tasks` has their numbers, sorted.
+fn input_partitions(
+    cluster: &dyn Cluster,
+    subtopology: &Subtopology,
+    tasks: &[i32],
+) -> Vec<TopicPartition> {
+    let mut topics = Vec::new();
+    for topic in inputs(subtopology) {
+        // The inputs of a subtopology may differ in size.
+        let count = cluster.topic(topic).map_or(0, |topic| topic.partitions);
+        let partitions = tasks
+            .iter()
+            .copied()
+            .take_while(|partition| *partition < count)
+            .collect();
+        topics.push(TopicPartition {
+            topic: topic.clone(),
+            partitions,
+            ..Default::default()
+        });
+    }
+    topics
 }
 
 /// With a `cluster`, internal topics show the partitions that they have there.
@@ -119,7 +118,7 @@ fn described_topology(topology: &Topology, cluster: Option<&dyn Cluster>) -> des
     let topic = |topic: &TopicInfo| described::TopicInfo {
         name: topic.name.clone(),
         partitions: cluster
-            .and_then(|of| of.topic(&topic.name))
+            .and_then(|cluster| cluster.topic(&topic.name))
             .map_or(topic.partitions, |found| found.partitions),
         replication_factor: topic.replication_factor,
         topic_configs: topic
@@ -130,47 +129,35 @@ fn described_topology(topology: &Topology, cluster: Option<&dyn Cluster>) -> des
         ..Default::default()
     };
 
-    let part = |part: &Subtopology| described::Subtopology {
-        subtopology_id: part.subtopology_id.clone(),
-        source_topics: part.source_topics.clone(),
-        repartition_sink_topics: part.repartition_sink_topics.clone(),
-        state_changelog_topics: part.state_changelog_topics.iter().map(topic).collect(),
-        repartition_source_topics: part.repartition_source_topics.iter().map(topic).collect(),
-        ..Default::default()
-    };
-    let subtopologies = Some(topology.parts().iter().map(part).collect());
+    let subtopologies = topology
+        .subtopologies()
+        .iter()
+        .map(|subtopology| described::Subtopology {
+            subtopology_id: subtopology.subtopology_id.clone(),
+            source_topics: subtopology.source_topics.clone(),
+            repartition_sink_topics: subtopology.repartition_sink_topics.clone(),
+            state_changelog_topics: subtopology
+                .state_changelog_topics
+                .iter()
+                .map(topic)
+                .collect(),
+            repartition_source_topics: subtopology
+                .repartition_source_topics
+                .iter()
+                .map(topic)
+                .collect(),
+            ..Default::default()
+        });
+
     described::Topology {
         epoch: topology.epoch(),
-        subtopologies,
+        subtopologies: Some(subtopologies.collect()),
         ..Default::default()
     }
 }
 
 fn described_member(member_id: &Str, member: &Member) -> described::Member {
     let profile = &member.profile;
-    let offset = |(task, offset): (&Task, &i64)| TaskOffset {
-        subtopology_id: task.subtopology.clone(),
-        partition: task.partition,
-        offset: *offset,
-        ..Default::default()
-    };
-
-    let assignment = |tasks: &Tasks| {
-        let ids = |subtopology_id, partitions| TaskIds {
-            subtopology_id,
-            partitions,
-            ..Default::default()
-        };
-        let [active_tasks, standby_tasks, warmup_tasks] = to_lists(tasks, ids);
-        Assignment {
-            active_tasks,
-            standby_tasks,
-            warmup_tasks,
-            ..Default::default()
-        }
-    };
-
-    let endpoint = profile.user_endpoint.as_ref();
     described::Member {
         member_id: member_id.clone(),
         member_epoch: member.current.epoch,
@@ -180,20 +167,50 @@ fn described_member(member_id: &Str, member: &Member) -> described::Member {
         client_host: profile.client_host.clone(),
         topology_epoch: profile.topology_epoch,
         process_id: profile.process_id.clone(),
-        user_endpoint: endpoint.map(|at| described::Endpoint {
-            host: at.host.clone(),
-            port: at.port,
-            ..Default::default()
-        }),
+        user_endpoint: profile
+            .user_endpoint
+            .as_ref()
+            .map(|endpoint| described::Endpoint {
+                host: endpoint.host.clone(),
+                port: endpoint.port,
+                ..Default::default()
+            }),
         client_tags: profile
             .client_tags
             .iter()
             .map(|tag| pair(&tag.key, &tag.value))
             .collect(),
-        task_offsets: member.offsets.iter().map(offset).collect(),
-        task_end_offsets: member.end_offsets.iter().map(offset).collect(),
-        assignment: assignment(&member.current.tasks()),
-        target_assignment: assignment(&member.target),
+        task_offsets: described_offsets(&member.offsets),
+        task_end_offsets: described_offsets(&member.end_offsets),
+        assignment: described_assignment(&member.current.tasks()),
+        target_assignment: described_assignment(&member.target),
+        ..Default::default()
+    }
+}
+
+fn described_offsets(offsets: &BTreeMap<Task, i64>) -> Vec<TaskOffset> {
+    offsets
+        .iter()
+        .map(|(task, offset)| TaskOffset {
+            subtopology_id: task.subtopology.clone(),
+            partition: task.partition,
+            offset: *offset,
+            ..Default::default()
+        })
+        .collect()
+}
+
+fn described_assignment(tasks: &Tasks) -> Assignment {
+    let ids = |subtopology_id, partitions| TaskIds {
+        subtopology_id,
+        partitions,
+        ..Default::default()
+    };
+    let [active_tasks, standby_tasks, warmup_tasks] = to_lists(tasks, ids);
+    Assignment {
+        active_tasks,
+        standby_tasks,
+        warmup_tasks,
         ..Default::default()
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use milena_probe::reachable;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::streams_group_heartbeat_request::{
@@ -31,10 +32,9 @@ use crate::{Caller, StreamsHeartbeatReply};
 impl StreamsHeartbeatReply {
     /// Tells the member why a missing topic was not created.
     pub fn explain_missing_topics(&mut self, reason: &str) {
-        let mut all = self.response.status.iter_mut().flatten();
-        if let Some(status) =
-            all.find(|status| status.status_code == StatusCode::MissingInternalTopics as i8)
-        {
+        let code = StatusCode::MissingInternalTopics as i8;
+        let mut statuses = self.response.status.iter_mut().flatten();
+        if let Some(status) = statuses.find(|status| status.status_code == code) {
             status.status_detail =
                 format!("{} The last attempt: {reason}", status.status_detail).into();
         }
@@ -42,6 +42,8 @@ impl StreamsHeartbeatReply {
 }
 
 impl Streams {
+    /// Answers a valid request of a member that joins or stays. Only one that joins has a
+    /// `topology`.
     pub(crate) fn heartbeat(
         &mut self,
         decision: &mut Decision<'_>,
@@ -65,8 +67,8 @@ impl Streams {
         self.next_check = self.next_check.min(self.members[member_id].deadline());
         self.take_shutdown(decision, request);
 
-        // members report their tasks after every error, which may be a lost reply with an
-        // assignment
+        // Members report their tasks after every error, which may be a lost reply with an
+        // assignment.
         let response = self.response(decision, request, has_moved || owned.is_some());
         let missing_topics = self
             .layout
@@ -90,6 +92,7 @@ impl Streams {
         self.take_shutdown(decision, request);
 
         if member_epoch == AWAY {
+            // A static member keeps its tasks for its successor.
             let away = Current {
                 epoch: AWAY,
                 previous_epoch: AWAY,
@@ -101,11 +104,10 @@ impl Streams {
             self.remove(decision, &member_id, "it has left");
         }
 
-        let status = Some(Vec::new());
         let response = StreamsGroupHeartbeatResponse {
             member_id,
             member_epoch,
-            status,
+            status: Some(Vec::new()),
             ..Default::default()
         };
         Ok(StreamsHeartbeatReply {
@@ -123,14 +125,14 @@ impl Streams {
             )
         };
 
-        if let Some(instance) = &request.instance_id
-            && *self
+        if let Some(instance) = &request.instance_id {
+            let holder = self
                 .instances
                 .get(instance)
-                .ok_or_else(|| unknown(instance))?
-                != request.member_id
-        {
-            return Err((ErrorCode::FencedInstanceId, instance_in_use(instance)));
+                .ok_or_else(|| unknown(instance))?;
+            if *holder != request.member_id {
+                return Err((ErrorCode::FencedInstanceId, instance_in_use(instance)));
+            }
         }
 
         self.members
@@ -146,16 +148,22 @@ impl Streams {
     ) -> Result<(), Refusal> {
         let current = &self.sender(request)?.current;
         let epoch = request.member_epoch;
-        let foreign = || {
-            owned
-                .into_iter()
-                .flat_map(Tasks::keys)
-                .filter(|task| current.get(task).is_none())
-        };
+        let mut unassigned = owned
+            .into_iter()
+            .flat_map(Tasks::keys)
+            .filter(|task| current.get(task).is_none());
 
-        let has_lost_reply =
-            || epoch == current.previous_epoch && owned.is_some() && foreign().next().is_none();
-        if epoch != current.epoch && !has_lost_reply() {
+        if epoch != current.epoch {
+            // If the reply with the new epoch was lost, the member is still in its previous epoch.
+            // It may go on if it reports only tasks that are still its own.
+            let has_lost_reply =
+                epoch == current.previous_epoch && owned.is_some() && unassigned.next().is_none();
+            if has_lost_reply {
+                reachable!("group: a member of a streams group had missed its new epoch");
+                return Ok(());
+            }
+
+            reachable!("group: a member of a streams group was fenced");
             let problem = format!(
                 "The member's epoch is {}, not {epoch}: it must join again.",
                 current.epoch
@@ -163,31 +171,26 @@ impl Streams {
             return Err((ErrorCode::FencedMemberEpoch, problem));
         }
 
-        let Some(layout) = self
-            .layout
-            .as_ref()
-            .filter(|layout| layout.problem.is_none())
-        else {
+        // The tasks of the topology are known only when its topics are ready.
+        let Some(layout) = &self.layout else {
             return Ok(());
         };
-
-        let count = |task: &Task| {
-            layout
-                .tasks
-                .get(&task.subtopology)
-                .map_or(0, |set| set.count)
-        };
-
-        match foreign().find(|task| !(0..count(task)).contains(&task.partition)) {
-            None => Ok(()),
-            Some(Task {
-                subtopology,
-                partition,
-            }) => Err((
-                ErrorCode::InvalidRequest,
-                format!("The topology has no task {subtopology}_{partition}."),
-            )),
+        if layout.problem.is_some() {
+            return Ok(());
         }
+
+        for Task {
+            subtopology,
+            partition,
+        } in unassigned
+        {
+            let count = layout.tasks.get(subtopology).map_or(0, |set| set.count);
+            if !(0..count).contains(partition) {
+                let problem = format!("The topology has no task {subtopology}_{partition}.");
+                return Err((ErrorCode::InvalidRequest, problem));
+            }
+        }
+        Ok(())
     }
 
     /// Prepares the group for a member that joins, unless it is refused.
@@ -200,12 +203,11 @@ impl Streams {
         let config = decision.config();
         let is_known = self.members.contains_key(&request.member_id);
 
+        // A static member takes the place of its predecessor, which must have left.
         let mut replaced = None;
         if let Some(instance) = &request.instance_id
-            && let Some(other) = self
-                .instances
-                .get(instance)
-                .filter(|id| **id != request.member_id)
+            && let Some(other) = self.instances.get(instance)
+            && *other != request.member_id
         {
             if is_known || self.members[other].current.epoch != AWAY {
                 return Err((ErrorCode::UnreleasedInstanceId, instance_in_use(instance)));
@@ -223,7 +225,7 @@ impl Streams {
 
         match &self.topology {
             None => self.write_topology(decision, topology),
-            // a member with an older topology is told so in each reply
+            // A member with an older topology is told so in each reply.
             Some(known) if *known == topology || topology.epoch() < known.epoch() => {}
             Some(_) => {
                 let problem = "The group has another topology, which cannot be changed: use a new \
@@ -240,16 +242,12 @@ impl Streams {
         }
 
         if let Some(replaced) = replaced {
-            let Member {
-                profile,
-                current,
-                target,
-                ..
-            } = self.members[&replaced].clone();
+            reachable!("group: a static member took over the tasks of its predecessor");
+            let predecessor = self.members[&replaced].clone();
             self.delete_member(decision, &replaced);
-            self.write_profile(decision, &request.member_id, profile);
-            self.write_target(decision, &request.member_id, &target);
-            self.write_current(decision, &request.member_id, &current);
+            self.write_profile(decision, &request.member_id, predecessor.profile);
+            self.write_target(decision, &request.member_id, &predecessor.target);
+            self.write_current(decision, &request.member_id, &predecessor.current);
         }
 
         Ok(())
@@ -266,11 +264,8 @@ impl Streams {
             .members
             .get(&request.member_id)
             .map(|member| &member.profile);
-        let profile = updated(
-            known.cloned().unwrap_or_else(|| Member::default().profile),
-            caller,
-            request,
-        );
+        let before = known.cloned().unwrap_or_else(|| Member::default().profile);
+        let profile = updated(before, caller, request);
         let has_changed = known.is_none_or(|known| known.process_id != profile.process_id);
 
         if known.is_none() {
@@ -295,7 +290,6 @@ impl Streams {
         if let Some(offsets) = &request.task_offsets {
             member.offsets = by_task(offsets);
         }
-
         if let Some(offsets) = &request.task_end_offsets {
             member.end_offsets = by_task(offsets);
         }
@@ -303,21 +297,24 @@ impl Streams {
         has_changed
     }
 
+    /// Computes the layout again if the metadata of the cluster have changed.
     fn refresh_layout(&mut self, decision: &mut Decision<'_>) {
-        let is_current = self
-            .layout
-            .as_ref()
-            .is_some_and(|layout| layout.version == decision.cluster.version());
-        let Some(topology) = self.topology.as_ref().filter(|_| !is_current) else {
+        let Some(topology) = &self.topology else {
             return;
         };
+        if let Some(layout) = &self.layout
+            && layout.version == decision.cluster.version()
+        {
+            return;
+        }
 
         let layout = Layout::new(topology, decision.cluster);
+        let known_problem = self
+            .layout
+            .as_ref()
+            .and_then(|before| before.problem.as_ref());
         if let Some(problem) = &layout.problem
-            && self
-                .layout
-                .as_ref()
-                .is_none_or(|before| before.problem != layout.problem)
+            && known_problem != Some(problem)
         {
             decision.note(format_args!("not ready: {}", problem.status_detail));
         }
@@ -352,9 +349,12 @@ impl Streams {
         }
     }
 
+    /// Computes the targets for the group epoch, unless they exist or must wait.
     fn update_target(&mut self, decision: &mut Decision<'_>) {
-        let is_due = self.target_epoch < self.metadata.epoch && self.assign_at <= decision.time();
-        let Some(layout) = self.layout.as_ref().filter(|_| is_due) else {
+        if self.target_epoch >= self.metadata.epoch || decision.time() < self.assign_at {
+            return;
+        }
+        let Some(layout) = &self.layout else {
             return;
         };
 
@@ -362,25 +362,24 @@ impl Streams {
         let members: Vec<&Member> = self.members.values().collect();
         let targets =
             assignor::assign(&members, &layout.tasks, config.streams.num_standby_replicas);
-        let changed = self
-            .members
-            .iter()
-            .zip(targets)
-            .filter(|((_, member), target)| member.target != *target);
-        let changed: Vec<(Str, Tasks)> = changed
-            .map(|((id, _), target)| (id.clone(), target))
-            .collect();
+
+        let mut changed: Vec<(Str, Tasks)> = Vec::new();
+        for ((member_id, member), target) in self.members.iter().zip(targets) {
+            if member.target != target {
+                changed.push((member_id.clone(), target));
+            }
+        }
         for (member_id, target) in &changed {
             self.write_target(decision, member_id, target);
         }
 
         self.write_target_epoch(decision);
         self.assign_at = decision.time().after(config.streams.assignment_interval);
-        let epoch = self.target_epoch;
-        let changed = changed.len();
-        let all = self.members.len();
         decision.note(format_args!(
-            "epoch {epoch} changes the tasks of {changed} of {all} members"
+            "epoch {} changes the tasks of {} of {} members",
+            self.target_epoch,
+            changed.len(),
+            self.members.len()
         ));
     }
 
@@ -397,32 +396,17 @@ impl Streams {
             return false;
         }
 
-        let is_free = |task: &Task, role: Role| {
-            let others = self
-                .holders
-                .get(task)
-                .into_iter()
-                .flatten()
-                .filter(|id| *id != member_id);
-
-            others.map(|id| &self.members[id]).all(|other| {
-                let is_active = other
-                    .current
-                    .get(task)
-                    .is_some_and(|held| held.role == Role::Active);
-                other.profile.process_id != member.profile.process_id
-                    && !(is_active && role == Role::Active)
-            })
-        };
+        let is_free = |task: &Task, role| self.is_free_for(member_id, task, role);
         let mut next = member
             .current
-            .step((self.target_epoch, &member.target), owned, is_free);
+            .step(self.target_epoch, &member.target, owned, is_free);
         if next == member.current {
             return false;
         }
 
         next.previous_epoch = request.member_epoch;
         self.write_current(decision, member_id, &next);
+
         let member = self
             .members
             .get_mut(member_id)
@@ -433,6 +417,28 @@ impl Streams {
         true
     }
 
+    /// Whether a member may take `task` in `role`. A task is active on only one member, and the
+    /// threads of a process cannot share it in any roles, because they share one state directory.
+    fn is_free_for(&self, member_id: &Str, task: &Task, role: Role) -> bool {
+        let Some(holders) = self.holders.get(task) else {
+            return true;
+        };
+
+        let process_id = &self.members[member_id].profile.process_id;
+        for holder_id in holders.iter().filter(|holder_id| *holder_id != member_id) {
+            let holder = &self.members[holder_id];
+            let is_active = holder
+                .current
+                .get(task)
+                .is_some_and(|held| held.role == Role::Active);
+            if holder.profile.process_id == *process_id || (is_active && role == Role::Active) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Remembers the first member that asks the whole application to stop.
     fn take_shutdown(
         &mut self,
         decision: &mut Decision<'_>,
@@ -485,31 +491,37 @@ impl Streams {
     }
 
     fn statuses(&self, member: &Member) -> Vec<Status> {
-        let own = member.profile.topology_epoch;
-        let newer = self
-            .topology
-            .as_ref()
-            .map(Topology::epoch)
-            .filter(|epoch| *epoch > own);
-        let stale =
-            newer.map(|epoch| format!("The member has topology epoch {own}, the group {epoch}."));
-        let delayed =
-            "The next assignment waits for the initial rebalance delay or the assignment interval.";
-        let shutdown = self
-            .shutdown_by
-            .as_ref()
-            .map(|id| format!("Member {id} asks the application to stop."));
+        let mut statuses = Vec::new();
 
-        let all = [
-            stale.map(|detail| StatusCode::StaleTopology.with(detail)),
-            (self.target_epoch < self.metadata.epoch)
-                .then(|| StatusCode::AssignmentDelayed.with(delayed)),
-            self.layout
-                .as_ref()
-                .and_then(|layout| layout.problem.clone()),
-            shutdown.map(|detail| StatusCode::ShutdownApplication.with(detail)),
-        ];
-        all.into_iter().flatten().collect()
+        let member_epoch = member.profile.topology_epoch;
+        if let Some(topology) = &self.topology
+            && topology.epoch() > member_epoch
+        {
+            let detail = format!(
+                "The member has topology epoch {member_epoch}, the group {}.",
+                topology.epoch()
+            );
+            statuses.push(StatusCode::StaleTopology.with(detail));
+        }
+
+        if self.target_epoch < self.metadata.epoch {
+            let detail = "The next assignment waits for the initial rebalance delay \
+                          or the assignment interval.";
+            statuses.push(StatusCode::AssignmentDelayed.with(detail));
+        }
+
+        if let Some(layout) = &self.layout
+            && let Some(problem) = &layout.problem
+        {
+            statuses.push(problem.clone());
+        }
+
+        if let Some(member_id) = &self.shutdown_by {
+            let detail = format!("Member {member_id} asks the application to stop.");
+            statuses.push(StatusCode::ShutdownApplication.with(detail));
+        }
+
+        statuses
     }
 }
 
@@ -529,21 +541,29 @@ fn owned_tasks(request: &StreamsGroupHeartbeatRequest) -> Option<Tasks> {
 }
 
 fn by_task(offsets: &[TaskOffset]) -> BTreeMap<Task, i64> {
-    let task = |one: &TaskOffset| Task {
-        subtopology: one.subtopology_id.detached(),
-        partition: one.partition,
-    };
-    offsets.iter().map(|one| (task(one), one.offset)).collect()
+    let mut by_task = BTreeMap::new();
+    for sent in offsets {
+        let task = Task {
+            subtopology: sent.subtopology_id.detached(),
+            partition: sent.partition,
+        };
+        by_task.insert(task, sent.offset);
+    }
+    by_task
 }
 
 /// `known` with the fields that `request` has. A heartbeat leaves out what has not changed.
 fn updated(known: Profile, caller: &Caller, request: &StreamsGroupHeartbeatRequest) -> Profile {
-    let endpoint = request.user_endpoint.as_ref();
-    let endpoint = endpoint.map(|sent| Endpoint {
-        host: sent.host.clone(),
-        port: sent.port,
-        ..Default::default()
-    });
+    let user_endpoint = match &request.user_endpoint {
+        Some(sent) => Some(Endpoint {
+            host: sent.host.clone(),
+            port: sent.port,
+            ..Default::default()
+        }),
+        // A request to join has all fields, so the member has no endpoint any more.
+        None if request.member_epoch == JOIN => None,
+        None => known.user_endpoint,
+    };
 
     let tags = request.client_tags.as_ref().map(|tags| {
         let sorted: BTreeMap<Str, Str> = tags
@@ -577,7 +597,7 @@ fn updated(known: Profile, caller: &Caller, request: &StreamsGroupHeartbeatReque
             .as_ref()
             .map_or(known.topology_epoch, |topology| topology.epoch),
         process_id: request.process_id.clone().unwrap_or(known.process_id),
-        user_endpoint: endpoint.or(known.user_endpoint.filter(|_| request.member_epoch != JOIN)),
+        user_endpoint,
         client_tags: tags.unwrap_or(known.client_tags),
         unknown_tagged_fields: known.unknown_tagged_fields,
     }

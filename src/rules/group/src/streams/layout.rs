@@ -76,8 +76,12 @@ impl Layout {
         layout
     }
 
+    /// Sets the tasks, or the missing topics. The error says why the topology cannot run yet.
     fn fill(&mut self, topology: &Topology, cluster: &dyn Cluster) -> Result<(), Status> {
-        let sources = topology.parts().iter().flat_map(|part| &part.source_topics);
+        let sources = topology
+            .subtopologies()
+            .iter()
+            .flat_map(|subtopology| &subtopology.source_topics);
         let absent: BTreeSet<&Str> = sources
             .filter(|name| cluster.topic(name).is_none())
             .collect();
@@ -89,12 +93,12 @@ impl Layout {
             return Err(StatusCode::MissingSourceTopics.with(detail));
         }
 
-        let misfit = |detail: String| StatusCode::IncorrectlyPartitionedTopics.with(detail);
+        let mispartitioned = |detail: String| StatusCode::IncorrectlyPartitionedTopics.with(detail);
         let mut sizes = Sizes {
             cluster,
             wanted: Counts::new(),
         };
-        let tasks = sizes.decide(topology).map_err(misfit)?;
+        let tasks = sizes.decide(topology).map_err(mispartitioned)?;
 
         let mut missing = BTreeMap::new();
         for topic in topology.internal_topics() {
@@ -102,10 +106,12 @@ impl Layout {
             let wanted = sizes.wanted[&topic.name];
 
             match cluster.topic(name).map(|found| found.partitions) {
-                None => drop(missing.insert(name, creatable(topic, wanted))),
+                None => {
+                    missing.insert(name, creatable(topic, wanted));
+                }
                 Some(found) if found == wanted => {}
                 Some(found) => {
-                    return Err(misfit(format!(
+                    return Err(mispartitioned(format!(
                         "The internal topic {name} has {found} partitions but needs {wanted}."
                     )));
                 }
@@ -134,7 +140,7 @@ struct Sizes<'a> {
 
 impl Sizes<'_> {
     /// The partitions that a topic has or will have.
-    fn of(&self, name: &Str) -> i32 {
+    fn partitions(&self, name: &Str) -> i32 {
         let found = self.cluster.topic(name).map(|topic| topic.partitions);
         found
             .or_else(|| self.wanted.get(name).copied())
@@ -143,61 +149,82 @@ impl Sizes<'_> {
 
     /// Gives every internal topic its number, and returns the tasks.
     fn decide(&mut self, topology: &Topology) -> Result<BTreeMap<Str, TaskSet>, String> {
-        self.wanted = topology.repartition_counts(|name| self.of(name))?;
-        for part in topology.parts() {
-            part.copartition_groups
-                .iter()
-                .try_for_each(|group| self.align(part, group))?;
+        self.wanted = topology.repartition_counts(|name| self.partitions(name))?;
+        for subtopology in topology.subtopologies() {
+            for group in &subtopology.copartition_groups {
+                self.align(subtopology, group)?;
+            }
         }
 
         let mut tasks = BTreeMap::new();
-        for part in topology.parts() {
-            let count = inputs(part).map(|name| self.of(name)).max().unwrap_or(0);
-            for changelog in &part.state_changelog_topics {
+        for subtopology in topology.subtopologies() {
+            let count = inputs(subtopology)
+                .map(|name| self.partitions(name))
+                .max()
+                .unwrap_or(0);
+            for changelog in &subtopology.state_changelog_topics {
                 let wanted = self.wanted.entry(changelog.name.clone()).or_default();
                 *wanted = count.max(*wanted);
             }
 
-            let is_stateful = !part.state_changelog_topics.is_empty();
-            tasks.insert(part.subtopology_id.clone(), TaskSet { count, is_stateful });
+            let is_stateful = !subtopology.state_changelog_topics.is_empty();
+            tasks.insert(
+                subtopology.subtopology_id.clone(),
+                TaskSet { count, is_stateful },
+            );
         }
 
-        match tasks.values().map(|set| i64::from(set.count)).sum::<i64>() {
-            all if all > TASKS_MAX as i64 => Err(format!(
-                "The topology has {all} tasks; the limit is {TASKS_MAX}."
-            )),
-            _ => Ok(tasks),
+        let total: i64 = tasks.values().map(|set| i64::from(set.count)).sum();
+        if total > TASKS_MAX as i64 {
+            return Err(format!(
+                "The topology has {total} tasks; the limit is {TASKS_MAX}."
+            ));
         }
+        Ok(tasks)
     }
 
     /// Topics that are joined need the same number of partitions. Repartition topics adapt unless
     /// the application has set their number.
-    fn align(&mut self, part: &Subtopology, group: &CopartitionGroup) -> Result<(), String> {
-        let repartitions = || {
-            picked(
-                &part.repartition_source_topics,
-                &group.repartition_source_topics,
-            )
-        };
+    fn align(&mut self, subtopology: &Subtopology, group: &CopartitionGroup) -> Result<(), String> {
+        let repartitions: Vec<&TopicInfo> = picked(
+            &subtopology.repartition_source_topics,
+            &group.repartition_source_topics,
+        )
+        .collect();
 
-        let sources =
-            picked(&part.source_topics, &group.source_topics).map(|name| (name, self.of(name)));
-        let set = repartitions()
-            .filter(|topic| topic.partitions > 0)
-            .map(|topic| (&topic.name, topic.partitions));
-        let fixed: Vec<(&Str, i32)> = sources.chain(set).collect();
-        if let Some([(one, first), (other, second)]) =
-            fixed.windows(2).find(|pair| pair[0].1 != pair[1].1)
-        {
-            return Err(format!(
-                "{one} and {other} are joined, but have {first} and {second} partitions."
-            ));
+        let mut fixed: Vec<(&Str, i32)> = Vec::new();
+        for name in picked(&subtopology.source_topics, &group.source_topics) {
+            fixed.push((name, self.partitions(name)));
+        }
+        for topic in &repartitions {
+            if topic.partitions > 0 {
+                fixed.push((&topic.name, topic.partitions));
+            }
         }
 
-        let largest = || repartitions().map(|topic| self.of(&topic.name)).max();
-        if let Some(count) = fixed.first().map(|(_, count)| *count).or_else(largest) {
-            self.wanted
-                .extend(repartitions().map(|topic| (topic.name.clone(), count)));
+        for pair in fixed.windows(2) {
+            let (left, left_count) = pair[0];
+            let (right, right_count) = pair[1];
+            if left_count != right_count {
+                return Err(format!(
+                    "{left} and {right} are joined, \
+                     but have {left_count} and {right_count} partitions."
+                ));
+            }
+        }
+
+        // If no topic has a fixed number, all get that of the largest.
+        let count = match fixed.first() {
+            Some((_, count)) => Some(*count),
+            None => repartitions
+                .iter()
+                .map(|topic| self.partitions(&topic.name))
+                .max(),
+        };
+        if let Some(count) = count {
+            for topic in repartitions {
+                self.wanted.insert(topic.name.clone(), count);
+            }
         }
 
         Ok(())
@@ -217,7 +244,7 @@ fn creatable(topic: &TopicInfo, num_partitions: i32) -> CreatableTopic {
     CreatableTopic {
         name: topic.name.clone(),
         num_partitions,
-        // a topology asks for the default with 0, CreateTopics with -1
+        // A topology asks for the default with 0, CreateTopics with -1.
         replication_factor: if topic.replication_factor == 0 {
             -1
         } else {

@@ -26,6 +26,9 @@ pub(super) enum Role {
     Warmup,
 }
 
+/// The roles in the order in which Kafka's messages list their tasks.
+const ROLES: [Role; 3] = [Role::Active, Role::Standby, Role::Warmup];
+
 /// Tasks with their roles.
 pub(super) type Tasks = BTreeMap<Task, Role>;
 
@@ -76,14 +79,14 @@ impl Current {
     /// that. `is_free` tells whether the other members have released a task for a role.
     pub(super) fn step(
         &self,
-        (target_epoch, target): (i32, &Tasks),
+        target_epoch: i32,
+        target: &Tasks,
         owned: Option<&Tasks>,
         is_free: impl Fn(&Task, Role) -> bool,
     ) -> Current {
-        let may_own = |tasks: &BTreeMap<Task, Held>| {
-            tasks
-                .keys()
-                .any(|task| owned.is_none_or(|owned| owned.contains_key(task)))
+        let may_own = |tasks: &BTreeMap<Task, Held>| match owned {
+            Some(owned) => tasks.keys().any(|task| owned.contains_key(task)),
+            None => !tasks.is_empty(),
         };
         if may_own(&self.revoking) {
             return self.clone();
@@ -99,12 +102,11 @@ impl Current {
         };
 
         if may_own(&next.revoking) {
-            // the epoch rises with each release, so that late commits for the released tasks are
-            // refused
-            next.epoch = target_epoch.min(
-                self.epoch
-                    .saturating_add((!self.revoking.is_empty()).into()),
-            );
+            // The epoch rises with each release, so that late commits for the released tasks are
+            // refused.
+            let has_released = !self.revoking.is_empty();
+            let raised = self.epoch.saturating_add(i32::from(has_released));
+            next.epoch = raised.min(target_epoch);
             return next;
         }
 
@@ -117,13 +119,11 @@ impl Current {
             }
 
             if is_free(task, role) {
-                drop(next.assigned.insert(
-                    task.clone(),
-                    Held {
-                        role,
-                        since: target_epoch,
-                    },
-                ))
+                let held = Held {
+                    role,
+                    since: target_epoch,
+                };
+                next.assigned.insert(task.clone(), held);
             } else {
                 next.is_waiting = true;
             }
@@ -170,32 +170,31 @@ impl Default for Member {
 impl Member {
     /// When the member is removed unless it acts.
     pub(super) fn deadline(&self) -> Instant {
-        self.session_ends.min(if self.current.revoking.is_empty() {
-            NEVER
+        if self.current.revoking.is_empty() {
+            self.session_ends
         } else {
-            self.revocation_ends
-        })
+            self.session_ends.min(self.revocation_ends)
+        }
     }
 }
 
 /// The active, standby and warm-up tasks as Kafka's messages list them. `entry` makes the entry of
 /// a subtopology with its partitions.
 pub(super) fn to_lists<T>(tasks: &Tasks, entry: impl Fn(Str, Vec<i32>) -> T) -> [Vec<T>; 3] {
-    [Role::Active, Role::Standby, Role::Warmup].map(|role| {
-        let tasks: Vec<&Task> = tasks
-            .iter()
-            .filter(|(_, of)| **of == role)
-            .map(|(task, _)| task)
-            .collect();
+    ROLES.map(|role| {
+        let mut subtopologies: BTreeMap<&Str, Vec<i32>> = BTreeMap::new();
+        for (task, task_role) in tasks {
+            if *task_role == role {
+                subtopologies
+                    .entry(&task.subtopology)
+                    .or_default()
+                    .push(task.partition);
+            }
+        }
 
-        let subtopologies = tasks.chunk_by(|one, next| one.subtopology == next.subtopology);
         subtopologies
-            .map(|of| {
-                entry(
-                    of[0].subtopology.clone(),
-                    of.iter().map(|task| task.partition).collect(),
-                )
-            })
+            .into_iter()
+            .map(|(subtopology, partitions)| entry(subtopology.clone(), partitions))
             .collect()
     })
 }
@@ -203,19 +202,15 @@ pub(super) fn to_lists<T>(tasks: &Tasks, entry: impl Fn(Str, Vec<i32>) -> T) -> 
 /// The reverse of [`to_lists`]. A task in several lists gets the role of the first.
 pub(super) fn from_lists<T>(lists: [&[T]; 3], entry: impl Fn(&T) -> (&Str, &Vec<i32>)) -> Tasks {
     let mut tasks = Tasks::new();
-    for (list, role) in lists
-        .into_iter()
-        .zip([Role::Active, Role::Standby, Role::Warmup])
-    {
+    for (list, role) in lists.into_iter().zip(ROLES) {
         for (subtopology, partitions) in list.iter().map(&entry) {
             let subtopology = subtopology.detached();
             for &partition in partitions {
-                tasks
-                    .entry(Task {
-                        subtopology: subtopology.clone(),
-                        partition,
-                    })
-                    .or_insert(role);
+                let task = Task {
+                    subtopology: subtopology.clone(),
+                    partition,
+                };
+                tasks.entry(task).or_insert(role);
             }
         }
     }

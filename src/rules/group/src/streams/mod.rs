@@ -112,10 +112,26 @@ impl Streams {
             .ok_or(ErrorCode::UnknownMemberId)
     }
 
+    /// Whether the topics of the topology were found to be in order.
     fn is_ready(&self) -> bool {
         self.topology
             .as_ref()
             .is_some_and(|topology| topology.epoch() == self.metadata.validated_topology_epoch)
+    }
+
+    fn is_stable(&self) -> bool {
+        self.members
+            .values()
+            .all(|member| member.current.is_reconciled(self.target_epoch))
+    }
+
+    /// The task that reads a partition.
+    fn task_of(&self, topic: &Str, partition: i32) -> Option<Task> {
+        let subtopology = self.topology.as_ref()?.readers.get(topic)?;
+        Some(Task {
+            subtopology: subtopology.clone(),
+            partition,
+        })
     }
 }
 
@@ -131,11 +147,7 @@ impl Membership for Streams {
             "NotReady"
         } else if self.target_epoch < self.metadata.epoch {
             "Assigning"
-        } else if self
-            .members
-            .values()
-            .all(|member| member.current.is_reconciled(self.target_epoch))
-        {
+        } else if self.is_stable() {
             "Stable"
         } else {
             "Reconciling"
@@ -151,19 +163,15 @@ impl Membership for Streams {
     }
 
     fn activate(&mut self, decision: &mut Decision<'_>) {
-        let session_ends = decision
-            .time()
-            .after(decision.config().streams.session_timeout);
-
+        let now = decision.time();
+        let session_ends = now.after(decision.config().streams.session_timeout);
         for member in self.members.values_mut() {
             member.session_ends = session_ends;
-            member.revocation_ends = decision
-                .time()
-                .after(millis(member.profile.rebalance_timeout_ms));
+            member.revocation_ends = now.after(millis(member.profile.rebalance_timeout_ms));
             self.next_check = self.next_check.min(member.deadline());
         }
 
-        // members must not mistake an epoch of this coordinator for one of the last
+        // Members must not mistake an epoch of this coordinator for one of the last.
         self.endpoints_epoch = decision.now.wall.get() as i32 & i32::MAX;
     }
 
@@ -173,21 +181,20 @@ impl Membership for Streams {
 
     fn expire(&mut self, decision: &mut Decision<'_>) {
         let now = decision.time();
-        let reason = |member: &Member| {
-            if member.session_ends <= now {
+        let mut late: Vec<(Str, &str)> = Vec::new();
+        for (member_id, member) in &self.members {
+            if member.deadline() > now {
+                continue;
+            }
+
+            let reason = if member.session_ends <= now {
                 "its session has expired"
             } else {
                 "it did not give up its tasks within its rebalance timeout"
-            }
-        };
+            };
+            late.push((member_id.clone(), reason));
+        }
 
-        let late = self
-            .members
-            .iter()
-            .filter(|(_, member)| member.deadline() <= now);
-        let late: Vec<(Str, &str)> = late
-            .map(|(id, member)| (id.clone(), reason(member)))
-            .collect();
         for (member_id, reason) in late {
             self.remove(decision, &member_id, reason);
         }
@@ -210,38 +217,28 @@ impl Membership for Streams {
             return Err(ErrorCode::UnsupportedVersion);
         }
 
+        let epoch = request.generation_id_or_member_epoch;
+        if epoch > current.epoch {
+            return Err(ErrorCode::StaleMemberEpoch);
+        }
+        if epoch == current.epoch {
+            return Ok(());
+        }
+
         // A commit may cross a heartbeat that raises the epoch. It is good for tasks that the
         // member has had ever since (KIP-1251).
-        let epoch = request.generation_id_or_member_epoch;
-        let has_kept = |topic: &Str, partition: i32| {
-            let reader = self
-                .topology
-                .as_ref()
-                .and_then(|topology| topology.readers.get(topic));
-            let held = reader.and_then(|id| {
-                current.get(&Task {
-                    subtopology: id.clone(),
-                    partition,
-                })
-            });
-            held.is_some_and(|held| held.role == Role::Active && held.since <= epoch)
-        };
-
-        let has_kept_all = || {
-            let mut topics = request.topics.iter();
-            topics.all(|topic| {
-                topic
-                    .partitions
-                    .iter()
-                    .all(|one| has_kept(&topic.name, one.partition_index))
-            })
-        };
-
-        if epoch == current.epoch || (epoch < current.epoch && has_kept_all()) {
-            Ok(())
-        } else {
-            Err(ErrorCode::StaleMemberEpoch)
+        for topic in &request.topics {
+            for partition in &topic.partitions {
+                let task = self.task_of(&topic.name, partition.partition_index);
+                let held = task.and_then(|task| current.get(&task));
+                let has_kept =
+                    held.is_some_and(|held| held.role == Role::Active && held.since <= epoch);
+                if !has_kept {
+                    return Err(ErrorCode::StaleMemberEpoch);
+                }
+            }
         }
+        Ok(())
     }
 
     fn check_fetch(&self, member_id: &Str, epoch: i32) -> Result<(), ErrorCode> {
@@ -253,10 +250,13 @@ impl Membership for Streams {
     }
 
     fn subscriptions(&self) -> Subscriptions {
-        let topology = self.topology.iter().filter(|_| self.has_members());
         let mut topics = FlatMap::default();
-        for name in topology.flat_map(|topology| topology.readers.keys()) {
-            topics.insert(name.clone(), ());
+        if self.has_members()
+            && let Some(topology) = &self.topology
+        {
+            for name in topology.readers.keys() {
+                topics.insert(name.clone(), ());
+            }
         }
         Subscriptions::Known(topics)
     }
@@ -287,12 +287,10 @@ impl Membership for Streams {
                 }
             }
 
-            if member
-                .target
-                .iter()
-                .any(|(task, role)| *role == Role::Active && !targeted.insert(task))
-            {
-                return Err(format!("the target of {id} overlaps another: {self:?}"));
+            for (task, role) in &member.target {
+                if *role == Role::Active && !targeted.insert(task) {
+                    return Err(format!("the target of {id} overlaps another: {self:?}"));
+                }
             }
 
             let assigned = member

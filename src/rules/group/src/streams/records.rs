@@ -58,10 +58,8 @@ impl Streams {
                     &value.standby_tasks,
                     &value.warmup_tasks,
                 ];
-                self.members
-                    .entry(key.member_id.detached())
-                    .or_default()
-                    .target = from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions));
+                let member = self.members.entry(key.member_id.detached()).or_default();
+                member.target = from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions));
             }
             GroupRecord::StreamsGroupTargetAssignmentMember(key, None) => {
                 if let Some(member) = self.members.get_mut(&key.member_id) {
@@ -74,23 +72,19 @@ impl Streams {
                     self.members.entry(member_id.clone()).or_default();
                 }
 
-                self.set_current(
-                    &member_id,
-                    value.as_ref().map(read_current).unwrap_or_default(),
-                );
+                let current = value.as_ref().map(read_current).unwrap_or_default();
+                self.set_current(&member_id, current);
             }
             _ => {}
         }
     }
 
+    /// Sets the profile of a member, or removes the member. Keeps the index of static members up to
+    /// date.
     fn set_profile(&mut self, member_id: &Str, profile: Option<&Profile>) {
-        let instance = self
-            .members
-            .get(member_id)
-            .and_then(|member| member.profile.instance_id.as_ref());
-
-        if let Some(instance) =
-            instance.filter(|instance| self.instances.get(*instance) == Some(member_id))
+        if let Some(member) = self.members.get(member_id)
+            && let Some(instance) = &member.profile.instance_id
+            && self.instances.get(instance) == Some(member_id)
         {
             self.instances.remove(instance);
         }
@@ -101,12 +95,9 @@ impl Streams {
             return;
         };
 
-        self.instances.extend(
-            profile
-                .instance_id
-                .clone()
-                .map(|instance| (instance, member_id.clone())),
-        );
+        if let Some(instance) = &profile.instance_id {
+            self.instances.insert(instance.clone(), member_id.clone());
+        }
 
         let member: &mut Member = self.members.entry(member_id.clone()).or_default();
         if member.profile.user_endpoint != profile.user_endpoint {
@@ -122,11 +113,10 @@ impl Streams {
         };
 
         for (task, _) in member.current.held() {
-            if self
-                .holders
-                .get_mut(task)
-                .is_some_and(|all| all.remove(member_id) && all.is_empty())
-            {
+            let Some(holders) = self.holders.get_mut(task) else {
+                continue;
+            };
+            if holders.remove(member_id) && holders.is_empty() {
                 self.holders.remove(task);
             }
         }
@@ -225,11 +215,9 @@ impl Streams {
         let key = EpochKey {
             group_id: decision.group_id.clone(),
         };
-        let assignment_epoch = self.metadata.epoch;
-        let assignment_timestamp = decision.now.wall.get();
         let value = EpochValue {
-            assignment_epoch,
-            assignment_timestamp,
+            assignment_epoch: self.metadata.epoch,
+            assignment_timestamp: decision.now.wall.get(),
             ..Default::default()
         };
         self.write(
@@ -249,16 +237,19 @@ impl Streams {
             member_id: member_id.clone(),
         };
 
+        let state = if !current.revoking.is_empty() {
+            UNREVOKED_TASKS
+        } else if current.is_waiting {
+            UNRELEASED_TASKS
+        } else {
+            STABLE
+        };
         let [active_tasks, standby_tasks, warmup_tasks] = held_lists(&current.assigned);
         let [active, standby, warmup] = held_lists(&current.revoking);
         let value = CurrentValue {
             member_epoch: current.epoch,
             previous_member_epoch: current.previous_epoch,
-            state: match (current.revoking.is_empty(), current.is_waiting) {
-                (false, _) => UNREVOKED_TASKS,
-                (true, true) => UNRELEASED_TASKS,
-                (true, false) => STABLE,
-            },
+            state,
             active_tasks,
             standby_tasks,
             warmup_tasks,
@@ -304,28 +295,23 @@ pub(super) fn member_tombstones(group_id: &Str, member_id: &Str) -> [GroupRecord
 
 /// The records that delete a group without members.
 pub(super) fn group_tombstones(group_id: &Str) -> [GroupRecord; 3] {
+    let epoch = EpochKey {
+        group_id: group_id.clone(),
+    };
+    let topology = TopologyKey {
+        group_id: group_id.clone(),
+    };
+    let group = GroupKey {
+        group_id: group_id.clone(),
+    };
     [
-        GroupRecord::StreamsGroupTargetAssignmentMetadata(
-            EpochKey {
-                group_id: group_id.clone(),
-            },
-            None,
-        ),
-        GroupRecord::StreamsGroupTopology(
-            TopologyKey {
-                group_id: group_id.clone(),
-            },
-            None,
-        ),
-        GroupRecord::StreamsGroupMetadata(
-            GroupKey {
-                group_id: group_id.clone(),
-            },
-            None,
-        ),
+        GroupRecord::StreamsGroupTargetAssignmentMetadata(epoch, None),
+        GroupRecord::StreamsGroupTopology(topology, None),
+        GroupRecord::StreamsGroupMetadata(group, None),
     ]
 }
 
+/// The active, standby and warm-up tasks as a record lists them. Only active ones have epochs.
 fn held_lists(held: &BTreeMap<Task, Held>) -> [Vec<CurrentIds>; 3] {
     let tasks = held
         .iter()
@@ -339,67 +325,66 @@ fn held_lists(held: &BTreeMap<Task, Held>) -> [Vec<CurrentIds>; 3] {
 
     let mut lists = to_lists(&tasks, ids);
     for active in &mut lists[0] {
-        let since = |&partition| {
-            held[&Task {
+        let mut epochs = Vec::new();
+        for &partition in &active.partitions {
+            let task = Task {
                 subtopology: active.subtopology_id.clone(),
                 partition,
-            }]
-                .since
-        };
-        active.assignment_epochs = Some(active.partitions.iter().map(since).collect());
+            };
+            epochs.push(held[&task].since);
+        }
+        active.assignment_epochs = Some(epochs);
     }
 
     lists
 }
 
-fn read_current(value: &CurrentValue) -> Current {
-    let read = |lists: [&[CurrentIds]; 3]| {
-        let tasks = from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions)).into_iter();
+/// The reverse of [`held_lists`]. Older records have no epochs of tasks, so that of the member
+/// stands in.
+fn read_held(lists: [&[CurrentIds]; 3], member_epoch: i32) -> BTreeMap<Task, Held> {
+    let mut all = BTreeMap::new();
+    for (task, role) in from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions)) {
+        all.insert(
+            task,
+            Held {
+                role,
+                since: member_epoch,
+            },
+        );
+    }
 
-        // older records have no epochs of tasks
-        let mut all: BTreeMap<Task, Held> = tasks
-            .map(|(task, role)| {
-                (
-                    task,
-                    Held {
-                        role,
-                        since: value.member_epoch,
-                    },
-                )
-            })
-            .collect();
-
-        for ids in lists[0] {
-            for (&partition, &since) in ids
-                .partitions
-                .iter()
-                .zip(ids.assignment_epochs.iter().flatten())
-            {
-                let task = Task {
-                    subtopology: ids.subtopology_id.clone(),
-                    partition,
-                };
-                all.entry(task).and_modify(|held| held.since = since);
-            }
+    let [active, _, _] = lists;
+    for ids in active {
+        let epochs = ids.assignment_epochs.iter().flatten();
+        for (&partition, &since) in ids.partitions.iter().zip(epochs) {
+            let task = Task {
+                subtopology: ids.subtopology_id.clone(),
+                partition,
+            };
+            all.entry(task).and_modify(|held| held.since = since);
         }
+    }
 
-        all
-    };
+    all
+}
 
-    let revoking = read([
-        &value.active_tasks_pending_revocation,
+fn read_current(value: &CurrentValue) -> Current {
+    let assigned = [
+        &value.active_tasks[..],
+        &value.standby_tasks,
+        &value.warmup_tasks,
+    ];
+    let revoking = [
+        &value.active_tasks_pending_revocation[..],
         &value.standby_tasks_pending_revocation,
         &value.warmup_tasks_pending_revocation,
-    ]);
+    ];
+    let revoking = read_held(revoking, value.member_epoch);
 
     Current {
         epoch: value.member_epoch,
         previous_epoch: value.previous_member_epoch,
-        assigned: read([
-            &value.active_tasks,
-            &value.standby_tasks,
-            &value.warmup_tasks,
-        ]),
+        assigned: read_held(assigned, value.member_epoch),
         is_waiting: value.state != STABLE && revoking.is_empty(),
         revoking,
     }

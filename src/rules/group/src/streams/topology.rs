@@ -33,21 +33,30 @@ pub(crate) struct Topology {
 
 impl Topology {
     pub(super) fn new(mut value: StreamsGroupTopologyValue) -> Topology {
-        value
-            .subtopologies
-            .sort_by_cached_key(|part| (part.subtopology_id.len(), part.subtopology_id.clone()));
-        let parts = value.subtopologies.iter();
-        let readers = parts
-            .flat_map(|part| inputs(part).map(|name| (name.clone(), part.subtopology_id.clone())));
-        Topology {
-            readers: readers.collect(),
-            value,
+        value.subtopologies.sort_by_cached_key(|subtopology| {
+            (
+                subtopology.subtopology_id.len(),
+                subtopology.subtopology_id.clone(),
+            )
+        });
+
+        let mut readers = BTreeMap::new();
+        for subtopology in &value.subtopologies {
+            for name in inputs(subtopology) {
+                readers.insert(name.clone(), subtopology.subtopology_id.clone());
+            }
         }
+
+        Topology { value, readers }
     }
 
     /// The topology in a request, or why no cluster could run it.
     pub(super) fn from_request(sent: &request::Topology) -> Result<Topology, String> {
-        let subtopologies = sent.subtopologies.iter().map(subtopology).collect();
+        let subtopologies = sent
+            .subtopologies
+            .iter()
+            .map(subtopology_from_request)
+            .collect();
         let value = StreamsGroupTopologyValue {
             epoch: sent.epoch,
             subtopologies,
@@ -64,14 +73,15 @@ impl Topology {
 
         let topology = Topology::new(value);
         let mut ids = BTreeSet::new();
-        for part in topology.parts() {
-            let id = Quoted(&part.subtopology_id);
-            check(part).map_err(|problem| format!("Subtopology {id} {problem}."))?;
-            if !ids.insert(&part.subtopology_id) {
+        for subtopology in topology.subtopologies() {
+            let id = Quoted(&subtopology.subtopology_id);
+            check(subtopology).map_err(|problem| format!("Subtopology {id} {problem}."))?;
+            if !ids.insert(&subtopology.subtopology_id) {
                 return Err(format!("Subtopology {id} occurs twice."));
             }
         }
 
+        // Fails if no source topic leads to a repartition topic.
         topology.repartition_counts(|_| 1)?;
         Ok(topology)
     }
@@ -80,16 +90,17 @@ impl Topology {
         self.value.epoch
     }
 
-    pub(super) fn parts(&self) -> &[Subtopology] {
+    pub(super) fn subtopologies(&self) -> &[Subtopology] {
         &self.value.subtopologies
     }
 
     /// The repartition and changelog topics.
     pub(super) fn internal_topics(&self) -> impl Iterator<Item = &TopicInfo> {
-        self.parts().iter().flat_map(|part| {
-            part.repartition_source_topics
+        self.subtopologies().iter().flat_map(|subtopology| {
+            subtopology
+                .repartition_source_topics
                 .iter()
-                .chain(&part.state_changelog_topics)
+                .chain(&subtopology.state_changelog_topics)
         })
     }
 
@@ -105,36 +116,48 @@ impl Topology {
     ) -> Result<Counts, String> {
         let mut counts = Counts::new();
         let mut readers: BTreeMap<&Str, Vec<usize>> = BTreeMap::new();
-        for (index, part) in self.parts().iter().enumerate() {
-            for topic in &part.repartition_source_topics {
+        for (index, subtopology) in self.subtopologies().iter().enumerate() {
+            for topic in &subtopology.repartition_source_topics {
                 readers.entry(&topic.name).or_default().push(index);
-                counts
-                    .extend((topic.partitions > 0).then(|| (topic.name.clone(), topic.partitions)));
+                if topic.partitions > 0 {
+                    counts.insert(topic.name.clone(), topic.partitions);
+                }
             }
         }
 
-        let mut visits: BTreeSet<(usize, usize)> =
-            (0..self.parts().len()).map(|index| (0, index)).collect();
-        let mut is_done = vec![false; self.parts().len()];
+        // The pending visits, as pairs of round and subtopology.
+        let mut visits: BTreeSet<(usize, usize)> = (0..self.subtopologies().len())
+            .map(|index| (0, index))
+            .collect();
+        let mut is_done = vec![false; self.subtopologies().len()];
         while let Some((round, index)) = visits.pop_first() {
             if is_done[index] {
                 continue;
             }
 
-            let part = &self.parts()[index];
-            let known = part
+            let subtopology = &self.subtopologies()[index];
+            let known = subtopology
                 .repartition_source_topics
                 .iter()
                 .filter_map(|topic| counts.get(&topic.name).copied());
-            let Some(count) = part.source_topics.iter().map(&of_source).chain(known).max() else {
+            let Some(count) = subtopology
+                .source_topics
+                .iter()
+                .map(&of_source)
+                .chain(known)
+                .max()
+            else {
                 continue;
             };
 
             is_done[index] = true;
-            for sink in &part.repartition_sink_topics {
+            for sink in &subtopology.repartition_sink_topics {
                 counts.entry(sink.clone()).or_insert(count);
-                let readers = readers.remove(sink).into_iter().flatten();
-                visits.extend(readers.map(|reader| (round + usize::from(reader < index), reader)));
+                for reader in readers.remove(sink).unwrap_or_default() {
+                    // A reader that this round has passed comes again in the next.
+                    let next_round = if reader < index { round + 1 } else { round };
+                    visits.insert((next_round, reader));
+                }
             }
         }
 
@@ -148,12 +171,12 @@ impl Topology {
 }
 
 /// The topics that a subtopology reads.
-pub(super) fn inputs(part: &Subtopology) -> impl Iterator<Item = &Str> {
-    part.source_topics.iter().chain(
-        part.repartition_source_topics
-            .iter()
-            .map(|topic| &topic.name),
-    )
+pub(super) fn inputs(subtopology: &Subtopology) -> impl Iterator<Item = &Str> {
+    let repartitions = subtopology
+        .repartition_source_topics
+        .iter()
+        .map(|topic| &topic.name);
+    subtopology.source_topics.iter().chain(repartitions)
 }
 
 /// The items at those of `indexes` that exist.
@@ -163,20 +186,23 @@ pub(super) fn picked<'a, T>(items: &'a [T], indexes: &'a [i16]) -> impl Iterator
         .filter_map(|index| items.get(usize::try_from(*index).ok()?))
 }
 
-/// Fails with the rest of a sentence about `part`.
-fn check(part: &Subtopology) -> Result<(), String> {
-    if part.subtopology_id.len() > SUBTOPOLOGY_ID_MAX {
+/// Fails with the rest of a sentence about `subtopology`.
+fn check(subtopology: &Subtopology) -> Result<(), String> {
+    if subtopology.subtopology_id.len() > SUBTOPOLOGY_ID_MAX {
         return Err(format!("has an id of more than {SUBTOPOLOGY_ID_MAX} bytes"));
     }
-    if inputs(part).next().is_none() {
+    if inputs(subtopology).next().is_none() {
         return Err("reads no topic".to_owned());
     }
 
-    let changelogs = part.state_changelog_topics.iter().map(|topic| &topic.name);
-    for name in inputs(part)
-        .chain(&part.repartition_sink_topics)
-        .chain(changelogs)
-    {
+    let changelogs = subtopology
+        .state_changelog_topics
+        .iter()
+        .map(|topic| &topic.name);
+    let names = inputs(subtopology)
+        .chain(&subtopology.repartition_sink_topics)
+        .chain(changelogs);
+    for name in names {
         if TopicName::new(name).is_err() {
             return Err(format!(
                 "uses {}, which is not a valid topic name",
@@ -189,43 +215,39 @@ fn check(part: &Subtopology) -> Result<(), String> {
         }
     }
 
-    if let Some(topic) = part
-        .state_changelog_topics
-        .iter()
-        .find(|topic| topic.partitions != 0)
-    {
-        return Err(format!(
-            "sets the partitions of the changelog topic {}, which follow from its tasks",
-            topic.name
-        ));
+    for topic in &subtopology.state_changelog_topics {
+        if topic.partitions != 0 {
+            return Err(format!(
+                "sets the partitions of the changelog topic {}, which follow from its tasks",
+                topic.name
+            ));
+        }
     }
 
-    if let Some(topic) = part
-        .repartition_source_topics
-        .iter()
-        .find(|topic| topic.partitions < 0)
-    {
-        return Err(format!(
-            "asks for {} partitions of {}",
-            topic.partitions, topic.name
-        ));
+    for topic in &subtopology.repartition_source_topics {
+        if topic.partitions < 0 {
+            return Err(format!(
+                "asks for {} partitions of {}",
+                topic.partitions, topic.name
+            ));
+        }
     }
 
-    let is_whole = |group: &CopartitionGroup| {
+    for group in &subtopology.copartition_groups {
         let sources = &group.source_topics;
         let repartitions = &group.repartition_source_topics;
-        picked(&part.source_topics, sources).count() == sources.len()
-            && picked(&part.repartition_source_topics, repartitions).count() == repartitions.len()
-    };
-
-    if part.copartition_groups.iter().all(is_whole) {
-        Ok(())
-    } else {
-        Err("has a copartition group with an index that is out of range".to_owned())
+        let is_in_range = picked(&subtopology.source_topics, sources).count() == sources.len()
+            && picked(&subtopology.repartition_source_topics, repartitions).count()
+                == repartitions.len();
+        if !is_in_range {
+            return Err("has a copartition group with an index that is out of range".to_owned());
+        }
     }
+
+    Ok(())
 }
 
-fn subtopology(sent: &request::Subtopology) -> Subtopology {
+fn subtopology_from_request(sent: &request::Subtopology) -> Subtopology {
     let config = |sent: &request::KeyValue| TopicConfig {
         key: sent.key.clone(),
         value: sent.value.clone(),

@@ -19,131 +19,133 @@ const TAG_BYTES_MAX: usize = 1024;
 pub(crate) fn validate(
     request: &StreamsGroupHeartbeatRequest,
 ) -> Result<Option<Topology>, Refusal> {
-    if let Some(problem) = malformed(request)
-        .map(str::to_owned)
-        .or_else(|| too_large(request))
-    {
-        return Err((ErrorCode::InvalidRequest, problem));
-    }
+    check_form(request).map_err(|problem| (ErrorCode::InvalidRequest, problem.to_owned()))?;
+    check_sizes(request).map_err(|problem| (ErrorCode::InvalidRequest, problem))?;
 
-    let topology = request
-        .topology
-        .as_ref()
-        .map(Topology::from_request)
-        .transpose();
-    topology.map_err(|problem| (ErrorCode::StreamsInvalidTopology, problem))
+    let Some(sent) = &request.topology else {
+        return Ok(None);
+    };
+    match Topology::from_request(sent) {
+        Ok(topology) => Ok(Some(topology)),
+        Err(problem) => Err((ErrorCode::StreamsInvalidTopology, problem)),
+    }
 }
 
-fn malformed(request: &StreamsGroupHeartbeatRequest) -> Option<&'static str> {
+fn check_form(request: &StreamsGroupHeartbeatRequest) -> Result<(), &'static str> {
     let is_blank = |text: &Str| text.trim().is_empty();
+    if is_blank(&request.member_id) {
+        return Err("The member id is empty.");
+    }
+    if is_blank(&request.group_id) {
+        return Err("The group id is empty.");
+    }
+    if request.instance_id.as_ref().is_some_and(is_blank) {
+        return Err("The instance id is empty.");
+    }
+    if request.rack_id.as_ref().is_some_and(is_blank) {
+        return Err("The rack id is empty.");
+    }
+
+    if request.member_epoch < AWAY {
+        return Err("The member epoch is below -2.");
+    }
+    if request.member_epoch == AWAY && request.instance_id.is_none() {
+        return Err("The member epoch -2 needs an instance id.");
+    }
+
     let lists = [
         &request.active_tasks,
         &request.standby_tasks,
         &request.warmup_tasks,
     ];
-    let epoch = request.member_epoch;
-    let joins = request.member_epoch == JOIN;
-    let mut parts = request
+    if request.member_epoch == JOIN {
+        if request.rebalance_timeout_ms < 0 {
+            return Err("A request to join needs a rebalance timeout.");
+        }
+        if request.topology.is_none() {
+            return Err("A request to join needs a topology.");
+        }
+        let are_empty = lists
+            .iter()
+            .all(|list| list.as_ref().is_some_and(Vec::is_empty));
+        if !are_empty {
+            return Err(
+                "A request to join needs empty lists of active, standby and warm-up tasks.",
+            );
+        }
+    } else if request.topology.is_some() {
+        return Err("Only a request to join can have a topology.");
+    }
+
+    let has_active = request.active_tasks.is_some();
+    if lists.iter().any(|list| list.is_some() != has_active) {
+        return Err(
+            "A request has the lists of active, standby and warm-up tasks together or not at all.",
+        );
+    }
+
+    let mut subtopologies = request
         .topology
         .iter()
         .flat_map(|topology| &topology.subtopologies);
-
-    let rules = [
-        (is_blank(&request.member_id), "The member id is empty."),
-        (is_blank(&request.group_id), "The group id is empty."),
-        (
-            request.instance_id.as_ref().is_some_and(is_blank),
-            "The instance id is empty.",
-        ),
-        (
-            request.rack_id.as_ref().is_some_and(is_blank),
-            "The rack id is empty.",
-        ),
-        (epoch < AWAY, "The member epoch is below -2."),
-        (
-            epoch == AWAY && request.instance_id.is_none(),
-            "The member epoch -2 needs an instance id.",
-        ),
-        (
-            joins && request.rebalance_timeout_ms < 0,
-            "A request to join needs a rebalance timeout.",
-        ),
-        (
-            joins && request.topology.is_none(),
-            "A request to join needs a topology.",
-        ),
-        (
-            !joins && request.topology.is_some(),
-            "Only a request to join can have a topology.",
-        ),
-        (
-            joins
-                && !lists
-                    .iter()
-                    .all(|list| list.as_ref().is_some_and(Vec::is_empty)),
-            "A request to join needs empty lists of active, standby and warm-up tasks.",
-        ),
-        (
-            lists
-                .iter()
-                .any(|list| list.is_some() != lists[0].is_some()),
-            "A request has the lists of active, standby and warm-up tasks together or not at all.",
-        ),
-        (
-            parts.any(|part| !part.source_topic_regex.is_empty()),
+    if subtopologies.any(|subtopology| !subtopology.source_topic_regex.is_empty()) {
+        return Err(
             "Streams groups do not support patterns of source topics; use group.protocol=classic.",
-        ),
-    ];
+        );
+    }
 
-    rules
-        .into_iter()
-        .find(|(is_broken, _)| *is_broken)
-        .map(|(_, problem)| problem)
+    Ok(())
 }
 
-fn too_large(request: &StreamsGroupHeartbeatRequest) -> Option<String> {
+fn check_sizes(request: &StreamsGroupHeartbeatRequest) -> Result<(), String> {
+    check_limit(
+        request.member_id.len(),
+        MEMBER_ID_MAX,
+        "bytes in the member id",
+    )?;
+
     let tags = request.client_tags.as_deref().unwrap_or_default();
+    check_limit(tags.len(), TAGS_MAX, "client tags")?;
+    for tag in tags {
+        check_limit(
+            tag.key.len() + tag.value.len(),
+            TAG_BYTES_MAX,
+            "bytes in a client tag",
+        )?;
+    }
+
     let lists = [
         &request.active_tasks,
         &request.standby_tasks,
         &request.warmup_tasks,
     ];
-    let owned = || lists.into_iter().flatten().flatten();
-    let offsets = || {
-        [&request.task_offsets, &request.task_end_offsets]
-            .into_iter()
-            .flatten()
-    };
+    let owned = lists.into_iter().flatten().flatten();
+    let tasks = owned.clone().map(|ids| ids.partitions.len()).sum();
+    check_limit(tasks, TASKS_MAX, "tasks")?;
 
-    let ids = owned()
-        .map(|ids| &ids.subtopology_id)
-        .chain(offsets().flatten().map(|one| &one.subtopology_id));
-    let limits = [
-        (
-            Some(request.member_id.len()),
-            MEMBER_ID_MAX,
-            "bytes in the member id",
-        ),
-        (Some(tags.len()), TAGS_MAX, "client tags"),
-        (
-            tags.iter().map(|tag| tag.key.len() + tag.value.len()).max(),
-            TAG_BYTES_MAX,
-            "bytes in a client tag",
-        ),
-        (
-            Some(owned().map(|ids| ids.partitions.len()).sum()),
-            TASKS_MAX,
-            "tasks",
-        ),
-        (offsets().map(Vec::len).max(), TASKS_MAX, "offsets of tasks"),
-        (
-            ids.map(|id| id.len()).max(),
+    let offset_lists = [&request.task_offsets, &request.task_end_offsets]
+        .into_iter()
+        .flatten();
+    for offsets in offset_lists.clone() {
+        check_limit(offsets.len(), TASKS_MAX, "offsets of tasks")?;
+    }
+
+    let owned_ids = owned.map(|ids| &ids.subtopology_id);
+    let offset_ids = offset_lists.flatten().map(|offset| &offset.subtopology_id);
+    for id in owned_ids.chain(offset_ids) {
+        check_limit(
+            id.len(),
             SUBTOPOLOGY_ID_MAX,
             "bytes in the id of a subtopology",
-        ),
-    ];
-    let (_, most, what) = limits
-        .into_iter()
-        .find(|(size, most, _)| *size > Some(*most))?;
-    Some(format!("The request has more than {most} {what}."))
+        )?;
+    }
+
+    Ok(())
+}
+
+fn check_limit(size: usize, max: usize, what: &str) -> Result<(), String> {
+    if size > max {
+        return Err(format!("The request has more than {max} {what}."));
+    }
+    Ok(())
 }

@@ -1,6 +1,6 @@
 //! OffsetCommit: which clients may commit, and the records.
 
-use milena_types::ErrorCode;
+use milena_types::{ErrorCode, TopicId};
 use milena_wire::Str;
 use milena_wire::group_record::GroupRecord;
 use milena_wire::messages::offset_commit_request::{
@@ -49,7 +49,7 @@ impl Group {
 
         let group = &mut self.classic;
 
-        // consumers outside of groups, and administrators
+        // Consumers outside of groups, and administrators, have no generation.
         if generation < 0 && group.is_empty() {
             return Ok(());
         }
@@ -112,33 +112,30 @@ pub(crate) fn refused_commit(
 /// Answers for each partition with the error that `commit` returns.
 fn answer(
     request: &OffsetCommitRequest,
-    mut commit: impl FnMut(
-        &Str,
-        milena_types::TopicId,
-        &OffsetCommitRequestPartition,
-    ) -> Option<ErrorCode>,
+    mut commit: impl FnMut(&Str, TopicId, &OffsetCommitRequestPartition) -> Option<ErrorCode>,
 ) -> OffsetCommitResponse {
-    let topics = request.topics.iter().map(|topic| {
-        let partitions = topic
-            .partitions
-            .iter()
-            .map(|partition| OffsetCommitResponsePartition {
+    let mut topics = Vec::with_capacity(request.topics.len());
+    for topic in &request.topics {
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for partition in &topic.partitions {
+            let error = commit(&topic.name, topic.topic_id, partition);
+            partitions.push(OffsetCommitResponsePartition {
                 partition_index: partition.partition_index,
-                error_code: commit(&topic.name, topic.topic_id, partition)
-                    .map_or(0, |code| code as i16),
+                error_code: error.map_or(0, |code| code as i16),
                 ..OffsetCommitResponsePartition::default()
             });
+        }
 
-        OffsetCommitResponseTopic {
+        topics.push(OffsetCommitResponseTopic {
             name: topic.name.clone(),
             topic_id: topic.topic_id,
-            partitions: partitions.collect(),
+            partitions,
             ..OffsetCommitResponseTopic::default()
-        }
-    });
+        });
+    }
 
     OffsetCommitResponse {
-        topics: topics.collect(),
+        topics,
         ..OffsetCommitResponse::default()
     }
 }

@@ -12,7 +12,6 @@ use milena_wire::messages::offset_delete_response::{
 use super::{Committed, Offsets, tombstone};
 use crate::classic::Subscriptions;
 use crate::decision::Decision;
-use crate::flat_map::FlatMap;
 use crate::group::Group;
 
 impl Group {
@@ -23,34 +22,36 @@ impl Group {
         request: &OffsetDeleteRequest,
     ) -> Result<OffsetDeleteResponse, ErrorCode> {
         let subscriptions = self.deletable_offsets()?;
-        let topics = request.topics.iter().map(|topic| {
+
+        let mut topics = Vec::with_capacity(request.topics.len());
+        for topic in &request.topics {
             let is_subscribed = subscriptions.contains(&topic.name);
-            let partitions = topic.partitions.iter().map(|partition| {
+            let error_code = if is_subscribed {
+                ErrorCode::GroupSubscribedToTopic as i16
+            } else {
+                0
+            };
+
+            let mut partitions = Vec::with_capacity(topic.partitions.len());
+            for partition in &topic.partitions {
                 let index = partition.partition_index;
                 if !is_subscribed && self.offsets.contains(&topic.name, index) {
                     decision.write(tombstone(decision.group_id, &topic.name, index));
                 }
-
-                let error_code = if is_subscribed {
-                    ErrorCode::GroupSubscribedToTopic as i16
-                } else {
-                    0
-                };
-                let partition_index = index;
-                OffsetDeleteResponsePartition {
-                    partition_index,
+                partitions.push(OffsetDeleteResponsePartition {
+                    partition_index: index,
                     error_code,
-                }
-            });
-
-            OffsetDeleteResponseTopic {
-                name: topic.name.clone(),
-                partitions: partitions.collect(),
+                });
             }
-        });
+
+            topics.push(OffsetDeleteResponseTopic {
+                name: topic.name.clone(),
+                partitions,
+            });
+        }
 
         Ok(OffsetDeleteResponse {
-            topics: topics.collect(),
+            topics,
             ..OffsetDeleteResponse::default()
         })
     }
@@ -60,7 +61,7 @@ impl Group {
         match &self.typed {
             Some(_) if self.is_share() => Err(ErrorCode::GroupIdNotFound),
             Some(typed) => Ok(typed.subscriptions()),
-            // the coordinator does not know what members other than consumers do
+            // The coordinator does not know what members other than consumers do.
             None if !self.classic.is_empty() && !self.classic.is_consumer() => {
                 Err(ErrorCode::NonEmptyGroup)
             }
@@ -92,15 +93,18 @@ impl Offsets {
         topics: &BTreeMap<Str, TopicId>,
     ) {
         let is_deleted = |topic: &Str, committed: &Committed| {
-            let deleted = topics.get(topic);
-            deleted
-                .is_some_and(|deleted| [*deleted, TopicId::default()].contains(&committed.topic_id))
+            let Some(deleted_id) = topics.get(topic) else {
+                return false;
+            };
+            // Records of older brokers have no topic id.
+            committed.topic_id == *deleted_id || committed.topic_id == TopicId::default()
         };
 
         for topic in topics.keys() {
-            for (partition, committed) in
-                self.by_topic.get(topic).into_iter().flat_map(FlatMap::iter)
-            {
+            let Some(partitions) = self.by_topic.get(topic) else {
+                continue;
+            };
+            for (partition, committed) in partitions.iter() {
                 if is_deleted(topic, committed) {
                     decision.write(tombstone(decision.group_id, topic, *partition));
                 }
@@ -118,9 +122,10 @@ impl Offsets {
     ) {
         let mut last = None;
         for ((topic, partition, _), committed) in &self.pending {
+            // Several producers may have an offset for the same partition.
             let is_repeated = last.replace((topic, partition)) == Some((topic, partition));
-            if !is_repeated && self.get(topic, *partition).is_none() && is_deleted(topic, committed)
-            {
+            let is_only_pending = self.get(topic, *partition).is_none();
+            if !is_repeated && is_only_pending && is_deleted(topic, committed) {
                 decision.write(tombstone(decision.group_id, topic, *partition));
             }
         }

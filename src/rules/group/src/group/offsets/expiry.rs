@@ -16,10 +16,12 @@ pub(crate) const EXPIRED_RECORDS_MAX: usize = 10_000;
 impl Group {
     /// Deletes expired offsets, and the group if nothing of it is left.
     pub(crate) fn delete_expired(&self, decision: &mut Decision<'_>) {
-        if self.is_share()
-            || self.delete_expired_offsets(decision)
-            || self.classic.has_pending_members()
-        {
+        if self.is_share() {
+            return;
+        }
+
+        let has_offsets = self.delete_expired_offsets(decision);
+        if has_offsets || self.classic.has_pending_members() {
             return;
         }
 
@@ -35,7 +37,7 @@ impl Group {
         let group = &self.classic;
         let may_expire = match group.phase {
             Phase::Empty => true,
-            // what consumers do not consume any more
+            // Offsets of topics that the consumers do not consume any more expire too.
             Phase::Stable { .. } => group.is_consumer(),
             Phase::Preparing { .. } | Phase::Completing { .. } => false,
         };
@@ -43,24 +45,24 @@ impl Group {
             return true;
         }
 
-        // the time counts from the end of the group, or from the commit if no group has used the
-        // offset
+        // The time counts from the end of the group, or from the commit if no group has used the
+        // offset.
         let is_former_group =
             group.is_empty() && group.protocol_type.is_some() && group.since != Timestamp::NONE;
         let unused_since = |committed: &Committed| {
             if is_former_group {
                 group.since
             } else {
-                committed.at
+                committed.committed_at
             }
         };
 
         let retention = decision.settings.offsets_retention;
         let now = decision.now.wall;
-        let subscriptions = self
-            .typed
-            .as_ref()
-            .map_or_else(|| group.subscriptions(), |typed| typed.subscriptions());
+        let subscriptions = match &self.typed {
+            Some(typed) => typed.subscriptions(),
+            None => group.subscriptions(),
+        };
 
         let mut has_offsets = !self.offsets.pending.is_empty();
         for (topic, partitions) in self.offsets.by_topic.iter() {
@@ -72,11 +74,8 @@ impl Group {
                 };
 
                 let is_full = decision.outcome.records.len() >= EXPIRED_RECORDS_MAX;
-                if is_expired
-                    && !is_subscribed
-                    && !is_full
-                    && !self.offsets.is_unstable(topic, *partition)
-                {
+                let is_in_use = is_subscribed || self.offsets.is_unstable(topic, *partition);
+                if is_expired && !is_in_use && !is_full {
                     decision.write(tombstone(decision.group_id, topic, *partition));
                 } else {
                     has_offsets = true;

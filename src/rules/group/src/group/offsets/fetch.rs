@@ -2,7 +2,9 @@
 
 use milena_types::{ErrorCode, TopicId};
 use milena_wire::Str;
-use milena_wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use milena_wire::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+};
 use milena_wire::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
@@ -23,15 +25,7 @@ impl Offsets {
         let topics = match &request.topics {
             Some(topics) => topics
                 .iter()
-                .map(|topic| {
-                    let partitions = topic.partition_indexes.iter().map(|partition| {
-                        let committed = self
-                            .get(&topic.name, *partition)
-                            .filter(|committed| is_same_topic(committed.topic_id, topic.topic_id));
-                        self.fetched(&topic.name, *partition, committed, require_stable)
-                    });
-                    fetched_topic(&topic.name, topic.topic_id, partitions.collect())
-                })
+                .map(|topic| self.fetch_topic(topic, require_stable))
                 .collect(),
             None => self.fetch_all(require_stable),
         };
@@ -41,6 +35,20 @@ impl Offsets {
             topics,
             ..OffsetFetchResponseGroup::default()
         }
+    }
+
+    fn fetch_topic(
+        &self,
+        topic: &OffsetFetchRequestTopics,
+        require_stable: bool,
+    ) -> OffsetFetchResponseTopics {
+        let partitions = topic.partition_indexes.iter().map(|partition| {
+            let committed = self
+                .get(&topic.name, *partition)
+                .filter(|committed| is_same_topic(committed.topic_id, topic.topic_id));
+            self.fetched(&topic.name, *partition, committed, require_stable)
+        });
+        fetched_topic(&topic.name, topic.topic_id, partitions.collect())
     }
 
     fn fetch_all(&self, require_stable: bool) -> Vec<OffsetFetchResponseTopics> {
@@ -61,7 +69,8 @@ impl Offsets {
         require_stable: bool,
     ) -> OffsetFetchResponsePartitions {
         let is_unstable = require_stable && self.is_unstable(topic, partition);
-        let committed = committed.filter(|_| !is_unstable);
+        let committed = if is_unstable { None } else { committed };
+
         OffsetFetchResponsePartitions {
             partition_index: partition,
             committed_offset: committed.map_or(NO_OFFSET, |committed| committed.offset),

@@ -29,7 +29,7 @@ pub(crate) struct Committed {
     pub offset: i64,
     /// -1: unknown.
     pub leader_epoch: i32,
-    pub at: Timestamp,
+    pub committed_at: Timestamp,
     /// All zeroes in records of older brokers.
     pub topic_id: TopicId,
     /// The offset of the record. Of a plain commit and one in a transaction, the later one in the
@@ -52,7 +52,7 @@ impl Committed {
         Committed {
             offset: value.offset,
             leader_epoch: value.leader_epoch,
-            at: Timestamp(value.commit_timestamp),
+            committed_at: Timestamp(value.commit_timestamp),
             topic_id: value.topic_id,
             position,
             details: has_details.then(|| {
@@ -75,7 +75,7 @@ impl Committed {
         self.details
             .as_ref()
             .map(|details| details.expires_at)
-            .filter(|at| *at != Timestamp::NONE)
+            .filter(|expires_at| *expires_at != Timestamp::NONE)
     }
 }
 
@@ -169,8 +169,8 @@ impl Offsets {
 
     /// The producers whose transactions may change an offset.
     fn pending_of(&self, topic: &Str, partition: i32) -> impl Iterator<Item = ProducerId> {
-        let [first, last] =
-            [i64::MIN, i64::MAX].map(|id| (topic.clone(), partition, ProducerId(id)));
+        let first = (topic.clone(), partition, ProducerId(i64::MIN));
+        let last = (topic.clone(), partition, ProducerId(i64::MAX));
         self.pending
             .range(first..=last)
             .map(|((_, _, producer), _)| *producer)

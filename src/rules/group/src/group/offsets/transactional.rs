@@ -33,16 +33,16 @@ impl Group {
 
         let names_member =
             !request.member_id.as_bytes().is_empty() || request.group_instance_id.is_some();
-        let is_empty = self
-            .typed
-            .as_ref()
-            .map_or(self.classic.is_empty(), |typed| !typed.has_members());
+        let is_empty = match &self.typed {
+            Some(typed) => !typed.has_members(),
+            None => self.classic.is_empty(),
+        };
         if generation < 0 && (is_empty || !names_member) {
             return Ok(());
         }
 
         if let Some(typed) = &self.typed {
-            // producers know only the error of classic groups
+            // Producers know only the error of classic groups.
             return match typed.check_commit(request, CommitKind::Transactional) {
                 Err(ErrorCode::StaleMemberEpoch) => Err(ErrorCode::IllegalGeneration),
                 other => other,
