@@ -130,16 +130,22 @@ mod tests {
 
     proptest! {
         #[test]
-        fn behaves_like_a_b_tree_map(steps in prop::collection::vec((0u8..20, prop::option::of(0u8..9)), 0..200)) {
-            let (mut flat, mut model) = (FlatMap::default(), BTreeMap::new());
+        fn behaves_like_a_b_tree_map(
+            steps in prop::collection::vec((0u8..20, prop::option::of(0u8..9)), 0..200),
+        ) {
+            let mut flat = FlatMap::default();
+            let mut model = BTreeMap::new();
             for (key, value) in steps {
                 match value {
-                    Some(value) => prop_assert_eq!(flat.insert(key, value), model.insert(key, value)),
+                    Some(value) => {
+                        prop_assert_eq!(flat.insert(key, value), model.insert(key, value));
+                    }
                     None => prop_assert_eq!(flat.remove(&key), model.remove(&key)),
                 }
                 prop_assert!(flat.iter().eq(model.iter()));
                 prop_assert_eq!((flat.len(), flat.is_empty()), (model.len(), model.is_empty()));
-                prop_assert_eq!((flat.get(&key), flat.contains(&key)), (model.get(&key), model.contains_key(&key)));
+                prop_assert_eq!(flat.get(&key), model.get(&key));
+                prop_assert_eq!(flat.contains(&key), model.contains_key(&key));
             }
         }
     }

@@ -364,15 +364,24 @@ mod tests {
 
     proptest! {
         #[test]
-        fn assignments_are_complete_balanced_and_steady(steps in vec(vec((1..30, btree_set(0..6usize, 1..6)), 1..5), 1..4)) {
+        fn assignments_are_complete_balanced_and_steady(
+            steps in vec(vec((1..30, btree_set(0..6usize, 1..6)), 1..5), 1..4),
+        ) {
             let mut targets = vec![BTreeSet::new(); 6];
             for step in steps {
-                let topics: Vec<_> = (0..).zip(step).map(|(id, (count, members))| topic(id, count, members)).collect();
+                let topics: Vec<_> = (0..)
+                    .zip(step)
+                    .map(|(id, (count, members))| topic(id, count, members))
+                    .collect();
                 targets = after(&targets, &topics);
-                prop_assert!(is_complete(&topics, &targets) && is_complete(&topics, &range(&topics, 6)));
+                prop_assert!(is_complete(&topics, &targets));
+                prop_assert!(is_complete(&topics, &range(&topics, 6)));
                 for topic in &topics {
-                    let lowest = topic.subscribers.iter().map(|member| targets[*member].len()).min().unwrap();
-                    let mut owners = targets.iter().filter(|target| target.iter().any(|(id, _)| *id == topic.id));
+                    let loads = topic.subscribers.iter().map(|member| targets[*member].len());
+                    let lowest = loads.min().unwrap();
+                    let mut owners = targets
+                        .iter()
+                        .filter(|target| target.iter().any(|(id, _)| *id == topic.id));
                     prop_assert!(owners.all(|target| target.len() <= lowest + 1));
                 }
                 prop_assert_eq!(&after(&targets, &topics), &targets);

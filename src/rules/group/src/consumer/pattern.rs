@@ -316,7 +316,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_compiles_or_has_a_reason_and_matches_itself_in_quotes(text in r"[\\QpPLwü{}()\[\]*|1-]{0,12}") {
+        fn any_text_compiles_or_has_a_reason_and_matches_itself_in_quotes(
+            text in r"[\\QpPLwü{}()\[\]*|1-]{0,12}",
+        ) {
             prop_assert!(compile(&text).err().is_none_or(|reason| !reason.is_empty()));
             prop_assert!(matches(&[r"\Q", &text, r"\E"].concat(), &text));
         }

@@ -293,23 +293,30 @@ mod tests {
             sets in vec((1..9i32, any::<bool>()), 1..4),
             standbys in 0..3usize,
         ) {
-            let (mut members, mut before) = (Vec::new(), BTreeMap::new());
+            let mut members = Vec::new();
+            let mut before = BTreeMap::new();
             for (newest, process) in processes.iter().enumerate() {
                 members.push(member(*process));
                 let active = run(&mut members, &sets, standbys);
-                prop_assert_eq!(active.len() as i32, sets.iter().map(|(count, _)| count).sum::<i32>());
+                let tasks: i32 = sets.iter().map(|(count, _)| count).sum();
+                prop_assert_eq!(active.len() as i32, tasks);
                 let share = active.len() / members.len();
                 for index in 0..members.len() {
-                    prop_assert!((share..=share + 1).contains(&active.values().filter(|at| **at == index).count()));
+                    let load = active.values().filter(|owner| **owner == index).count();
+                    prop_assert!((share..=share + 1).contains(&load));
                 }
-                let moved = before.iter().filter(|(task, at)| active[*task] != **at).count();
+                let moved = before.iter().filter(|(task, owner)| active[*task] != **owner).count();
                 prop_assert!(moved <= share, "{moved} tasks moved");
-                let most = (standbys + 1).min(processes[..=newest].iter().collect::<BTreeSet<_>>().len());
+                let distinct: BTreeSet<_> = processes[..=newest].iter().collect();
+                let most = (standbys + 1).min(distinct.len());
                 for task in active.keys() {
                     let copies = members.iter().filter(|member| member.target.contains_key(task));
-                    let copies: Vec<&Str> = copies.map(|member| &member.profile.process_id).collect();
-                    let expected = if sets[task.subtopology.parse::<usize>().unwrap()].1 { most } else { 1 };
-                    prop_assert_eq!((copies.len(), BTreeSet::from_iter(&copies).len()), (expected, expected));
+                    let copies: Vec<&Str> =
+                        copies.map(|member| &member.profile.process_id).collect();
+                    let (_, is_stateful) = sets[task.subtopology.parse::<usize>().unwrap()];
+                    let expected = if is_stateful { most } else { 1 };
+                    prop_assert_eq!(copies.len(), expected);
+                    prop_assert_eq!(BTreeSet::from_iter(&copies).len(), expected);
                 }
                 before = active;
             }

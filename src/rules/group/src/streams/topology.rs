@@ -34,10 +34,8 @@ pub(crate) struct Topology {
 impl Topology {
     pub(super) fn new(mut value: StreamsGroupTopologyValue) -> Topology {
         value.subtopologies.sort_by_cached_key(|subtopology| {
-            (
-                subtopology.subtopology_id.len(),
-                subtopology.subtopology_id.clone(),
-            )
+            let id = &subtopology.subtopology_id;
+            (id.len(), id.clone())
         });
 
         let mut readers = BTreeMap::new();
@@ -140,13 +138,8 @@ impl Topology {
                 .repartition_source_topics
                 .iter()
                 .filter_map(|topic| counts.get(&topic.name).copied());
-            let Some(count) = subtopology
-                .source_topics
-                .iter()
-                .map(&of_source)
-                .chain(known)
-                .max()
-            else {
+            let sources = subtopology.source_topics.iter().map(&of_source);
+            let Some(count) = sources.chain(known).max() else {
                 continue;
             };
 
@@ -209,7 +202,6 @@ fn check(subtopology: &Subtopology) -> Result<(), String> {
                 Quoted(name)
             ));
         }
-
         if is_internal(name) || *name == CLUSTER_METADATA {
             return Err(format!("uses {name}, which belongs to the cluster"));
         }

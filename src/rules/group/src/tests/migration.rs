@@ -277,7 +277,12 @@ fn poll(world: &mut World, client: &mut Client, revokes: bool) {
         }
         client.sync(world, &[]).unwrap()
     };
-    if revokes || client.owned.iter().all(|one| assigned.contains(one)) {
+    if revokes
+        || client
+            .owned
+            .iter()
+            .all(|partition| assigned.contains(partition))
+    {
         client.owned = assigned;
     }
 }
@@ -295,7 +300,8 @@ proptest! {
                 0 | 1 => poll(world, &mut client.clone(), true),
                 2 if index > 0 => {
                     let _ = world.step(full(&client.id, -1, &[]));
-                    (client.epoch, client.owned) = (0, vec![]);
+                    client.epoch = 0;
+                    client.owned = vec![];
                 }
                 3 => {
                     let before = world.consumer_group();
@@ -303,11 +309,14 @@ proptest! {
                     world.fail_over();
                     prop_assert_eq!(world.consumer_group(), before);
                 }
-                4 => world.change_cluster(|cluster| cluster.topics.get_mut("orders").unwrap().1 += 1),
+                4 => world.change_cluster(|cluster| {
+                    cluster.topics.get_mut("orders").unwrap().1 += 1;
+                }),
                 _ => poll(world, client, action > 5),
             }
             let mut seen = BTreeSet::new();
-            prop_assert!(clients.iter().flat_map(|client| &client.owned).all(|one| seen.insert(one)), "{clients:?}");
+            let mut owned = clients.iter().flat_map(|client| &client.owned);
+            prop_assert!(owned.all(|partition| seen.insert(partition)), "{clients:?}");
         }
         world.pass(Duration::from_secs(1));
         (0..25).for_each(|decision| poll(world, &mut clients[decision % 5], true));
