@@ -22,12 +22,14 @@ pub fn acls_disabled() -> DescribeAclsResponse {
 /// The ACLs that the request selects, grouped by their patterns.
 pub fn describe_acls(image: &Image, request: &DescribeAclsRequest) -> DescribeAclsResponse {
     let found = image.acls().matching(&AclFilter::from_describe(request));
-    let patterns = found.chunk_by(|(_, one), (_, next)| {
-        (one.resource_type, one.pattern_type, &one.name)
-            == (next.resource_type, next.pattern_type, &next.name)
+    let patterns = found.chunk_by(|(_, acl), (_, next)| {
+        acl.resource_type == next.resource_type
+            && acl.pattern_type == next.pattern_type
+            && acl.name == next.name
     });
 
-    let resources = patterns.map(|group| {
+    let mut resources = Vec::new();
+    for group in patterns {
         let acls = group.iter().map(|(_, acl)| AclDescription {
             principal: Str::copy_from(&acl.principal),
             host: Str::copy_from(&acl.host),
@@ -37,17 +39,17 @@ pub fn describe_acls(image: &Image, request: &DescribeAclsRequest) -> DescribeAc
         });
 
         let (_, first) = group[0];
-        DescribeAclsResource {
+        resources.push(DescribeAclsResource {
             resource_type: first.resource_type.code(),
             resource_name: Str::copy_from(&first.name),
             pattern_type: first.pattern_type.code(),
             acls: acls.collect(),
             ..Default::default()
-        }
-    });
+        });
+    }
 
     DescribeAclsResponse {
-        resources: resources.collect(),
+        resources,
         ..Default::default()
     }
 }

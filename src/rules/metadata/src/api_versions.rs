@@ -19,12 +19,12 @@ pub fn has_valid_software_names(version: i16, request: &ApiVersionsRequest) -> b
 }
 
 fn is_software_name(name: &str) -> bool {
-    let ends = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
-    ends(name.chars().next())
-        && ends(name.chars().next_back())
+    let is_alphanumeric = |c: char| c.is_ascii_alphanumeric();
+    name.starts_with(is_alphanumeric)
+        && name.ends_with(is_alphanumeric)
         && name
             .chars()
-            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-'))
+            .all(|c| is_alphanumeric(c) || matches!(c, '.' | '-'))
 }
 
 /// Adds the supported and the finalized feature levels to `response`. The level of `kraft.version`
@@ -35,7 +35,7 @@ pub fn add_features(
     kraft_version: i16,
     response: &mut ApiVersionsResponse,
 ) {
-    // before version 4, a minimum of 0 breaks clients, so such features are left out (KAFKA-17492)
+    // Before version 4, a minimum of 0 breaks clients, so such features are left out (KAFKA-17492).
     let visible = supported_features()
         .iter()
         .filter(|(_, levels)| version >= 4 || *levels.start() > 0);
@@ -46,17 +46,14 @@ pub fn add_features(
         ..Default::default()
     });
 
-    let own = (kraft_version > 0).then_some((KRAFT_VERSION, kraft_version));
-    let finalized =
-        image
-            .finalized_features()
-            .chain(own)
-            .map(|(name, level)| FinalizedFeatureKey {
-                name: Str::copy_from(name),
-                min_version_level: level,
-                max_version_level: level,
-                ..Default::default()
-            });
+    let quorum_feature = (kraft_version > 0).then_some((KRAFT_VERSION, kraft_version));
+    let levels = image.finalized_features().chain(quorum_feature);
+    let finalized = levels.map(|(name, level)| FinalizedFeatureKey {
+        name: Str::copy_from(name),
+        min_version_level: level,
+        max_version_level: level,
+        ..Default::default()
+    });
 
     let last: Offset = image.next_offset().plus(-1);
     response.supported_features = supported.collect();

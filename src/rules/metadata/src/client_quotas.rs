@@ -1,6 +1,6 @@
 //! DescribeClientQuotas (KIP-546): the caller checks the permission.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use milena_security::quota::Entity;
 use milena_types::ErrorCode;
@@ -14,6 +14,11 @@ use milena_wire::messages::describe_client_quotas_response::{
 
 use crate::api_error::ApiError;
 use crate::image::Image;
+
+/// Kafka's match types.
+const MATCH_EXACT: i8 = 0;
+const MATCH_DEFAULT: i8 = 1;
+const MATCH_SPECIFIED: i8 = 2;
 
 /// The names that a filter component accepts.
 #[derive(Debug)]
@@ -29,7 +34,7 @@ pub fn describe_client_quotas(
     image: &Image,
     request: &DescribeClientQuotasRequest,
 ) -> DescribeClientQuotasResponse {
-    let filter = match filter(&request.components) {
+    let filter = match parse_filter(&request.components) {
         Ok(filter) => filter,
         Err(error) => {
             return DescribeClientQuotasResponse {
@@ -41,22 +46,26 @@ pub fn describe_client_quotas(
         }
     };
 
-    let found = image
-        .client_quotas()
-        .iter()
-        .filter(|(entity, _)| matches(&filter, request.strict, entity));
-    let value = |(key, value): (&String, &f64)| ValueData {
-        key: Str::copy_from(key),
-        value: *value,
-        ..Default::default()
-    };
-    let entries = found.map(|(entity, values)| EntryData {
-        entity: entity.parts().into_iter().map(part).collect(),
-        values: values.iter().map(value).collect(),
-        ..Default::default()
-    });
+    let mut entries = Vec::new();
+    for (entity, values) in image.client_quotas().iter() {
+        if !matches(&filter, request.strict, entity) {
+            continue;
+        }
+
+        let values = values.iter().map(|(key, value)| ValueData {
+            key: Str::copy_from(key),
+            value: *value,
+            ..Default::default()
+        });
+        entries.push(EntryData {
+            entity: entity.parts().into_iter().map(part).collect(),
+            values: values.collect(),
+            ..Default::default()
+        });
+    }
+
     DescribeClientQuotasResponse {
-        entries: Some(entries.collect()),
+        entries: Some(entries),
         ..Default::default()
     }
 }
@@ -70,7 +79,7 @@ fn part((entity_type, name): (&'static str, Option<&str>)) -> EntityData {
 }
 
 /// Parses the filter, by entity type. Invalid filters get Kafka's errors.
-fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiError> {
+fn parse_filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiError> {
     let invalid = |message: String| Err(ApiError::new(ErrorCode::InvalidRequest, message));
     let mut filter = BTreeMap::new();
     for component in components {
@@ -89,16 +98,16 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
         }
 
         let wanted = match (component.match_type, &component.r#match) {
-            (0, Some(name)) => Wanted::Exactly(Some(name.to_string())),
-            (0, None) => {
+            (MATCH_EXACT, Some(name)) => Wanted::Exactly(Some(name.to_string())),
+            (MATCH_EXACT, None) => {
                 return invalid(
                     "Request specified MATCH_TYPE_EXACT, but set match string to null.".to_owned(),
                 );
             }
-            (1, None) => Wanted::Exactly(None),
-            (2, None) => Wanted::Any,
-            (1 | 2, Some(_)) => {
-                let name = if component.match_type == 1 {
+            (MATCH_DEFAULT, None) => Wanted::Exactly(None),
+            (MATCH_SPECIFIED, None) => Wanted::Any,
+            (MATCH_DEFAULT | MATCH_SPECIFIED, Some(_)) => {
+                let name = if component.match_type == MATCH_DEFAULT {
                     "DEFAULT"
                 } else {
                     "SPECIFIED"
@@ -112,13 +121,10 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
         filter.insert(entity_type.to_owned(), wanted);
     }
 
-    let types: BTreeSet<&str> = filter.keys().map(String::as_str).collect();
-    if types.contains(Entity::IP) && types.len() > 1 {
-        return invalid(
-            "Invalid entity filter component combination. IP filter component should not be used with user or \
-             clientId filter component."
-                .to_owned(),
-        );
+    if filter.contains_key(Entity::IP) && filter.len() > 1 {
+        let message = "Invalid entity filter component combination. IP filter component should \
+                       not be used with user or clientId filter component.";
+        return invalid(message.to_owned());
     }
 
     Ok(filter)
@@ -127,16 +133,18 @@ fn filter(components: &[ComponentData]) -> Result<BTreeMap<String, Wanted>, ApiE
 /// Whether `entity` matches. A strict filter must name all of its entity types.
 fn matches(filter: &BTreeMap<String, Wanted>, is_strict: bool, entity: &Entity) -> bool {
     let parts = entity.parts();
-    let is_wanted = |(entity_type, wanted): (&String, &Wanted)| {
-        parts
-            .iter()
-            .find(|(kind, _)| kind == entity_type)
-            .is_some_and(|(_, name)| match wanted {
-                Wanted::Any => true,
-                Wanted::Exactly(wanted) => wanted.as_deref() == *name,
-            })
-    };
-    filter.iter().all(is_wanted) && (!is_strict || filter.len() == parts.len())
+    for (entity_type, wanted) in filter {
+        let Some((_, name)) = parts.iter().find(|(kind, _)| kind == entity_type) else {
+            return false;
+        };
+        if let Wanted::Exactly(wanted_name) = wanted
+            && wanted_name.as_deref() != *name
+        {
+            return false;
+        }
+    }
+
+    !is_strict || filter.len() == parts.len()
 }
 
 #[cfg(test)]

@@ -10,14 +10,11 @@ use milena_wire::messages::list_config_resources_response::{
 
 use crate::image::{ConfigResource, Image};
 
-const BROKER_LOGGER: i8 = 8;
-const CLIENT_METRICS: i8 = 16;
-
 /// The resource types that can be listed, in Kafka's order.
 const LISTED: [i8; 5] = [
     ConfigResource::GROUP,
-    CLIENT_METRICS,
-    BROKER_LOGGER,
+    ConfigResource::CLIENT_METRICS,
+    ConfigResource::BROKER_LOGGER,
     ConfigResource::BROKER,
     ConfigResource::TOPIC,
 ];
@@ -30,36 +27,36 @@ pub fn list_config_resources(
     request: &ListConfigResourcesRequest,
 ) -> ListConfigResourcesResponse {
     let listed = if version == 0 {
-        &[CLIENT_METRICS][..]
+        &[ConfigResource::CLIENT_METRICS][..]
     } else {
         &LISTED
     };
 
-    if request
-        .resource_types
-        .iter()
-        .any(|kind| !listed.contains(kind))
-    {
+    let requested = &request.resource_types;
+    if requested.iter().any(|kind| !listed.contains(kind)) {
         return ListConfigResourcesResponse {
             error_code: ErrorCode::UnsupportedVersion.code(),
             ..Default::default()
         };
     }
 
-    let is_requested =
-        |kind: &&i8| request.resource_types.is_empty() || request.resource_types.contains(kind);
-    let config_resources = listed.iter().filter(is_requested).flat_map(|kind| {
-        names(image, listener, *kind)
-            .into_iter()
-            .map(|name| Listed {
+    let mut config_resources = Vec::new();
+    for &kind in listed {
+        if !requested.is_empty() && !requested.contains(&kind) {
+            continue;
+        }
+
+        for name in names(image, listener, kind) {
+            config_resources.push(Listed {
                 resource_name: name,
-                resource_type: *kind,
+                resource_type: kind,
                 ..Default::default()
-            })
-    });
+            });
+        }
+    }
 
     ListConfigResourcesResponse {
-        config_resources: config_resources.collect(),
+        config_resources,
         ..Default::default()
     }
 }
@@ -75,8 +72,8 @@ fn names(image: &Image, listener: &str, kind: i8) -> Vec<Str> {
                 .map(|broker| Str::from(broker.id.to_string()))
                 .collect()
         }
-        // logger levels cannot be set or described yet
-        BROKER_LOGGER => Vec::new(),
+        // Logger levels cannot be set or described yet.
+        ConfigResource::BROKER_LOGGER => Vec::new(),
         _ => image.configured(kind).map(Str::copy_from).collect(),
     }
 }

@@ -33,19 +33,20 @@ pub fn describe_configs(
     (node, settings): (NodeId, &Settings),
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
-    // repeated resources are dropped, so that a small request cannot get a large answer
     let mut seen = BTreeMap::<_, BTreeSet<_>>::new();
-    let resources = request.resources.iter().filter(|resource| {
+    let mut results = Vec::new();
+    for resource in &request.resources {
+        // Repeated resources are dropped, so that a small request cannot get a large answer.
         let keys = resource.configuration_keys.as_ref();
         let keys = keys.map(|keys| keys.iter().map(Str::as_bytes).collect::<Vec<_>>());
         let choices = seen
             .entry((resource.resource_type, resource.resource_name.as_bytes()))
             .or_default();
-        choices.len() < CHOICES_MAX && choices.insert(keys)
-    });
+        if choices.len() >= CHOICES_MAX || !choices.insert(keys) {
+            continue;
+        }
 
-    let results = resources.map(|resource| {
-        let mut result = match describe(image, (node, settings), resource) {
+        let mut result = match describe(image, node, settings, resource) {
             Ok((all, target)) => selected(request, resource, all, target),
             Err((code, message)) => DescribeConfigsResult {
                 error_code: code.code(),
@@ -56,11 +57,11 @@ pub fn describe_configs(
         };
         result.resource_type = resource.resource_type;
         result.resource_name = resource.resource_name.detached();
-        result
-    });
+        results.push(result);
+    }
 
     DescribeConfigsResponse {
-        results: results.collect(),
+        results,
         ..Default::default()
     }
 }
@@ -74,12 +75,14 @@ pub fn dynamic(image: &Image, node: NodeId) -> Dynamic<'_> {
     }
 }
 
+/// An error code, with a message if there is one.
 type Failure = (ErrorCode, Option<String>);
 
 /// The effective configuration of `resource`.
 fn describe<'a>(
     image: &Image,
-    (node, settings): (NodeId, &Settings),
+    node: NodeId,
+    settings: &Settings,
     resource: &'a DescribeConfigsResource,
 ) -> Result<(Vec<Described>, DescribeTarget<'a>), Failure> {
     let dynamic = dynamic(image, node);
@@ -93,9 +96,9 @@ fn describe<'a>(
     let all = match target {
         DescribeTarget::Topic(name) => {
             check_topic_name(name).map_err(|error| (error.code, Some(error.message)))?;
-            image
-                .topic(name)
-                .ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
+            if image.topic(name).is_none() {
+                return Err((ErrorCode::UnknownTopicOrPartition, None));
+            }
             describe_topic(settings, image.topic_overrides(name), dynamic)
         }
         DescribeTarget::Group(id) => {
@@ -136,20 +139,23 @@ fn entry(
     described: Described,
     target: DescribeTarget<'_>,
 ) -> DescribeConfigsResourceResult {
-    let synonym = |synonym: &milena_config::Synonym| DescribeConfigsSynonym {
-        name: Str::copy_from(&synonym.name),
-        value: synonym.value.clone().map(Str::from),
-        source: synonym.source as i8,
-        ..Default::default()
-    };
-    let synonyms = described
-        .synonyms
-        .iter()
-        .filter(|_| request.include_synonyms)
-        .map(synonym)
-        .collect();
+    let mut synonyms = Vec::new();
+    if request.include_synonyms {
+        for synonym in &described.synonyms {
+            synonyms.push(DescribeConfigsSynonym {
+                name: Str::copy_from(&synonym.name),
+                value: synonym.value.clone().map(Str::from),
+                source: synonym.source as i8,
+                ..Default::default()
+            });
+        }
+    }
 
-    let documentation = described.key.map(|key| Str::from(key.documentation()));
+    let documentation = match described.key {
+        Some(key) if request.include_documentation => Some(Str::from(key.documentation())),
+        _ => None,
+    };
+
     DescribeConfigsResourceResult {
         name: Str::copy_from(&described.name),
         read_only: target.is_read_only(&described.name),
@@ -157,7 +163,7 @@ fn entry(
         is_sensitive: described.is_sensitive(),
         synonyms,
         config_type: described.key.map_or(UNKNOWN_TYPE, |key| key.kind().wire()),
-        documentation: documentation.filter(|_| request.include_documentation),
+        documentation,
         value: described.value.map(Str::from),
         ..Default::default()
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use milena_security::Principal;
-use milena_types::Timestamp;
+use milena_types::{Timestamp, TopicId};
 use milena_wire::messages::allocate_producer_ids_response::AllocateProducerIdsResponse;
 use milena_wire::messages::alter_client_quotas_request::AlterClientQuotasRequest;
 use milena_wire::messages::alter_client_quotas_response::AlterClientQuotasResponse;
@@ -216,10 +216,9 @@ fn scram_error(
     request: &AlterUserScramCredentialsRequest,
     error: &ApiError,
 ) -> AlterUserScramCredentialsResponse {
-    let deleted = request.deletions.iter().map(|one| &one.name);
-    let users: BTreeSet<_> = deleted
-        .chain(request.upsertions.iter().map(|one| &one.name))
-        .collect();
+    let deleted = request.deletions.iter().map(|deletion| &deletion.name);
+    let upserted = request.upsertions.iter().map(|upsertion| &upsertion.name);
+    let users: BTreeSet<_> = deleted.chain(upserted).collect();
     let results = users
         .into_iter()
         .map(|user| credential_altered(user, Some(error)));
@@ -243,26 +242,25 @@ fn reassignments_error(
 ) -> AlterPartitionReassignmentsResponse {
     let error_code = error.code.code();
     let error_message = error.text();
-    let failed = |partition_index| ReassignablePartitionResponse {
-        partition_index,
-        error_code,
-        error_message: error_message.clone(),
-        ..Default::default()
-    };
 
-    let responses = request
-        .topics
-        .iter()
-        .map(|topic| ReassignableTopicResponse {
+    let mut responses = Vec::new();
+    for topic in &request.topics {
+        let partitions = topic
+            .partitions
+            .iter()
+            .map(|partition| ReassignablePartitionResponse {
+                partition_index: partition.partition_index,
+                error_code,
+                error_message: error_message.clone(),
+                ..Default::default()
+            });
+        responses.push(ReassignableTopicResponse {
             name: topic.name.detached(),
-            partitions: topic
-                .partitions
-                .iter()
-                .map(|partition| failed(partition.partition_index))
-                .collect(),
+            partitions: partitions.collect(),
             ..Default::default()
         });
-    let responses = responses.collect();
+    }
+
     AlterPartitionReassignmentsResponse {
         error_code,
         error_message,
@@ -334,18 +332,17 @@ fn delete_topics_error(request: &DeleteTopicsRequest, error: &ApiError) -> Delet
         ..Default::default()
     };
 
-    let by_name = request
-        .topic_names
-        .iter()
-        .map(|name| failed(Some(name.detached()), Default::default()));
-    let by_state = request.topics.iter().map(|topic| {
-        failed(
-            topic.name.as_ref().map(|name| name.detached()),
-            topic.topic_id,
-        )
-    });
+    let mut responses = Vec::new();
+    for name in &request.topic_names {
+        responses.push(failed(Some(name.detached()), TopicId::ZERO));
+    }
+    for topic in &request.topics {
+        let name = topic.name.as_ref().map(|name| name.detached());
+        responses.push(failed(name, topic.topic_id));
+    }
+
     DeleteTopicsResponse {
-        responses: by_name.chain(by_state).collect(),
+        responses,
         ..Default::default()
     }
 }

@@ -115,20 +115,21 @@ pub fn initial_levels() -> Vec<(String, i16)> {
 
 /// The feature levels of a Kafka release. The error lists the known releases.
 pub fn levels_of_release(release: &str) -> Result<Vec<(String, i16)>, String> {
-    let known = RELEASES.iter().find(|(name, _)| *name == release);
-    let (_, older) = known.ok_or_else(|| {
+    let Some((_, differences)) = RELEASES.iter().find(|(name, _)| *name == release) else {
         let names = RELEASES.map(|(name, _)| name).join(", ");
-        format!("a cluster cannot start with the feature levels of release `{release}`; known are {names}")
-    })?;
-
-    let level = |(name, newest): (String, i16)| {
-        let level = older
-            .iter()
-            .find(|(other, _)| *other == name)
-            .map_or(newest, |(_, level)| *level);
-        (name, level)
+        return Err(format!(
+            "a cluster cannot start with the feature levels of release `{release}`; \
+             known are {names}"
+        ));
     };
-    Ok(initial_levels().into_iter().map(level).collect())
+
+    let mut levels = initial_levels();
+    for (name, level) in &mut levels {
+        if let Some((_, older)) = differences.iter().find(|(feature, _)| feature == name) {
+            *level = *older;
+        }
+    }
+    Ok(levels)
 }
 
 /// Checks the feature levels that formatting chose for a new cluster, with this version or with
@@ -137,29 +138,33 @@ pub fn check_initial_levels(levels: &[(String, i16)]) -> Result<(), String> {
     for (name, level) in levels {
         let known = supported_levels(name).unwrap_or(0..=0);
         if !known.contains(level) {
-            let (least, most) = known.into_inner();
+            let (min, max) = known.into_inner();
             return Err(format!(
-                "{name} has the initial level {level}, but this version supports only {least} to {most}"
+                "{name} has the initial level {level}, but this version supports only {min} to \
+                 {max}"
             ));
         }
     }
 
-    let of = |wanted: &str| {
+    let level_of = |wanted: &str| {
         levels
             .iter()
             .find(|(name, _)| name == wanted)
             .map(|(_, level)| *level)
     };
 
-    match of(METADATA_VERSION) {
-        None => Err(format!("the initial features lack {METADATA_VERSION}")),
-        Some(level) if level < ELIGIBLE_SINCE && of(ELIGIBLE_LEADER_REPLICAS) > Some(0) => {
-            Err(format!(
-                "{ELIGIBLE_LEADER_REPLICAS} cannot start at level 1 with {METADATA_VERSION} {level}: it needs {ELIGIBLE_SINCE}"
-            ))
-        }
-        Some(_) => Ok(()),
+    let Some(metadata_version) = level_of(METADATA_VERSION) else {
+        return Err(format!("the initial features lack {METADATA_VERSION}"));
+    };
+    let has_elr = level_of(ELIGIBLE_LEADER_REPLICAS).is_some_and(|level| level > 0);
+    if has_elr && metadata_version < ELIGIBLE_SINCE {
+        return Err(format!(
+            "{ELIGIBLE_LEADER_REPLICAS} cannot start at level 1 with {METADATA_VERSION} \
+             {metadata_version}: it needs {ELIGIBLE_SINCE}"
+        ));
     }
+
+    Ok(())
 }
 
 #[cfg(test)]

@@ -24,35 +24,13 @@ impl<'a> MutationQuota<'a> {
     pub(crate) fn new(
         usage: &'a mut MutationUsage,
         image: &Image,
-        (key, requester): (ApiKey, Option<&Requester>),
+        key: ApiKey,
+        requester: Option<&Requester>,
         now: Instant,
     ) -> MutationQuota<'a> {
-        let limit = requester
-            .filter(|_| !image.client_quotas().is_empty())
-            .and_then(|requester| {
-                let strict_since = match key {
-                    ApiKey::CreateTopics => 6,
-                    ApiKey::DeleteTopics => 5,
-                    ApiKey::CreatePartitions => 3,
-                    _ => return None,
-                };
-
-                let is_strict = requester.version >= strict_since;
-                let client = Client::new(requester.identity.principal.name(), &requester.client_id);
-                let limit = image.client_quotas().limit(Kind::Mutation, &client)?;
-                Some((
-                    limit,
-                    if is_strict {
-                        Overdraft::Reject
-                    } else {
-                        Overdraft::Throttle
-                    },
-                ))
-            });
-
         MutationQuota {
             usage,
-            limit,
+            limit: requester.and_then(|requester| limit_of(image, key, requester)),
             now,
             throttle: Duration::ZERO,
         }
@@ -69,16 +47,40 @@ impl<'a> MutationQuota<'a> {
         let taken = self.usage.take(limit, partitions, *overdraft, self.now);
         let (Ok(throttle) | Err(throttle)) = taken;
         self.throttle = self.throttle.max(throttle);
-        taken.map(drop).map_err(|_| {
-            ApiError::new(
-                ErrorCode::ThrottlingQuotaExceeded,
-                "The throttling quota has been exceeded.",
-            )
-        })
+        if taken.is_err() {
+            let message = "The throttling quota has been exceeded.";
+            return Err(ApiError::new(ErrorCode::ThrottlingQuotaExceeded, message));
+        }
+        Ok(())
     }
 
     /// The throttle time of the response.
     pub(crate) fn throttle_time_ms(&self) -> i32 {
         i32::try_from(self.throttle.as_millis()).unwrap_or(i32::MAX)
     }
+}
+
+/// The limit of a sender, and what happens to a request that exceeds it. `None` if the sender has
+/// no quota, or the API does not count.
+fn limit_of(image: &Image, key: ApiKey, requester: &Requester) -> Option<(Limit, Overdraft)> {
+    if image.client_quotas().is_empty() {
+        return None;
+    }
+
+    // Requests of older versions are only throttled.
+    let strict_since = match key {
+        ApiKey::CreateTopics => 6,
+        ApiKey::DeleteTopics => 5,
+        ApiKey::CreatePartitions => 3,
+        _ => return None,
+    };
+    let overdraft = if requester.version >= strict_since {
+        Overdraft::Reject
+    } else {
+        Overdraft::Throttle
+    };
+
+    let client = Client::new(requester.identity.principal.name(), &requester.client_id);
+    let limit = image.client_quotas().limit(Kind::Mutation, &client)?;
+    Some((limit, overdraft))
 }

@@ -39,10 +39,10 @@ pub fn cluster_operation(key: ApiKey) -> Option<Operation> {
         | ApiKey::AlterUserScramCredentials
         | ApiKey::AddRaftVoter
         | ApiKey::RemoveRaftVoter
-        // unlike at a broker
+        // This differs from DescribeCluster at a broker.
         | ApiKey::DescribeCluster => Operation::Alter,
         ApiKey::AlterClientQuotas => Operation::AlterConfigs,
-        // the requests of nodes, and any API that is added without a line above
+        // This covers the requests of nodes, and any API that is added without a line above.
         _ => Operation::ClusterAction,
     })
 }

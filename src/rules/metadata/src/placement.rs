@@ -34,8 +34,11 @@ impl Usable {
 #[derive(Default)]
 struct Ring {
     brokers: Vec<NodeId>,
+    /// How many brokers have had their turn in this round.
     taken: usize,
+    /// The broker whose turn is the first in this round.
     offset: usize,
+    /// The number of the partition that is being placed.
     round: usize,
 }
 
@@ -80,7 +83,9 @@ impl Rack {
 struct Racks {
     random: SplitMix64,
     racks: Vec<Rack>,
+    /// The number of unfenced brokers.
     unfenced: usize,
+    /// The rack whose turn is the first in this round.
     offset: usize,
     /// The number of placed partitions. Each ring starts again for each partition.
     round: usize,
@@ -103,12 +108,11 @@ impl Racks {
         }
 
         let mut racks: Vec<Rack> = by_rack.into_values().collect();
-        for ring in racks
-            .iter_mut()
-            .flat_map(|rack| [&mut rack.fenced, &mut rack.unfenced])
-        {
-            if !ring.brokers.is_empty() {
-                ring.offset = random.index(ring.brokers.len());
+        for rack in &mut racks {
+            for ring in [&mut rack.fenced, &mut rack.unfenced] {
+                if !ring.brokers.is_empty() {
+                    ring.offset = random.index(ring.brokers.len());
+                }
             }
         }
 
@@ -128,32 +132,30 @@ impl Racks {
     /// unfenced.
     fn place(&mut self, replicas: usize) -> Vec<NodeId> {
         if self.round - self.shuffled_at == self.unfenced && self.unfenced > 1 {
-            // every unfenced broker has led once: shuffle, so that the assignments do not repeat
+            // Every unfenced broker has led once. A shuffle keeps the assignments from repeating.
             self.random.shuffle(&mut self.racks);
-            for ring in self
-                .racks
-                .iter_mut()
-                .flat_map(|rack| [&mut rack.fenced, &mut rack.unfenced])
-            {
-                self.random.shuffle(&mut ring.brokers);
+            for rack in &mut self.racks {
+                self.random.shuffle(&mut rack.fenced.brokers);
+                self.random.shuffle(&mut rack.unfenced.brokers);
             }
-
             self.shuffled_at = self.round;
         }
 
         self.offset %= self.racks.len();
         let count = self.racks.len();
-        let turns = (self.offset..count).chain(0..self.offset);
-        let (first, leader) = turns
-            .filter_map(|rack| Some((rack, self.racks[rack].unfenced.next(self.round)?)))
-            .next()
+        let mut turns = (self.offset..count).chain(0..self.offset);
+        let (leader_rack, leader) = turns
+            .find_map(|rack| {
+                let leader = self.racks[rack].unfenced.next(self.round)?;
+                Some((rack, leader))
+            })
             .expect("some rack has an unfenced broker");
 
         let mut placed = vec![leader];
         let mut rack = self.offset;
-        let mut skip = Some(first);
+        let mut skip = Some(leader_rack);
         while placed.len() < replicas {
-            // the leader's rack has already had its first turn
+            // The leader's rack has already had its first turn.
             if skip == Some(rack) {
                 skip = None;
             } else {
@@ -186,8 +188,8 @@ pub(crate) fn place(
 
     if replicas > brokers.len() {
         return fail(format!(
-            "The target replication factor of {replicas} cannot be reached because only {} broker(s) are registered \
-             or some brokers have all their log directories cordoned.",
+            "The target replication factor of {replicas} cannot be reached because only {} \
+             broker(s) are registered or some brokers have all their log directories cordoned.",
             brokers.len()
         ));
     }
@@ -255,8 +257,9 @@ mod tests {
         );
         assert_eq!(
             message(&[usable(1, None, false)]),
-            "Unable to replicate the partition 2 time(s): The target replication factor of 2 cannot be reached \
-             because only 1 broker(s) are registered or some brokers have all their log directories cordoned."
+            "Unable to replicate the partition 2 time(s): The target replication factor of 2 \
+             cannot be reached because only 1 broker(s) are registered or some brokers have all \
+             their log directories cordoned."
         );
     }
 
@@ -281,7 +284,10 @@ mod tests {
                     }
                     prop_assert_eq!(&placed, &place(&usable, partitions, replicas, seed).unwrap());
                 }
-                Err(_) => prop_assert!(replicas > usable.len() || usable.iter().all(|broker| broker.fenced)),
+                Err(_) => {
+                    let are_all_fenced = usable.iter().all(|broker| broker.fenced);
+                    prop_assert!(replicas > usable.len() || are_all_fenced);
+                }
             }
         }
     }

@@ -101,7 +101,9 @@ macro_rules! requests {
         impl fmt::Debug for Reply {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 match self {
-                    Reply::CreateToken(response) if !response.hmac.is_empty() => f.write_str("a new token"),
+                    Reply::CreateToken(response) if !response.hmac.is_empty() => {
+                        f.write_str("a new token")
+                    }
                     $(Reply::$name(response) => response.fmt(f),)*
                 }
             }
@@ -127,11 +129,13 @@ requests! {
     /// The heartbeat of a broker.
     Heartbeat = BrokerHeartbeat(BrokerHeartbeatRequest, BrokerHeartbeatResponse);
     /// Allocates a block of producer ids for a broker.
-    AllocateProducerIds = AllocateProducerIds(AllocateProducerIdsRequest, AllocateProducerIdsResponse);
+    AllocateProducerIds =
+        AllocateProducerIds(AllocateProducerIdsRequest, AllocateProducerIdsResponse);
     /// Changes the ISR, at the request of a partition's leader.
     AlterPartition = AlterPartition(AlterPartitionRequest, AlterPartitionResponse);
     /// Tells in which of its log directories a broker's replicas are.
-    AssignDirectories = AssignReplicasToDirs(AssignReplicasToDirsRequest, AssignReplicasToDirsResponse);
+    AssignDirectories =
+        AssignReplicasToDirs(AssignReplicasToDirsRequest, AssignReplicasToDirsResponse);
     /// Elects leaders.
     ElectLeaders = ElectLeaders(ElectLeadersRequest, ElectLeadersResponse);
     /// Adds partitions to topics.
@@ -144,11 +148,15 @@ requests! {
     /// Changes feature levels.
     UpdateFeatures = UpdateFeatures(UpdateFeaturesRequest, UpdateFeaturesResponse);
     /// Moves replicas to other brokers, or cancels such moves.
-    AlterReassignments =
-        AlterPartitionReassignments(AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse);
+    AlterReassignments = AlterPartitionReassignments(
+        AlterPartitionReassignmentsRequest,
+        AlterPartitionReassignmentsResponse
+    );
     /// Lists the partitions whose replicas are being moved.
-    ListReassignments =
-        ListPartitionReassignments(ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse);
+    ListReassignments = ListPartitionReassignments(
+        ListPartitionReassignmentsRequest,
+        ListPartitionReassignmentsResponse
+    );
     /// Creates ACLs.
     CreateAcls = CreateAcls(CreateAclsRequest, CreateAclsResponse);
     /// Deletes the ACLs that match filters.
@@ -156,14 +164,18 @@ requests! {
     /// Sets or removes client quotas.
     AlterClientQuotas = AlterClientQuotas(AlterClientQuotasRequest, AlterClientQuotasResponse);
     /// Sets or removes SCRAM credentials.
-    AlterScramCredentials =
-        AlterUserScramCredentials(AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse);
+    AlterScramCredentials = AlterUserScramCredentials(
+        AlterUserScramCredentialsRequest,
+        AlterUserScramCredentialsResponse
+    );
     /// Creates a delegation token.
-    CreateToken = CreateDelegationToken(CreateDelegationTokenRequest, CreateDelegationTokenResponse);
+    CreateToken =
+        CreateDelegationToken(CreateDelegationTokenRequest, CreateDelegationTokenResponse);
     /// Extends the validity of a delegation token.
     RenewToken = RenewDelegationToken(RenewDelegationTokenRequest, RenewDelegationTokenResponse);
     /// Ends the validity of a delegation token.
-    ExpireToken = ExpireDelegationToken(ExpireDelegationTokenRequest, ExpireDelegationTokenResponse);
+    ExpireToken =
+        ExpireDelegationToken(ExpireDelegationTokenRequest, ExpireDelegationTokenResponse);
 }
 
 impl Request {
@@ -171,7 +183,7 @@ impl Request {
     /// [`RequestInput::entropy`](crate::RequestInput::entropy).
     pub fn entropy_needed(&self) -> usize {
         match self {
-            // a topic id takes two numbers, and the placement of a topic one
+            // A topic id takes two numbers, and the placement of a topic one.
             Request::CreateTopics(request) => 3 * request.topics.len(),
             Request::CreatePartitions(request) => request.topics.len(),
             Request::CreateAcls(_) | Request::CreateToken(_) => 2,

@@ -18,52 +18,67 @@ pub fn describe_scram_credentials(
     image: &Image,
     request: &DescribeUserScramCredentialsRequest,
 ) -> DescribeUserScramCredentialsResponse {
-    let info = |(_, mechanism, credential): (&str, i8, &ScramCredential)| CredentialInfo {
-        mechanism,
-        iterations: credential.iterations,
-        ..Default::default()
-    };
-
     let users = request.users.as_deref().unwrap_or_default();
     let results = if users.is_empty() {
-        let all: Vec<_> = image.scram_credentials_from("").collect();
-        let users = all.chunk_by(|one, next| one.0 == next.0);
-        users
-            .map(|own| {
-                described(
-                    Str::copy_from(own[0].0),
-                    own.iter().copied().map(info).collect(),
-                )
-            })
-            .collect()
+        describe_all(image)
     } else {
         let mut times = BTreeMap::new();
         for user in users {
             *times.entry(&user.name).or_insert(0) += 1;
         }
 
-        let describe = |(name, times): (&Str, i32)| {
+        let mut results = Vec::new();
+        for (name, times) in times {
             if times > 1 {
-                let message = "Cannot describe SCRAM credentials for the same user twice in a single request: ";
-                return failed(name, ErrorCode::DuplicateResource, message);
+                let message = "Cannot describe SCRAM credentials for the same user twice in a \
+                               single request: ";
+                results.push(failed(name, ErrorCode::DuplicateResource, message));
+            } else {
+                results.push(describe_user(image, name));
             }
-
-            let own = image
-                .scram_credentials_from(name)
-                .take_while(|(user, ..)| *user == name.as_str());
-            let infos: Vec<CredentialInfo> = own.map(info).collect();
-            if infos.is_empty() {
-                let message = "Attempt to describe a user credential that does not exist: ";
-                return failed(name, ErrorCode::ResourceNotFound, message);
-            }
-
-            described(name.detached(), infos)
-        };
-        times.into_iter().map(describe).collect()
+        }
+        results
     };
 
     DescribeUserScramCredentialsResponse {
         results,
+        ..Default::default()
+    }
+}
+
+fn describe_all(image: &Image) -> Vec<DescribeUserScramCredentialsResult> {
+    let mut users: BTreeMap<&str, Vec<CredentialInfo>> = BTreeMap::new();
+    for (user, mechanism, credential) in image.scram_credentials_from("") {
+        users
+            .entry(user)
+            .or_default()
+            .push(info(mechanism, credential));
+    }
+
+    users
+        .into_iter()
+        .map(|(user, infos)| described(Str::copy_from(user), infos))
+        .collect()
+}
+
+fn describe_user(image: &Image, name: &Str) -> DescribeUserScramCredentialsResult {
+    let infos: Vec<CredentialInfo> = image
+        .scram_credentials_from(name)
+        .take_while(|(user, ..)| *user == name.as_str())
+        .map(|(_, mechanism, credential)| info(mechanism, credential))
+        .collect();
+    if infos.is_empty() {
+        let message = "Attempt to describe a user credential that does not exist: ";
+        return failed(name, ErrorCode::ResourceNotFound, message);
+    }
+
+    described(name.detached(), infos)
+}
+
+fn info(mechanism: i8, credential: &ScramCredential) -> CredentialInfo {
+    CredentialInfo {
+        mechanism,
+        iterations: credential.iterations,
         ..Default::default()
     }
 }
@@ -125,11 +140,11 @@ mod tests {
             let response = describe_scram_credentials(&image, &request);
             let results = response.results.into_iter();
             results
-                .map(|one| {
+                .map(|result| {
                     (
-                        one.user.to_string(),
-                        one.error_code,
-                        one.credential_infos.len(),
+                        result.user.to_string(),
+                        result.error_code,
+                        result.credential_infos.len(),
                     )
                 })
                 .collect::<Vec<_>>()

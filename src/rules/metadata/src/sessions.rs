@@ -73,39 +73,41 @@ impl Sessions {
         self.brokers.clear();
         for broker in image.brokers() {
             self.register(broker.id, broker.epoch);
-            if !broker.fenced {
-                let known = predecessor.filter(|(id, _)| *id == broker.id);
-                let contact = known.map_or(now, |(_, silent_since)| {
-                    silent_since.max(now.before(self.timeout * 3 / 4))
-                });
-                always!(
-                    contact <= now,
-                    "the predecessor was heard from in the future"
-                );
-                self.get_mut(broker.id, broker.epoch).last_contact = Some(contact);
+            if broker.fenced {
+                continue;
             }
+
+            let contact = match predecessor {
+                Some((id, silent_since)) if id == broker.id => {
+                    silent_since.max(now.before(self.timeout * 3 / 4))
+                }
+                _ => now,
+            };
+            always!(
+                contact <= now,
+                "the predecessor was heard from in the future"
+            );
+            self.get_mut(broker.id, broker.epoch).last_contact = Some(contact);
         }
     }
 
     /// Starts a session for a registration, unless it has one. It replaces the session of an
     /// earlier registration.
     pub(crate) fn register(&mut self, id: NodeId, epoch: BrokerEpoch) {
-        if self
-            .brokers
-            .get(&id)
-            .is_none_or(|session| session.epoch != epoch)
-        {
-            let fresh = Session {
-                epoch,
-                last_contact: None,
-                has_heartbeat: false,
-                has_ended: false,
-                has_successor: false,
-                metadata_offset: Offset(-1),
-                shutdown_offset: None,
-            };
-            self.brokers.insert(id, fresh);
+        if self.get(id, epoch).is_some() {
+            return;
         }
+
+        let fresh = Session {
+            epoch,
+            last_contact: None,
+            has_heartbeat: false,
+            has_ended: false,
+            has_successor: false,
+            metadata_offset: Offset(-1),
+            shutdown_offset: None,
+        };
+        self.brokers.insert(id, fresh);
     }
 
     /// The session of a registration. Starts it if it is unknown.
@@ -123,18 +125,20 @@ impl Sessions {
 
     /// Whether the session of that registration is valid.
     pub(crate) fn is_alive(&self, id: NodeId, epoch: BrokerEpoch, now: Instant) -> bool {
-        let known = self.get(id, epoch).filter(|session| !session.has_ended);
-        let contact = known.and_then(|session| session.last_contact);
-        contact.is_some_and(|contact| now <= contact.after(self.timeout))
+        let Some(session) = self.get(id, epoch) else {
+            return false;
+        };
+        let is_recent = session
+            .last_contact
+            .is_some_and(|contact| now <= contact.after(self.timeout));
+        is_recent && !session.has_ended
     }
 
     /// Whether this controller itself got a heartbeat of that registration within the session
     /// timeout. The grace period after a failover does not count: it keeps a broker unfenced, but
     /// must not keep out its next incarnation when broker and controller restarted together.
     pub(crate) fn is_confirmed_alive(&self, id: NodeId, epoch: BrokerEpoch, now: Instant) -> bool {
-        self.get(id, epoch)
-            .is_some_and(|session| session.has_heartbeat)
-            && self.is_alive(id, epoch, now)
+        self.has_heartbeat(id, epoch) && self.is_alive(id, epoch, now)
     }
 
     /// Reports that the process of that registration seems to have ended; this was observed from
@@ -142,19 +146,21 @@ impl Sessions {
     /// an unreachable broker may still be alive. A heartbeat after `since` proves that the process
     /// lives. Returns whether the report is new.
     pub(crate) fn process_ended(&mut self, id: NodeId, epoch: BrokerEpoch, since: Instant) -> bool {
-        let known = self
-            .brokers
-            .get_mut(&id)
-            .filter(|session| session.epoch == epoch);
-        let is_running =
-            |session: &&mut Session| session.last_contact.is_some() && !session.has_ended;
-        let Some(session) = known.filter(is_running) else {
+        let Some(session) = self.brokers.get_mut(&id) else {
             return false;
         };
+        if session.epoch != epoch || session.has_ended {
+            return false;
+        }
+        let Some(last_contact) = session.last_contact else {
+            return false;
+        };
+        if session.has_heartbeat && last_contact > since {
+            return false;
+        }
 
-        let lives = session.has_heartbeat && session.last_contact > Some(since);
-        session.has_ended = !lives;
-        session.has_ended
+        session.has_ended = true;
+        true
     }
 
     /// Whether the process of that registration seems to have ended.
@@ -201,12 +207,12 @@ impl Sessions {
 
     /// The unfenced brokers whose sessions end by the next deadline, if `now` is past it.
     pub(crate) fn expired(&self, image: &Image, now: Instant) -> Vec<NodeId> {
-        let Some(deadline) = self
-            .next_deadline(image)
-            .filter(|deadline| *deadline <= now)
-        else {
+        let Some(deadline) = self.next_deadline(image) else {
             return Vec::new();
         };
+        if now < deadline {
+            return Vec::new();
+        }
 
         let unfenced = image.brokers().filter(|broker| !broker.fenced);
         unfenced
@@ -222,22 +228,35 @@ impl Sessions {
     pub(crate) fn next_deadline(&self, image: &Image) -> Option<Instant> {
         let unfenced = || image.brokers().filter(|broker| !broker.fenced);
         let first = unfenced().min_by_key(|broker| self.end_of(broker))?;
-        let end = self.end_of(first);
-        let soon = if end == Instant(0) {
-            end
+        let first_end = self.end_of(first);
+        let joint_end = if first_end == Instant(0) {
+            first_end
         } else {
-            end.after(self.timeout / JOINT_END_DIVISOR)
+            first_end.after(self.timeout / JOINT_END_DIVISOR)
         };
 
-        // a broker whose process has ended waits only for others in the same state
-        let has_ended = self.has_ended(first.id, first.epoch);
-        let is_like = |broker: &&Broker| !has_ended || self.has_ended(broker.id, broker.epoch);
-        let ends = unfenced().filter(is_like).map(|broker| self.end_of(broker));
-        ends.filter(|end| *end <= soon).max()
+        // A broker whose process has ended waits only for others in the same state.
+        let only_ended = self.has_ended(first.id, first.epoch);
+        let mut deadline = first_end;
+        for broker in unfenced() {
+            if only_ended && !self.has_ended(broker.id, broker.epoch) {
+                continue;
+            }
+
+            let end = self.end_of(broker);
+            if end <= joint_end {
+                deadline = deadline.max(end);
+            }
+        }
+        Some(deadline)
     }
 
+    /// When the session of `broker` is over. `Instant(0)` if it has none, or one that was ended.
     fn end_of(&self, broker: &Broker) -> Instant {
         let Some(session) = self.get(broker.id, broker.epoch) else {
+            return Instant(0);
+        };
+        let Some(last_contact) = session.last_contact else {
             return Instant(0);
         };
 
@@ -247,8 +266,7 @@ impl Sessions {
             self.timeout
         };
 
-        // the session is still valid at the timeout itself, and over one nanosecond later
-        let over = |contact: Instant| contact.after(silence).after(Duration::from_nanos(1));
-        session.last_contact.map_or(Instant(0), over)
+        // The session is still valid at the timeout itself, and over one nanosecond later.
+        last_contact.after(silence).after(Duration::from_nanos(1))
     }
 }

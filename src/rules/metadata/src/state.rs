@@ -74,16 +74,17 @@ impl Metadata {
             "{settings:?}"
         );
 
-        let sessions = Sessions::new(settings.session_timeout);
-        let tokens = settings.security.tokens.as_ref();
+        let token_index = match &settings.security.tokens {
+            Some(rules) => TokenIndex::of(&image, &rules.key),
+            None => TokenIndex::default(),
+        };
+
         Metadata {
-            token_index: tokens
-                .map(|rules| TokenIndex::of(&image, &rules.key))
-                .unwrap_or_default(),
+            token_index,
+            sessions: Sessions::new(settings.session_timeout),
             mutations: MutationUsage::new(settings.security.quota_windows),
             settings,
             image,
-            sessions,
             balance_at: None,
             unclean_at: None,
             token_check_at: None,
@@ -137,7 +138,7 @@ impl Metadata {
             self.apply(record, Offset(offset));
         }
 
-        // an image inside a metadata transaction may be inconsistent
+        // An image inside a metadata transaction may be inconsistent.
         expensive!(
             self.image.in_transaction() || self.image.check().is_ok(),
             "{:?} after {:?}",
@@ -145,7 +146,7 @@ impl Metadata {
             Vec::from_iter(
                 records
                     .iter()
-                    .filter(|it| !matches!(it, MetadataRecord::UserScramCredential(_)))
+                    .filter(|record| !matches!(record, MetadataRecord::UserScramCredential(_)))
             )
         );
     }
@@ -158,9 +159,9 @@ impl Metadata {
     /// Runs the periodic elections that are due. Both may be due at the same time.
     fn elect(&mut self, now: Instant) -> Decision {
         let mut decision = Decision::nothing();
-        let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
+        let is_due = |deadline: Option<Instant>| deadline.is_some_and(|deadline| deadline <= now);
 
-        // an election that reached its limit stays due
+        // An election that reached its limit stays due.
         if is_due(self.balance_at) {
             let balanced = decide::balance_leaders(&self.image);
             if balanced.records.len() < decide::ELECTIONS_MAX {
@@ -190,7 +191,10 @@ impl Metadata {
 
     /// Removes expired tokens, if that is due. A check that reached its limit stays due.
     fn check_tokens(&mut self, now: Now) -> Decision {
-        if self.token_check_at.is_none_or(|at| now.monotonic < at) {
+        if self
+            .token_check_at
+            .is_none_or(|deadline| now.monotonic < deadline)
+        {
             return Decision::nothing();
         }
 
@@ -201,6 +205,7 @@ impl Metadata {
         decision
     }
 
+    /// Dispatches a request that has passed [`check_api`] to its decision.
     fn answer(&mut self, input: RequestInput, access: &Access, now: Now) -> (Decision, Reply) {
         let RequestInput {
             request,
@@ -209,83 +214,127 @@ impl Metadata {
             quorum,
         } = input;
 
-        let Metadata {
-            image,
-            settings,
-            sessions,
-            mutations,
-            token_index,
-            ..
-        } = self;
-        let image = &*image;
-        let settings = &*settings;
+        let image = &self.image;
+        let settings = &self.settings;
+        let sessions = &mut self.sessions;
         let quorum = quorum.as_ref();
-        let index = &*token_index;
         let quota = &mut MutationQuota::new(
-            mutations,
+            &mut self.mutations,
             image,
-            (request.key(), requester.as_ref()),
+            request.key(),
+            requester.as_ref(),
             now.monotonic,
         );
-
-        let tokens = || {
-            let identity = requester
-                .as_ref()
-                .map_or_else(Identity::anonymous, |it| it.identity.clone());
-            Tokens {
-                image,
-                rules: settings.security.tokens.as_ref(),
-                index,
-                identity,
-                now: now.wall,
-            }
+        let tokens = || Tokens {
+            image,
+            rules: settings.security.tokens.as_ref(),
+            index: &self.token_index,
+            identity: match &requester {
+                Some(requester) => requester.identity.clone(),
+                None => Identity::anonymous(),
+            },
+            now: now.wall,
         };
-
         let is_config = matches!(
             request,
             Request::AlterConfigs(_) | Request::ReplaceConfigs(_)
         );
 
-        macro_rules! dispatch {
-            ($($name:ident($body:ident) => $decided:expr,)* ; $($fallible:ident($part:ident) => $tried:expr,)*) => {
-                match request {
-                    $(Request::$name($body) => with_reply($decided, Reply::$name),)*
-                    $(Request::$fallible(ref $part) => match $tried {
-                        Ok(decided) => with_reply(decided, Reply::$fallible),
-                        Err(error) => rejected(&request, &error),
-                    },)*
-                }
-            };
-        }
+        let (decision, reply) = match request {
+            Request::CreateTopics(body) => {
+                let decided = decide::create_topics(image, settings, access, quota, body, &entropy);
+                with_reply(decided, Reply::CreateTopics)
+            }
+            Request::DeleteTopics(body) => {
+                let decided = decide::delete_topics(image, settings, access, quota, body);
+                with_reply(decided, Reply::DeleteTopics)
+            }
+            Request::CreatePartitions(body) => {
+                let decided = decide::create_partitions(image, access, quota, &body, &entropy);
+                with_reply(decided, Reply::CreatePartitions)
+            }
+            Request::AlterConfigs(body) => {
+                let decided = decide::alter_configs(image, settings, access, body);
+                with_reply(decided, Reply::AlterConfigs)
+            }
+            Request::ReplaceConfigs(body) => {
+                let decided = decide::replace_configs(image, settings, access, body);
+                with_reply(decided, Reply::ReplaceConfigs)
+            }
+            Request::RegisterBroker(body) => {
+                let decided = decide::register_broker(image, settings, sessions, body, now);
+                with_reply(decided, Reply::RegisterBroker)
+            }
+            Request::RegisterController(body) => {
+                let decided = decide::register_controller(image, &body);
+                with_reply(decided, Reply::RegisterController)
+            }
+            Request::Heartbeat(body) => {
+                let decided = decide::heartbeat(image, settings, sessions, body, now);
+                with_reply(decided, Reply::Heartbeat)
+            }
+            Request::AllocateProducerIds(body) => {
+                let decided = decide::allocate_producer_ids(image, body);
+                with_reply(decided, Reply::AllocateProducerIds)
+            }
+            Request::AlterPartition(body) => {
+                let decided = decide::alter_partition(image, settings, &body);
+                with_reply(decided, Reply::AlterPartition)
+            }
+            Request::AssignDirectories(body) => {
+                let decided = decide::assign_directories(image, settings, &body);
+                with_reply(decided, Reply::AssignDirectories)
+            }
+            Request::ElectLeaders(body) => {
+                let decided = decide::elect_leaders(image, &body);
+                with_reply(decided, Reply::ElectLeaders)
+            }
+            Request::UnregisterBroker(body) => {
+                let decided = decide::unregister_broker(image, settings, &body);
+                with_reply(decided, Reply::UnregisterBroker)
+            }
+            Request::UnregisterController(body) => {
+                let decided = decide::unregister_controller(image, &body, quorum);
+                with_reply(decided, Reply::UnregisterController)
+            }
+            Request::UpdateFeatures(body) => {
+                let decided = decide::update_features(image, settings, &body, quorum);
+                with_reply(decided, Reply::UpdateFeatures)
+            }
+            Request::AlterReassignments(body) => {
+                let decided = decide::alter_reassignments(image, settings, &body);
+                with_reply(decided, Reply::AlterReassignments)
+            }
+            Request::ListReassignments(body) => {
+                let response = decide::list_reassignments(image, &body);
+                (Decision::nothing(), Reply::ListReassignments(response))
+            }
+            Request::CreateToken(body) => {
+                let decided = tokens().create(access, &body, &entropy);
+                with_reply(decided, Reply::CreateToken)
+            }
+            Request::RenewToken(body) => with_reply(tokens().renew(&body), Reply::RenewToken),
+            Request::ExpireToken(body) => with_reply(tokens().expire(&body), Reply::ExpireToken),
 
-        let (decision, reply) = dispatch! {
-            CreateTopics(it) => decide::create_topics(image, settings, (access, quota), it, &entropy),
-            DeleteTopics(it) => decide::delete_topics(image, settings, (access, quota), it),
-            CreatePartitions(it) => decide::create_partitions(image, (access, quota), &it, &entropy),
-            AlterConfigs(it) => decide::alter_configs(image, settings, access, it),
-            ReplaceConfigs(it) => decide::replace_configs(image, settings, access, it),
-            RegisterBroker(it) => decide::register_broker(image, settings, sessions, it, now),
-            RegisterController(it) => decide::register_controller(image, &it),
-            Heartbeat(it) => decide::heartbeat(image, settings, sessions, it, now),
-            AllocateProducerIds(it) => decide::allocate_producer_ids(image, it),
-            AlterPartition(it) => decide::alter_partition(image, settings, &it),
-            AssignDirectories(it) => decide::assign_directories(image, settings, &it),
-            ElectLeaders(it) => decide::elect_leaders(image, &it),
-            UnregisterBroker(it) => decide::unregister_broker(image, settings, &it),
-            UnregisterController(it) => decide::unregister_controller(image, &it, quorum),
-            UpdateFeatures(it) => decide::update_features(image, settings, &it, quorum),
-            AlterReassignments(it) => decide::alter_reassignments(image, settings, &it),
-            ListReassignments(it) => (Decision::nothing(), decide::list_reassignments(image, &it)),
-            CreateToken(it) => tokens().create(access, &it, &entropy),
-            RenewToken(it) => tokens().renew(&it),
-            ExpireToken(it) => tokens().expire(&it),
-            // these can reject a request as a whole
-            ;
-            CreateAcls(it) => decide::create_acls(image, settings, it, &entropy),
-            DeleteAcls(it) => decide::delete_acls(image, settings, it),
-            AlterClientQuotas(it) => decide::alter_client_quotas(image, it),
-            AlterScramCredentials(it) => decide::alter_scram_credentials(image, it),
+            // These can reject a request as a whole.
+            Request::CreateAcls(ref body) => {
+                let result = decide::create_acls(image, settings, body, &entropy);
+                with_reply_or_rejected(result, Reply::CreateAcls, &request)
+            }
+            Request::DeleteAcls(ref body) => {
+                let result = decide::delete_acls(image, settings, body);
+                with_reply_or_rejected(result, Reply::DeleteAcls, &request)
+            }
+            Request::AlterClientQuotas(ref body) => {
+                let result = decide::alter_client_quotas(image, body);
+                with_reply_or_rejected(result, Reply::AlterClientQuotas, &request)
+            }
+            Request::AlterScramCredentials(ref body) => {
+                let result = decide::alter_scram_credentials(image, body);
+                with_reply_or_rejected(result, Reply::AlterScramCredentials, &request)
+            }
         };
+
         if is_config && decide::may_allow_unclean(&decision) {
             self.unclean_at = Some(now.monotonic);
         }
@@ -303,6 +352,17 @@ fn with_reply<R>((decision, response): (Decision, R), reply: fn(R) -> Reply) -> 
     (decision, reply(response))
 }
 
+fn with_reply_or_rejected<R>(
+    result: Result<(Decision, R), ApiError>,
+    reply: fn(R) -> Reply,
+    request: &Request,
+) -> (Decision, Reply) {
+    match result {
+        Ok(decided) => with_reply(decided, reply),
+        Err(error) => rejected(request, &error),
+    }
+}
+
 impl Decide for Metadata {
     type Request = RequestInput;
     type Reply = Reply;
@@ -314,30 +374,34 @@ impl Decide for Metadata {
         let key = input.request.key();
         let authorizer = self.settings.security.authorizer.as_ref();
 
-        // without an authorizer and without authentication, there is nothing to check or to audit
-        let requester = input.requester.as_ref();
-        let known =
-            requester.filter(|it| authorizer.is_some() || it.identity != Identity::anonymous());
-        let caller = known.map(|requester| requester.caller(key));
+        // Without an authorizer and without authentication, there is nothing to check or to audit.
+        let caller = match &input.requester {
+            Some(requester)
+                if authorizer.is_some() || requester.identity != Identity::anonymous() =>
+            {
+                Some(requester.caller(key))
+            }
+            _ => None,
+        };
 
-        // these ACLs may be uncommitted, but the reply waits for their commit
-        let access = authorizer
-            .zip(caller.clone())
-            .map_or(Access::OPEN, |(authorizer, caller)| {
-                Access::new(authorizer, self.image.acls(), caller, now.monotonic)
-            });
+        // These ACLs may be uncommitted, but the reply waits for their commit.
+        let access = match (authorizer, &caller) {
+            (Some(authorizer), Some(caller)) => {
+                Access::new(authorizer, self.image.acls(), caller.clone(), now.monotonic)
+            }
+            _ => Access::OPEN,
+        };
+
         let (decision, reply) = match check_api(&access, key) {
             Ok(()) => self.answer(input, &access, now),
             Err(error) => rejected(&input.request, &error),
         };
 
         if let Some(caller) = caller {
-            for change in decision
-                .records
-                .iter()
-                .filter_map(|record| audit::change(&self.image, record))
-            {
-                acl::audit(&caller, acl::Outcome::Changed, format_args!("{change}"));
+            for record in &decision.records {
+                if let Some(change) = audit::change(&self.image, record) {
+                    acl::audit(&caller, acl::Outcome::Changed, format_args!("{change}"));
+                }
             }
         }
 
@@ -353,8 +417,8 @@ impl Decide for Metadata {
     fn expire(&mut self, now: Now) -> MetadataOutcome {
         let mut expired = self.sessions.expired(&self.image, now.monotonic);
         if self.image.feature(ELIGIBLE_LEADER_REPLICAS) == 0 {
-            // without ELR, the ISR never becomes empty, so brokers must leave it one by one: the
-            // last one stays
+            // Without the ELR, the ISR never becomes empty, so brokers must leave it one by one:
+            // the last one stays.
             expired.truncate(1);
         }
 
@@ -368,13 +432,12 @@ impl Decide for Metadata {
             expired.iter().any(has_ended)
         );
 
-        let decision = match expired[..] {
-            [_, ..] => decide::fence_expired(&self.image, &self.settings, &expired),
-            [] => {
-                let mut decision = self.elect(now.monotonic);
-                decision.join(self.check_tokens(now));
-                decision
-            }
+        let decision = if expired.is_empty() {
+            let mut decision = self.elect(now.monotonic);
+            decision.join(self.check_tokens(now));
+            decision
+        } else {
+            decide::fence_expired(&self.image, &self.settings, &expired)
         };
 
         Outcome {
@@ -392,12 +455,12 @@ impl Decide for Metadata {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        self.sessions
-            .next_deadline(&self.image)
-            .into_iter()
-            .chain(self.balance_at)
-            .chain(self.unclean_at)
-            .chain(self.token_check_at)
-            .min()
+        let deadlines = [
+            self.sessions.next_deadline(&self.image),
+            self.balance_at,
+            self.unclean_at,
+            self.token_check_at,
+        ];
+        deadlines.into_iter().flatten().min()
     }
 }

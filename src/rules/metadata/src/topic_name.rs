@@ -8,15 +8,18 @@ use crate::api_error::ApiError;
 pub fn check_topic_name(name: &str) -> Result<TopicName, ApiError> {
     TopicName::new(name).map_err(|illegal| {
         let message = match illegal {
-            InvalidTopicName::Empty => "Topic name is invalid: the empty string is not allowed".to_owned(),
+            InvalidTopicName::Empty => {
+                "Topic name is invalid: the empty string is not allowed".to_owned()
+            }
             InvalidTopicName::Dots => format!("Topic name is invalid: '{name}' is not allowed"),
             InvalidTopicName::TooLong(_) => format!(
-                "Topic name is invalid: the length of '{name}' is longer than the max allowed length {}",
+                "Topic name is invalid: the length of '{name}' is longer than the max allowed \
+                 length {}",
                 TopicName::MAX_LENGTH
             ),
             InvalidTopicName::Character(_) => format!(
-                "Topic name is invalid: '{name}' contains one or more characters other than ASCII alphanumerics, \
-                 '.', '_' and '-'"
+                "Topic name is invalid: '{name}' contains one or more characters other than ASCII \
+                 alphanumerics, '.', '_' and '-'"
             ),
         };
         ApiError::new(ErrorCode::InvalidTopicException, message)

@@ -41,7 +41,7 @@ impl Image {
             in_controlled_shutdown: record.in_controlled_shutdown,
             log_dirs: record.log_dirs.clone(),
             cordoned_log_dirs: record.cordoned_log_dirs.clone(),
-            // the records of a snapshot have no offsets of their own
+            // The records of a snapshot have no offsets of their own.
             registered_at: offset.max(Offset(record.broker_epoch)),
         };
 
@@ -50,10 +50,8 @@ impl Image {
                 broker.epoch >= before.epoch,
                 "the epoch of broker {id} fell"
             );
-
-            let same = broker.epoch == before.epoch;
             always!(
-                !same || broker.incarnation == before.incarnation,
+                broker.epoch != before.epoch || broker.incarnation == before.incarnation,
                 "two incarnations of broker {id} have one epoch"
             );
         }
@@ -74,18 +72,18 @@ impl Image {
         let broker = self.broker_to_change(record.broker_id, record.broker_epoch);
         always!(matches!(record.fenced, -1..=1), "{record:?}");
         always!(matches!(record.in_controlled_shutdown, 0..=1), "{record:?}");
+
+        // In each field, 0 or an empty value means no change. `fenced` is 1 to fence and -1 to
+        // unfence.
         if record.fenced != 0 {
             broker.fenced = record.fenced == 1;
         }
-
         if record.in_controlled_shutdown == 1 {
             broker.in_controlled_shutdown = true;
         }
-
         if !record.log_dirs.is_empty() {
             broker.log_dirs = record.log_dirs.clone();
         }
-
         if let Some(cordoned) = &record.cordoned_log_dirs {
             broker.cordoned_log_dirs = Some(cordoned.clone());
         }

@@ -128,11 +128,14 @@ pub(crate) fn change(partition: &mut Partition, record: &PartitionChangeRecord) 
     if let Some(replicas) = &record.replicas {
         let replicas = nodes(replicas);
         if record.directories.is_none() {
-            let directories = replicas
+            // The replicas that stay keep their directories.
+            partition.directories = replicas
                 .iter()
-                .map(|replica| partition.directory_of(*replica));
-            partition.directories = directories
-                .map(|dir| dir.unwrap_or(directory::UNASSIGNED))
+                .map(|replica| {
+                    partition
+                        .directory_of(*replica)
+                        .unwrap_or(directory::UNASSIGNED)
+                })
                 .collect();
         }
 

@@ -34,14 +34,12 @@ impl Image {
         }
 
         self.names.insert(name.clone(), id);
-        self.topics.insert(
+        let topic = Topic {
             id,
-            Arc::new(Topic {
-                id,
-                name,
-                partitions: BTreeMap::new(),
-            }),
-        );
+            name,
+            partitions: BTreeMap::new(),
+        };
+        self.topics.insert(id, Arc::new(topic));
     }
 
     pub(super) fn apply_remove_topic(&mut self, record: &RemoveTopicRecord) {
@@ -74,8 +72,7 @@ impl Image {
     /// Clears the eligible leader replicas of one topic, or of all if the name is empty, because
     /// its `min.insync.replicas` changed (KIP-966).
     pub(super) fn apply_clear_elr(&mut self, record: &ClearElrRecord) {
-        let only = (!record.topic_name.is_empty()).then_some(record.topic_name.as_str());
-        let nothing = PartitionChangeRecord {
+        let clear = PartitionChangeRecord {
             eligible_leader_replicas: Some(Vec::new()),
             last_known_elr: Some(Vec::new()),
             ..Default::default()
@@ -84,19 +81,20 @@ impl Image {
             !partition.elr.is_empty() || !partition.last_known_elr.is_empty()
         };
 
-        for topic in self
-            .topics
-            .values_mut()
-            .filter(|topic| only.is_none_or(|name| topic.name.as_str() == name))
-        {
-            if !topic.partitions.values().any(has_elr) {
+        for topic in self.topics.values_mut() {
+            let is_named =
+                record.topic_name.is_empty() || topic.name.as_str() == record.topic_name.as_str();
+
+            // A topic that does not change stays shared with older images.
+            if !is_named || !topic.partitions.values().any(has_elr) {
                 continue;
             }
 
-            let partitions = Arc::make_mut(topic).partitions.values_mut();
-            partitions
-                .filter(|partition| has_elr(partition))
-                .for_each(|partition| change(partition, &nothing));
+            for partition in Arc::make_mut(topic).partitions.values_mut() {
+                if has_elr(partition) {
+                    change(partition, &clear);
+                }
+            }
         }
     }
 }

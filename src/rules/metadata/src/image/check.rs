@@ -168,7 +168,9 @@ impl Image {
             .isr
             .iter()
             .find(|replica| !self.is_active(**replica));
-        if let (Some(replica), Some(_)) = (inactive, partition.leader) {
+        if let Some(replica) = inactive
+            && partition.leader.is_some()
+        {
             return Err(format!(
                 "L11: {replica} is fenced or shutting down, and in the ISR of {place}"
             ));
@@ -256,7 +258,7 @@ fn check_replicas(place: &str, partition: &Partition) -> Result<(), String> {
         "{place} has a negative leader epoch"
     );
 
-    // every leader change is also a partition change, and both epochs start at zero
+    // Every leader change is also a partition change, and both epochs start at zero.
     let counted = partition.partition_epoch.get() >= partition.leader_epoch.get();
     hold!(
         counted,

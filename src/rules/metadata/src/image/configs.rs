@@ -23,6 +23,10 @@ impl ConfigResource {
     pub const TOPIC: i8 = 2;
     /// The resource type of brokers.
     pub const BROKER: i8 = 4;
+    /// The resource type of the loggers of a broker.
+    pub(crate) const BROKER_LOGGER: i8 = 8;
+    /// The resource type of subscriptions to client metrics.
+    pub(crate) const CLIENT_METRICS: i8 = 16;
     /// The resource type of groups.
     pub const GROUP: i8 = 32;
 
@@ -104,24 +108,29 @@ impl Image {
 
     /// Whether a topic allows unclean leader elections.
     pub(crate) fn unclean_leader_election(&self, topic: &str, settings: &Settings) -> bool {
-        let value = self.topic_config(topic, UNCLEAN_LEADER_ELECTION);
-        value.map_or(settings.unclean_leader_election, |value| {
-            value.trim().eq_ignore_ascii_case("true")
-        })
+        match self.topic_config(topic, UNCLEAN_LEADER_ELECTION) {
+            Some(value) => value.trim().eq_ignore_ascii_case("true"),
+            None => settings.unclean_leader_election,
+        }
     }
 
     /// Whether all brokers sync the records of a topic before they acknowledge them.
     pub(crate) fn syncs_before_ack(&self, topic: &str) -> bool {
-        if let Some(own) = self.topic_overrides(topic).get(FLUSH_MESSAGES) {
-            return own.trim() == "1";
+        if let Some(value) = self.topic_overrides(topic).get(FLUSH_MESSAGES) {
+            return value.trim() == "1";
         }
 
-        let brokers = self.configs.range(ConfigResource::cluster()..);
-        let mut brokers =
-            brokers.take_while(|(resource, _)| resource.kind == ConfigResource::BROKER);
-        brokers.all(|(_, set)| {
-            set.get(LOG_FLUSH_INTERVAL_MESSAGES)
-                .is_none_or(|value| value.trim() == "1")
-        })
+        // The default of the cluster sorts first, and the values of single brokers follow it.
+        for (resource, overrides) in self.configs.range(ConfigResource::cluster()..) {
+            if resource.kind != ConfigResource::BROKER {
+                break;
+            }
+            if let Some(value) = overrides.get(LOG_FLUSH_INTERVAL_MESSAGES)
+                && value.trim() != "1"
+            {
+                return false;
+            }
+        }
+        true
     }
 }

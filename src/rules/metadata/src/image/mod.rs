@@ -71,7 +71,6 @@ impl Image {
         if target.features != self.features {
             target.features.clone_from(&self.features);
         }
-
         if target.controllers != self.controllers {
             target.controllers.clone_from(&self.controllers);
         }
@@ -136,12 +135,9 @@ impl Image {
 
     /// All partitions with topic id and index.
     pub(crate) fn partitions(&self) -> impl Iterator<Item = (TopicId, PartitionIndex, &Partition)> {
-        let of = |topic: &'_ Arc<Topic>| topic.id;
-        self.topics.values().flat_map(move |topic| {
-            topic
-                .partitions
-                .iter()
-                .map(move |(index, partition)| (of(topic), *index, partition))
+        self.topics.values().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|(index, partition)| (topic.id, *index, partition))
         })
     }
 

@@ -10,7 +10,7 @@ pub fn online_directory(image: &Image, partition: &Partition, replica: NodeId) -
     let (Some(dir), Some(broker)) = (partition.directory_of(replica), image.broker(replica)) else {
         return false;
     };
-    // if all replicas lost their logs, none of them lacks records that another one has
+    // If all replicas lost their logs, none of them lacks records that another one has.
     partition.is_emptied() || is_online(broker, dir)
 }
 

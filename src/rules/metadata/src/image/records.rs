@@ -2,7 +2,7 @@
 //! that `apply` stores.
 
 use milena_probe::always;
-use milena_types::{NodeId, Offset};
+use milena_types::{NodeId, Offset, TopicId};
 use milena_wire::Str;
 use milena_wire::messages::config_record::ConfigRecord;
 use milena_wire::messages::feature_level_record::FeatureLevelRecord;
@@ -38,12 +38,11 @@ impl Image {
         );
         let mut records = Vec::new();
 
-        // the metadata version defines the format of all other records, so it comes first
+        // The metadata version defines the format of all other records, so it comes first.
         let (first, rest): (Vec<_>, Vec<_>) = self
             .features
             .iter()
             .partition(|(name, _)| *name == METADATA_VERSION);
-
         for (name, level) in first.into_iter().chain(rest) {
             let record = FeatureLevelRecord {
                 name: text(name),
@@ -53,34 +52,33 @@ impl Image {
             records.push(MetadataRecord::FeatureLevel(record));
         }
 
-        records.extend(
-            self.controllers
-                .values()
-                .map(|controller| controller_record(controller)),
-        );
-        records.extend(self.brokers.values().map(|broker| broker_record(broker)));
+        for controller in self.controllers() {
+            records.push(controller_record(controller));
+        }
+        for broker in self.brokers() {
+            records.push(broker_record(broker));
+        }
         for topic in self.topics.values() {
             topic_records(topic, &mut records);
         }
 
         for (resource, overrides) in &self.configs {
-            records.extend(overrides.iter().map(|(name, value)| {
-                MetadataRecord::Config(ConfigRecord {
+            for (name, value) in overrides {
+                records.push(MetadataRecord::Config(ConfigRecord {
                     resource_type: resource.kind,
                     resource_name: text(&resource.name),
                     name: text(name),
                     value: Some(text(value)),
                     ..Default::default()
-                })
-            }));
+                }));
+            }
         }
 
         if self.next_producer_id > 0 {
-            let next_producer_id = self.next_producer_id;
             let record = ProducerIdsRecord {
                 broker_id: -1,
                 broker_epoch: -1,
-                next_producer_id,
+                next_producer_id: self.next_producer_id,
                 ..Default::default()
             };
             records.push(MetadataRecord::ProducerIds(record));
@@ -97,7 +95,7 @@ impl Image {
     ) -> Image {
         let mut image = Image::new();
         for record in records {
-            // snapshot records have no offsets in the log
+            // The records of a snapshot have no offsets in the log.
             image.next_offset = Offset::ZERO;
             image.apply(record, Offset::ZERO);
         }
@@ -206,19 +204,19 @@ fn topic_records(topic: &Topic, records: &mut Vec<MetadataRecord>) {
     };
     records.push(MetadataRecord::Topic(record));
 
-    let partitions = topic.partitions.iter();
-    records.extend(partitions.map(|(index, partition)| {
-        MetadataRecord::Partition(partition_record(topic.id, index.get(), partition))
-    }));
+    for (index, partition) in &topic.partitions {
+        let record = partition_record(topic.id, index.get(), partition);
+        records.push(MetadataRecord::Partition(record));
+    }
 }
 
 /// The record of a partition. Like Kafka, it leaves out empty ELRs.
 pub(crate) fn partition_record(
-    topic_id: milena_types::TopicId,
+    topic_id: TopicId,
     index: i32,
     partition: &Partition,
 ) -> PartitionRecord {
-    let some = |nodes: &[NodeId]| (!nodes.is_empty()).then(|| ids(nodes));
+    let unless_empty = |nodes: &[NodeId]| (!nodes.is_empty()).then(|| ids(nodes));
     PartitionRecord {
         partition_id: index,
         topic_id,
@@ -231,8 +229,8 @@ pub(crate) fn partition_record(
         leader_epoch: partition.leader_epoch.get(),
         partition_epoch: partition.partition_epoch.get(),
         directories: partition.directories.clone(),
-        eligible_leader_replicas: some(&partition.elr),
-        last_known_elr: some(&partition.last_known_elr),
+        eligible_leader_replicas: unless_empty(&partition.elr),
+        last_known_elr: unless_empty(&partition.last_known_elr),
         ..Default::default()
     }
 }

@@ -63,12 +63,12 @@ impl Security {
             MetadataRecord::ZkMigrationState(_) => (Key::Migration, true),
             _ => return false,
         };
-        self.remove(&key);
 
+        self.remove(&key);
         if is_set {
             let encoded = record.encode_at(record.version_newest());
             let encoded = encoded.expect("the newest version has all fields");
-            // the fields of `record` may share the buffer of a whole batch
+            // The fields of `record` may share the buffer of a whole batch, so a copy is kept.
             self.add(&decode(&encoded));
             self.records.insert(key, encoded);
         }
@@ -110,11 +110,15 @@ impl Security {
         }
 
         match key {
-            Key::Acl(id) => drop(self.acls.remove(*id)),
+            Key::Acl(id) => {
+                self.acls.remove(*id);
+            }
             Key::Credential(user, mechanism) => {
                 self.credentials.remove(&(user.clone(), *mechanism));
             }
-            Key::Token(id) => drop(self.tokens.remove(id)),
+            Key::Token(id) => {
+                self.tokens.remove(id);
+            }
             Key::Quota(parts, key) => {
                 let parts = parts
                     .iter()
@@ -202,12 +206,11 @@ fn credential(user: &Str, mechanism: i8) -> Key {
 }
 
 fn quota_key(quota: &ClientQuotaRecord) -> Key {
-    let of = |part: &Option<Str>| part.as_ref().map(Str::to_string);
-    let mut entity: Vec<_> = quota
-        .entity
-        .iter()
-        .map(|part| (part.entity_type.to_string(), of(&part.entity_name)))
-        .collect();
+    let mut entity = Vec::new();
+    for part in &quota.entity {
+        let name = part.entity_name.as_ref().map(Str::to_string);
+        entity.push((part.entity_type.to_string(), name));
+    }
     entity.sort();
     Key::Quota(entity, quota.key.to_string())
 }

@@ -84,11 +84,11 @@ fn a_topic_is_created_and_described_only_with_permission() {
         topic("e", 20_000, 1),
     ]);
 
-    let seen = results.iter().map(|it| {
+    let seen = results.iter().map(|result| {
         (
-            error(it.error_code),
-            error(it.topic_config_error_code),
-            it.num_partitions,
+            error(result.error_code),
+            error(result.topic_config_error_code),
+            result.num_partitions,
         )
     });
 
@@ -167,7 +167,12 @@ fn partitions_and_configurations_need_permission_on_their_resource() {
         panic!("{reply:?}")
     };
 
-    let errors = Vec::from_iter(response.responses.iter().map(|it| error(it.error_code)));
+    let errors = Vec::from_iter(
+        response
+            .responses
+            .iter()
+            .map(|result| error(result.error_code)),
+    );
     assert_eq!(
         errors,
         [

@@ -59,10 +59,11 @@ fn alter(
         Reply::AlterConfigs(response) => response
             .responses
             .into_iter()
-            .map(|one| {
+            .map(|result| {
                 (
-                    one.error_code,
-                    one.error_message
+                    result.error_code,
+                    result
+                        .error_message
                         .map(|text| text.to_string())
                         .unwrap_or_default(),
                 )

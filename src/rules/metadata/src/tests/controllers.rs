@@ -105,7 +105,7 @@ fn only_controllers_that_do_not_vote_can_be_unregistered() {
         .controller
         .image()
         .controllers()
-        .map(|one| one.id)
+        .map(|controller| controller.id)
         .collect();
     assert_eq!(remaining, [voter]);
     assert_eq!(

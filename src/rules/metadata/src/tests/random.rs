@@ -383,7 +383,7 @@ impl World {
             let is_valid = after
                 .isr
                 .iter()
-                .all(|one| isr.contains(&one.get()) || before.isr.contains(one));
+                .all(|replica| isr.contains(&replica.get()) || before.isr.contains(replica));
             assert!(
                 is_valid,
                 "the ISR has an unexpected member: {before:?} {after:?}"
@@ -441,7 +441,7 @@ impl World {
             .isr
             .iter()
             .copied()
-            .filter(|one| after.replicas.contains(one))
+            .filter(|replica| after.replicas.contains(replica))
             .collect();
         let promised = min.min(before.isr.len()).min(after.replicas.len());
         let unclean = is_recovering(after) && !is_recovering(&before);

@@ -43,7 +43,7 @@ fn replace(
     response
         .responses
         .into_iter()
-        .map(|one| (one.error_code, text(one.error_message)))
+        .map(|result| (result.error_code, text(result.error_message)))
         .collect()
 }
 

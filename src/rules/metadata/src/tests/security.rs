@@ -178,7 +178,7 @@ impl World {
         response
             .filter_results
             .iter()
-            .map(|it| (error(it.error_code), it.matching_acls.len()))
+            .map(|result| (error(result.error_code), result.matching_acls.len()))
             .collect()
     }
 
@@ -345,7 +345,7 @@ fn an_acl_is_stored_once_and_removed_once() {
         Vec::from_iter(
             described
                 .iter()
-                .map(|it| (&*it.resource_name, it.acls.len()))
+                .map(|resource| (&*resource.resource_name, resource.acls.len()))
         ),
         [("t", 2), ("u", 1)]
     );
@@ -606,7 +606,10 @@ fn a_token_is_renewed_up_to_its_lifetime_and_then_removed() {
 
     assert!(TokenKey::new(SECRET).matches(&token.token_id, &token.hmac));
     assert_eq!(
-        world.replayed.token(&token.token_id).map(|it| it.owner),
+        world
+            .replayed
+            .token(&token.token_id)
+            .map(|token| token.owner),
         Some(Principal::user("ann"))
     );
     world.pass(Duration::from_secs(9));
@@ -642,7 +645,7 @@ fn a_token_is_renewed_up_to_its_lifetime_and_then_removed() {
     let valid = world.create_token(None, "User");
     world.pass(Duration::from_secs(9));
     assert_eq!(
-        Vec::from_iter(world.replayed.tokens().map(|it| it.id.as_str())),
+        Vec::from_iter(world.replayed.tokens().map(|token| token.id.as_str())),
         [valid.token_id.as_str()]
     );
     assert_eq!(

@@ -38,28 +38,23 @@ pub(crate) fn heartbeat(
     request: BrokerHeartbeatRequest,
     now: Now,
 ) -> (Decision, BrokerHeartbeatResponse) {
-    let first = match check_broker_epoch(
-        image,
-        NodeId(request.broker_id),
-        BrokerEpoch(request.broker_epoch),
-    ) {
+    let id = NodeId(request.broker_id);
+    let mut decision = match check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch)) {
         Ok(broker) => fail_directories(image, settings, broker, &request.offline_log_dirs),
         Err(_) => Decision::nothing(),
     };
-    if first.records.is_empty() {
+    if decision.records.is_empty() {
         return update_state(image, settings, sessions, request, now);
     }
 
-    // the rest of the heartbeat must see the image without the failed directories (KAFKA-13173)
+    // The rest of the heartbeat must see the image without the failed directories (KAFKA-13173).
     let mut after = image.clone();
-    for (offset, record) in (image.next_offset().0..).zip(&first.records) {
+    for (offset, record) in (image.next_offset().0..).zip(&decision.records) {
         after.apply(record, Offset(offset));
     }
 
-    let (mut rest, response) = update_state(&after, settings, sessions, request, now);
-    let mut decision = first;
-    decision.records.append(&mut rest.records);
-    decision.notes.append(&mut rest.notes);
+    let (rest, response) = update_state(&after, settings, sessions, request, now);
+    decision.join(rest);
     (decision, response)
 }
 
@@ -98,19 +93,19 @@ fn fail_directories(
     }
 
     if !left.is_empty() {
+        let change = BrokerRegistrationChangeRecord {
+            log_dirs: left,
+            ..change_of(broker)
+        };
         decision
             .records
-            .push(MetadataRecord::BrokerRegistrationChange(
-                BrokerRegistrationChangeRecord {
-                    log_dirs: left,
-                    ..change_of(broker)
-                },
-            ));
+            .push(MetadataRecord::BrokerRegistrationChange(change));
     }
 
     decision
 }
 
+/// Moves the broker to its next [`ControlState`], and renews its session.
 fn update_state(
     image: &Image,
     settings: &Settings,
@@ -122,30 +117,28 @@ fn update_state(
     let broker = match check_broker_epoch(image, NodeId(request.broker_id), epoch) {
         Ok(broker) => broker,
         Err(error) => {
-            let error_code = error.code.code();
-            return (
-                Decision::nothing(),
-                BrokerHeartbeatResponse {
-                    error_code,
-                    ..Default::default()
-                },
-            );
+            let response = BrokerHeartbeatResponse {
+                error_code: error.code.code(),
+                ..Default::default()
+            };
+            return (Decision::nothing(), response);
         }
     };
 
-    // a broker without any online directory cannot serve
-    request.want_fence |= !broker.log_dirs.is_empty()
-        && broker
-            .log_dirs
-            .iter()
-            .all(|directory| request.offline_log_dirs.contains(directory));
+    // A broker without any online directory cannot serve.
+    let is_offline = |directory| request.offline_log_dirs.contains(directory);
+    if !broker.log_dirs.is_empty() && broker.log_dirs.iter().all(is_offline) {
+        request.want_fence = true;
+    }
 
     let lowest_active = sessions.lowest_active_offset(image);
     let session = sessions.get_mut(broker.id, epoch);
-    let present = match broker.fenced {
-        true => ControlState::Fenced,
-        false if session.shutdown_offset.is_some() => ControlState::ControlledShutdown,
-        false => ControlState::Unfenced,
+    let present = if broker.fenced {
+        ControlState::Fenced
+    } else if session.shutdown_offset.is_some() {
+        ControlState::ControlledShutdown
+    } else {
+        ControlState::Unfenced
     };
 
     let next = next_state(
@@ -167,17 +160,16 @@ fn update_state(
         && broker.cordoned_log_dirs.as_ref() != Some(cordoned)
         && cordoned.iter().all(|dir| broker.log_dirs.contains(dir))
     {
+        let change = BrokerRegistrationChangeRecord {
+            cordoned_log_dirs: Some(cordoned.clone()),
+            ..change_of(broker)
+        };
         decision
             .records
-            .push(MetadataRecord::BrokerRegistrationChange(
-                BrokerRegistrationChangeRecord {
-                    cordoned_log_dirs: Some(cordoned.clone()),
-                    ..change_of(broker)
-                },
-            ));
+            .push(MetadataRecord::BrokerRegistrationChange(change));
     }
 
-    // the heartbeat proves that the process is alive
+    // The heartbeat proves that the process is alive.
     session.last_contact = Some(now.monotonic);
     session.has_heartbeat = true;
     session.has_ended = false;
@@ -187,7 +179,9 @@ fn update_state(
     if fenced {
         session.shutdown_offset = None;
     } else if next == ControlState::ControlledShutdown && session.shutdown_offset.is_none() {
-        session.shutdown_offset = Some(image.next_offset().plus(decision.records.len() as i64 - 1));
+        // The offset of the last record of this decision, which moves the leaderships.
+        let last_offset = image.next_offset().plus(decision.records.len() as i64 - 1);
+        session.shutdown_offset = Some(last_offset);
     }
 
     let response = BrokerHeartbeatResponse {
@@ -260,13 +254,14 @@ fn next_state(
 
     match present {
         ControlState::Fenced if request.want_shut_down => ControlState::ShutdownNow,
-        // a heartbeat from before the shutdown may arrive late, and must not make a stopping broker
-        // a leader
+        // A heartbeat from before the shutdown may arrive late, and must not make a stopping broker
+        // a leader.
         ControlState::Fenced if broker.in_controlled_shutdown => ControlState::Fenced,
         ControlState::Fenced if !request.want_fence && has_caught_up(broker, request) => {
             ControlState::Unfenced
         }
         ControlState::Fenced => ControlState::Fenced,
+
         ControlState::Unfenced if request.want_fence && request.want_shut_down => {
             ControlState::ShutdownNow
         }
@@ -276,7 +271,8 @@ fn next_state(
         }
         ControlState::Unfenced if request.want_shut_down => ControlState::ShutdownNow,
         ControlState::Unfenced => ControlState::Unfenced,
-        // until all active brokers have read the new leaders
+
+        // The broker stays until it leads nothing and all active brokers have read the new leaders.
         ControlState::ControlledShutdown if leads() => ControlState::ControlledShutdown,
         ControlState::ControlledShutdown => match lowest_active {
             Some(lowest) if shutdown_offset.is_some_and(|offset| offset > lowest) => {
@@ -300,7 +296,7 @@ fn change_state(
 
     match next {
         ControlState::Fenced | ControlState::ShutdownNow => {
-            // if it was already fenced, nothing changes
+            // If it is fenced already, nothing changes.
             if !broker.fenced {
                 records.extend(partition_changes(
                     image,
@@ -349,6 +345,7 @@ fn change_state(
     }
 }
 
+/// A record that changes nothing about `broker` yet.
 fn change_of(broker: &Broker) -> BrokerRegistrationChangeRecord {
     BrokerRegistrationChangeRecord {
         broker_id: broker.id.get(),

@@ -38,11 +38,10 @@ pub(crate) fn register_broker(
     request: BrokerRegistrationRequest,
     now: Now,
 ) -> (Decision, BrokerRegistrationResponse) {
-    let checked = check(image, settings, sessions, &request, now);
-    let existing = match checked {
+    let mut decision = Decision::nothing();
+    let existing = match check(image, settings, sessions, &request, now) {
         Ok(existing) => existing,
         Err(error) => {
-            let mut decision = Decision::nothing();
             let line = format!(
                 "broker {} cannot register: {}",
                 request.broker_id, error.message
@@ -54,23 +53,15 @@ pub(crate) fn register_broker(
                 decision.note(line)
             }
 
-            let error_code = error.code.code();
-            return (
-                decision,
-                BrokerRegistrationResponse {
-                    error_code,
-                    ..Default::default()
-                },
-            );
+            return (decision, error_response(error.code));
         }
     };
 
-    let mut decision = Decision::nothing();
-    let earlier = existing.filter(|broker| broker.incarnation != request.incarnation_id);
-    let admission = earlier.map_or(Admission::Accept, |earlier| {
-        admission_after_crash(image, sessions, earlier, now.monotonic)
-    });
-    if let Admission::Retry { is_first } = admission {
+    if let Some(earlier) = existing
+        && earlier.incarnation != request.incarnation_id
+        && let Admission::Retry { is_first } =
+            admission_after_crash(image, sessions, earlier, now.monotonic)
+    {
         if is_first {
             decision.note(format!(
                 "broker {} must wait until the controller knows which other brokers are alive",
@@ -78,15 +69,8 @@ pub(crate) fn register_broker(
             ));
         }
 
-        // a retriable error
-        let error_code = ErrorCode::RequestTimedOut.code();
-        return (
-            decision,
-            BrokerRegistrationResponse {
-                error_code,
-                ..Default::default()
-            },
-        );
+        // The broker retries after this error.
+        return (decision, error_response(ErrorCode::RequestTimedOut));
     }
 
     let mut record = record_of(&request);
@@ -121,13 +105,18 @@ pub(crate) fn register_broker(
         .records
         .push(MetadataRecord::RegisterBroker(record));
 
-    (
-        decision,
-        BrokerRegistrationResponse {
-            broker_epoch: epoch.get(),
-            ..Default::default()
-        },
-    )
+    let response = BrokerRegistrationResponse {
+        broker_epoch: epoch.get(),
+        ..Default::default()
+    };
+    (decision, response)
+}
+
+fn error_response(code: ErrorCode) -> BrokerRegistrationResponse {
+    BrokerRegistrationResponse {
+        error_code: code.code(),
+        ..Default::default()
+    }
 }
 
 /// Ends the leaderships of the previous incarnation. The broker stays eligible only with the
@@ -140,8 +129,9 @@ fn end_previous_incarnation(
     request: &BrokerRegistrationRequest,
 ) -> Vec<MetadataRecord> {
     let broker = NodeId(request.broker_id);
-    let Some(existing) = existing.filter(|_| image.feature(ELIGIBLE_LEADER_REPLICAS) > 0) else {
-        return partition_changes(image, settings, Event::Inactive(&[broker]));
+    let existing = match existing {
+        Some(existing) if image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 => existing,
+        _ => return partition_changes(image, settings, Event::Inactive(&[broker])),
     };
 
     let records = if existing.epoch.get() == request.previous_broker_epoch {
@@ -168,13 +158,15 @@ fn retained_directories(
     existing: &Broker,
     request: &BrokerRegistrationRequest,
 ) -> Vec<DirectoryId> {
-    let distinct = |dirs: &[DirectoryId]| dirs.iter().copied().collect::<BTreeSet<DirectoryId>>();
-    let before = distinct(&existing.log_dirs);
-    let now = distinct(&request.log_dirs);
-    let unknown = [directory::UNASSIGNED, directory::MIGRATING, directory::LOST];
-    let unknown = unknown.into_iter().filter(|_| before == now);
-    let withheld = now.iter().map(|dir| directory::withheld(*dir));
-    now.iter().copied().chain(withheld).chain(unknown).collect()
+    let before: BTreeSet<DirectoryId> = existing.log_dirs.iter().copied().collect();
+    let now: BTreeSet<DirectoryId> = request.log_dirs.iter().copied().collect();
+
+    let mut retained: Vec<DirectoryId> = now.iter().copied().collect();
+    retained.extend(now.iter().map(|dir| directory::withheld(*dir)));
+    if before == now {
+        retained.extend([directory::UNASSIGNED, directory::MIGRATING, directory::LOST]);
+    }
+    retained
 }
 
 /// Checks a registration with Kafka's errors in Kafka's order. Returns the existing registration of
@@ -200,13 +192,14 @@ fn check<'a>(
 
     let existing = image.broker(NodeId(request.broker_id));
     if let Some(broker) = existing {
-        // after a controlled shutdown, a broker may restart before its session ends (KAFKA-19047)
+        // After a controlled shutdown, a broker may restart before its session ends (KAFKA-19047).
         let alive = !broker.in_controlled_shutdown
             && sessions.is_confirmed_alive(broker.id, broker.epoch, now.monotonic);
         if alive && broker.incarnation != request.incarnation_id {
             sometimes!("a second broker wanted the id of one that is alive");
-            let message = "Another broker is registered with that broker id. If the broker was recently restarted \
-                           this should self-resolve once the heartbeat manager expires the broker's session.";
+            let message = "Another broker is registered with that broker id. If the broker was \
+                           recently restarted this should self-resolve once the heartbeat manager \
+                           expires the broker's session.";
             return Err(ApiError::new(
                 ErrorCode::DuplicateBrokerRegistration,
                 message,
@@ -243,10 +236,10 @@ fn check_directories(image: &Image, request: &BrokerRegistrationRequest) -> Resu
         return Err(invalid("Duplicate directory ID in request"));
     }
 
-    for other in image
-        .brokers()
-        .filter(|other| other.id.get() != request.broker_id)
-    {
+    for other in image.brokers() {
+        if other.id.get() == request.broker_id {
+            continue;
+        }
         if let Some(dir) = dirs.iter().find(|dir| other.log_dirs.contains(dir)) {
             let message = format!(
                 "Broker {} is already registered with directory {dir}",
@@ -269,17 +262,16 @@ fn check_listeners(request: &BrokerRegistrationRequest) -> Result<(), ApiError> 
         return Err(invalid("Duplicate listener name in request"));
     }
 
-    match request
-        .listeners
-        .iter()
-        .find(|listener| !(0..=SECURITY_PROTOCOL_MAX).contains(&listener.security_protocol))
-    {
-        Some(bad) => Err(invalid(format!(
-            "Unknown security protocol {} in request",
-            bad.security_protocol
-        ))),
-        None => Ok(()),
+    for listener in &request.listeners {
+        let protocol = listener.security_protocol;
+        if !(0..=SECURITY_PROTOCOL_MAX).contains(&protocol) {
+            return Err(invalid(format!(
+                "Unknown security protocol {protocol} in request"
+            )));
+        }
     }
+
+    Ok(())
 }
 
 /// Checks that the broker supports all finalized features. A feature that it does not name is
@@ -287,8 +279,8 @@ fn check_listeners(request: &BrokerRegistrationRequest) -> Result<(), ApiError> 
 fn check_features(image: &Image, request: &BrokerRegistrationRequest) -> Result<(), ApiError> {
     let unsupported = |name: &str, finalized: i16, min: i16, max: i16| {
         let message = format!(
-            "Unable to register because the broker does not support finalized version {finalized} of {name}. The \
-             broker wants a version between {min} and {max}, inclusive."
+            "Unable to register because the broker does not support finalized version \
+             {finalized} of {name}. The broker wants a version between {min} and {max}, inclusive."
         );
         ApiError::new(ErrorCode::UnsupportedVersion, message)
     };
@@ -297,39 +289,38 @@ fn check_features(image: &Image, request: &BrokerRegistrationRequest) -> Result<
         let min = feature.min_supported_version;
         let max = feature.max_supported_version;
 
-        // the lowest metadata version is 1
-        let default = i16::from(feature.name == METADATA_VERSION);
+        // The lowest metadata version is 1.
+        let default = if feature.name == METADATA_VERSION {
+            1
+        } else {
+            0
+        };
         let finalized = image
             .features
             .get(feature.name.as_str())
             .copied()
             .unwrap_or(default);
 
-        // `kraft.version` is not in the image, so any range with level 0 is accepted
+        // `kraft.version` is not in the image, so any range with level 0 is accepted.
         if !(min..=max).contains(&finalized) {
             return Err(unsupported(&feature.name, finalized, min, max));
         }
     }
 
-    if request
-        .features
-        .iter()
-        .all(|feature| feature.name != METADATA_VERSION)
-        || request.features.len() > ITEMS_MAX
-    {
+    let is_named = |name: &str| request.features.iter().any(|feature| feature.name == *name);
+    if !is_named(METADATA_VERSION) || request.features.len() > ITEMS_MAX {
         return Err(invalid(
             "Request features do not contain 'metadata.version'",
         ));
     }
 
-    let named = |name: &str| request.features.iter().any(|feature| feature.name == *name);
-    match image
-        .finalized_features()
-        .find(|(name, level)| *level != 0 && !named(name))
-    {
-        Some((name, level)) => Err(unsupported(name, level, 0, 0)),
-        None => Ok(()),
+    for (name, level) in image.finalized_features() {
+        if level != 0 && !is_named(name) {
+            return Err(unsupported(name, level, 0, 0));
+        }
     }
+
+    Ok(())
 }
 
 fn record_of(request: &BrokerRegistrationRequest) -> RegisterBrokerRecord {

@@ -40,7 +40,7 @@ pub(super) fn admission_after_crash(
         return Admission::Accept;
     }
     if !sessions.is_alive(broker.id, broker.epoch, now) {
-        // it will be fenced together with the brokers whose sessions end at the same time
+        // It will be fenced together with the brokers whose sessions end at the same time.
         return Admission::Retry { is_first: false };
     }
 
@@ -50,25 +50,22 @@ pub(super) fn admission_after_crash(
     let unheard: Vec<&Broker> = others
         .filter(|other| !sessions.has_heartbeat(other.id, other.epoch))
         .collect();
-    if !leaves_isr_to(
-        image,
-        broker,
-        &unheard.iter().map(|other| other.id).collect(),
-    ) {
+    let unheard_ids = unheard.iter().map(|other| other.id).collect();
+    if !leaves_isr_to(image, broker, &unheard_ids) {
         return Admission::Accept;
     }
 
     let is_first = sessions.add_successor(broker.id, broker.epoch);
     sometimes!("a crashed broker's registration waited for others");
 
-    if !unheard
+    let may_one_be_alive = unheard
         .iter()
-        .any(|other| sessions.may_be_alive(other.id, other.epoch, now))
-    {
+        .any(|other| sessions.may_be_alive(other.id, other.epoch, now));
+    if !may_one_be_alive {
         sometimes!("brokers that crashed together were fenced together");
-        unheard
-            .iter()
-            .for_each(|other| sessions.end(other.id, other.epoch));
+        for other in &unheard {
+            sessions.end(other.id, other.epoch);
+        }
         sessions.end(broker.id, broker.epoch);
     }
 
@@ -78,21 +75,27 @@ pub(super) fn admission_after_crash(
 /// Whether some partition would keep only brokers of `unheard` in its ISR, and enough of them that
 /// `broker` would not become eligible.
 fn leaves_isr_to(image: &Image, broker: &Broker, unheard: &BTreeSet<NodeId>) -> bool {
-    let mut topics = image
-        .topics
-        .values()
-        .filter(|topic| image.syncs_before_ack(topic.name.as_str()));
+    if unheard.is_empty() {
+        return false;
+    }
 
-    !unheard.is_empty()
-        && topics.any(|topic| {
-            let min_insync_replicas = image.min_insync_replicas(topic.name.as_str());
-            topic.partitions.values().any(|partition| {
-                let is_enough =
-                    partition.isr.len() > min_insync_replicas.min(partition.replicas.len());
-                let mut isr = partition.isr.iter();
-                is_enough
-                    && partition.isr.contains(&broker.id)
-                    && isr.all(|replica| *replica == broker.id || unheard.contains(replica))
-            })
-        })
+    for topic in image.topics.values() {
+        if !image.syncs_before_ack(topic.name.as_str()) {
+            continue;
+        }
+
+        let min_insync_replicas = image.min_insync_replicas(topic.name.as_str());
+        for partition in topic.partitions.values() {
+            let isr = &partition.isr;
+            let has_enough_others = isr.len() > min_insync_replicas.min(partition.replicas.len());
+            let are_others_unheard = isr
+                .iter()
+                .all(|replica| *replica == broker.id || unheard.contains(replica));
+            if isr.contains(&broker.id) && has_enough_others && are_others_unheard {
+                return true;
+            }
+        }
+    }
+
+    false
 }

@@ -40,13 +40,14 @@ pub(crate) fn unregister_broker(
         decision.records.len()
     ));
 
+    let record = UnregisterBrokerRecord {
+        broker_id: id.get(),
+        broker_epoch: broker.epoch.get(),
+        ..Default::default()
+    };
     decision
         .records
-        .push(MetadataRecord::UnregisterBroker(UnregisterBrokerRecord {
-            broker_id: id.get(),
-            broker_epoch: broker.epoch.get(),
-            ..Default::default()
-        }));
+        .push(MetadataRecord::UnregisterBroker(record));
 
     (decision, UnregisterBrokerResponse::default())
 }

@@ -2,6 +2,7 @@
 //! the abort of an open metadata transaction. It must never write anything else into a log that
 //! already has content.
 
+use milena_probe::reachable;
 use milena_wire::Str;
 use milena_wire::messages::abort_transaction_record::AbortTransactionRecord;
 use milena_wire::messages::begin_transaction_record::BeginTransactionRecord;
@@ -18,35 +19,28 @@ use crate::settings::Settings;
 pub(crate) fn activate(image: &Image, settings: &Settings) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     if image.in_transaction() {
-        let reason = Some(Str::from("Controller failover"));
+        reachable!("metadata: a new controller found an open transaction");
         records.push(MetadataRecord::AbortTransaction(AbortTransactionRecord {
-            reason,
+            reason: Some(Str::from("Controller failover")),
             ..Default::default()
         }));
     }
 
-    // the records of an unfinished transaction do not count
-    let empty = image
-        .before_transaction
-        .as_deref()
-        .unwrap_or(image)
-        .is_empty();
-    if !empty {
+    // The records of an unfinished transaction do not count.
+    let committed = image.before_transaction.as_deref().unwrap_or(image);
+    if !committed.is_empty() {
         return records;
     }
 
-    let name = Some(Str::from("Bootstrap records"));
     records.push(MetadataRecord::BeginTransaction(BeginTransactionRecord {
-        name,
+        name: Some(Str::from("Bootstrap records")),
         ..Default::default()
     }));
 
     for (name, level) in &settings.initial_levels {
-        let name = Str::copy_from(name);
-        let feature_level = *level;
         let record = FeatureLevelRecord {
-            name,
-            feature_level,
+            name: Str::copy_from(name),
+            feature_level: *level,
             ..Default::default()
         };
         records.push(MetadataRecord::FeatureLevel(record));
@@ -58,6 +52,7 @@ pub(crate) fn activate(image: &Image, settings: &Settings) -> Vec<MetadataRecord
         MIN_INSYNC_REPLICAS,
         settings.min_insync_replicas.to_string(),
     ));
+
     records.push(MetadataRecord::EndTransaction(
         EndTransactionRecord::default(),
     ));

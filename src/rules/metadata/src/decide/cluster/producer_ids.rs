@@ -21,39 +21,30 @@ pub(crate) fn allocate_producer_ids(
     image: &Image,
     request: AllocateProducerIdsRequest,
 ) -> (Decision, AllocateProducerIdsResponse) {
-    match next_block(image, &request) {
-        Ok(start) => {
-            let record = ProducerIdsRecord {
-                broker_id: request.broker_id,
-                broker_epoch: request.broker_epoch,
-                next_producer_id: start + i64::from(BLOCK),
-                ..Default::default()
-            };
-            let response = AllocateProducerIdsResponse {
-                producer_id_start: start,
-                producer_id_len: BLOCK,
-                ..Default::default()
-            };
-
-            (
-                Decision {
-                    records: vec![MetadataRecord::ProducerIds(record)],
-                    notes: Vec::new(),
-                },
-                response,
-            )
-        }
+    let start = match next_block(image, &request) {
+        Ok(start) => start,
         Err(error) => {
-            let error_code = error.code.code();
-            (
-                Decision::nothing(),
-                AllocateProducerIdsResponse {
-                    error_code,
-                    ..Default::default()
-                },
-            )
+            let response = AllocateProducerIdsResponse {
+                error_code: error.code.code(),
+                ..Default::default()
+            };
+            return (Decision::nothing(), response);
         }
-    }
+    };
+
+    let record = ProducerIdsRecord {
+        broker_id: request.broker_id,
+        broker_epoch: request.broker_epoch,
+        next_producer_id: start + i64::from(BLOCK),
+        ..Default::default()
+    };
+    let response = AllocateProducerIdsResponse {
+        producer_id_start: start,
+        producer_id_len: BLOCK,
+        ..Default::default()
+    };
+    let decision = Decision::of(vec![MetadataRecord::ProducerIds(record)]);
+    (decision, response)
 }
 
 fn next_block(image: &Image, request: &AllocateProducerIdsRequest) -> Result<i64, ApiError> {
@@ -66,7 +57,8 @@ fn next_block(image: &Image, request: &AllocateProducerIdsRequest) -> Result<i64
     let start = image.next_producer_id;
     always!(start >= 0, "the next producer id is negative");
     if start > i64::MAX - i64::from(BLOCK) {
-        let message = "Exhausted all producerIds as the next block's end producerId has exceeded the int64 type limit";
+        let message = "Exhausted all producerIds as the next block's end producerId has exceeded \
+                       the int64 type limit";
         return Err(ApiError::new(ErrorCode::UnknownServerError, message));
     }
 

@@ -31,16 +31,12 @@ pub(crate) fn register_controller(
             request.controller_id, error.message
         ));
 
-        let error_code = error.code.code();
-        let error_message = error.text();
-        return (
-            decision,
-            ControllerRegistrationResponse {
-                error_code,
-                error_message,
-                ..Default::default()
-            },
-        );
+        let response = ControllerRegistrationResponse {
+            error_code: error.code.code(),
+            error_message: error.text(),
+            ..Default::default()
+        };
+        return (decision, response);
     }
 
     let record = record_of(request);
@@ -59,14 +55,8 @@ pub(crate) fn register_controller(
             .any(|known| known.id == NodeId(request.controller_id))
     );
 
-    let record = MetadataRecord::RegisterController(record);
-    (
-        Decision {
-            records: vec![record],
-            notes: Vec::new(),
-        },
-        ControllerRegistrationResponse::default(),
-    )
+    let decision = Decision::of(vec![MetadataRecord::RegisterController(record)]);
+    (decision, ControllerRegistrationResponse::default())
 }
 
 fn check(image: &Image, request: &ControllerRegistrationRequest) -> Result<(), ApiError> {
@@ -93,14 +83,15 @@ fn check(image: &Image, request: &ControllerRegistrationRequest) -> Result<(), A
             .features
             .iter()
             .find(|feature| feature.name == *name);
-
-        let (min, max) = range.map_or((0, 0), |range| {
-            (range.min_supported_version, range.max_supported_version)
-        });
+        let (min, max) = match range {
+            Some(range) => (range.min_supported_version, range.max_supported_version),
+            None => (0, 0),
+        };
         if !(min..=max).contains(&level) {
             let message = format!(
-                "Unable to register because the controller does not support finalized version {level} of {name}. The \
-                 controller wants a version between {min} and {max}, inclusive."
+                "Unable to register because the controller does not support finalized version \
+                 {level} of {name}. The controller wants a version between {min} and {max}, \
+                 inclusive."
             );
             return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
         }
@@ -179,7 +170,7 @@ mod tests {
 
         let known: Vec<_> = image
             .controllers()
-            .map(|one| (one.id, one.endpoints[0].port))
+            .map(|controller| (controller.id, controller.endpoints[0].port))
             .collect();
         assert_eq!(known, [(NodeId(7), 9093)]);
         assert_eq!(

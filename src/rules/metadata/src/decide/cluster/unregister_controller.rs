@@ -23,11 +23,9 @@ pub(crate) fn unregister_controller(
 ) -> (Decision, UnregisterControllerResponse) {
     let id = NodeId(request.controller_id);
     if let Err(error) = check(image, id, quorum) {
-        let error_code = error.code.code();
-        let error_message = error.text();
         let response = UnregisterControllerResponse {
-            error_code,
-            error_message,
+            error_code: error.code.code(),
+            error_message: error.text(),
             ..Default::default()
         };
         return (Decision::nothing(), response);
@@ -36,12 +34,13 @@ pub(crate) fn unregister_controller(
     sometimes!("a controller was unregistered");
     let mut decision = Decision::nothing();
     decision.note(format!("controller {id} is unregistered"));
-    decision.records.push(MetadataRecord::UnregisterController(
-        UnregisterControllerRecord {
-            controller_id: id.get(),
-            ..Default::default()
-        },
-    ));
+    let record = UnregisterControllerRecord {
+        controller_id: id.get(),
+        ..Default::default()
+    };
+    decision
+        .records
+        .push(MetadataRecord::UnregisterController(record));
     (decision, UnregisterControllerResponse::default())
 }
 

@@ -42,35 +42,34 @@ pub(crate) fn update_features(
     request: &UpdateFeaturesRequest,
     quorum: Option<&Quorum>,
 ) -> (Decision, UpdateFeaturesResponse) {
-    let mut decision = Decision::nothing();
-    let before = |name: &str| match name {
+    let records = match records_of(image, settings, request, quorum) {
+        Ok(records) => records,
+        Err(error) => return (Decision::nothing(), answer(request, Some(&error))),
+    };
+    if request.validate_only {
+        return (Decision::nothing(), answer(request, None));
+    }
+
+    sometimes!("a feature level was changed", !records.is_empty());
+    let mut decision = Decision::of(records);
+    for update in &request.feature_updates {
+        let name = &update.feature;
+        let level = update.max_version_level;
+        let before = current_level(image, quorum, name);
+        decision.note(format!(
+            "the level of {name} is now {level}; it was {before}"
+        ));
+    }
+
+    (decision, answer(request, None))
+}
+
+/// The level of a feature before the request. That of `kraft.version` is not in the image.
+fn current_level(image: &Image, quorum: Option<&Quorum>, name: &str) -> i16 {
+    match name {
         KRAFT_VERSION => quorum.map_or(0, |quorum| quorum.kraft_version),
         name => image.feature(name),
-    };
-
-    let others = quorum.map_or(&[][..], |quorum| &quorum.others);
-    let records = check_voters(image, request, others)
-        .and_then(|()| check_kraft_version(request, quorum))
-        .and_then(|()| records_of(image, settings, request, &before));
-    let error = match records {
-        Ok(records) if !request.validate_only => {
-            for update in &request.feature_updates {
-                let name = &update.feature;
-                let level = update.max_version_level;
-                decision.note(format!(
-                    "the level of {name} is now {level}; it was {}",
-                    before(name)
-                ));
-            }
-
-            sometimes!("a feature level was changed", !records.is_empty());
-            decision.records = records;
-            None
-        }
-        Ok(_) => None,
-        Err(error) => Some(error),
-    };
-    (decision, answer(request, error.as_ref()))
+    }
 }
 
 /// The response, with the same result for every feature.
@@ -110,25 +109,24 @@ fn invalid(update: &FeatureUpdateKey, why: impl std::fmt::Display) -> ApiError {
 fn check_voters(
     image: &Image,
     request: &UpdateFeaturesRequest,
-    others: &[NodeId],
+    quorum: Option<&Quorum>,
 ) -> Result<(), ApiError> {
-    let is_known = |voter: &&NodeId| {
-        image
-            .controllers()
-            .any(|controller| controller.id == **voter)
+    let (Some(quorum), Some(update)) = (quorum, request.feature_updates.first()) else {
+        return Ok(());
     };
 
-    match (
-        request.feature_updates.first(),
-        others.iter().find(|voter| !is_known(voter)),
-    ) {
-        (Some(update), Some(voter)) => {
+    for voter in &quorum.others {
+        if !image
+            .controllers()
+            .any(|controller| controller.id == *voter)
+        {
             let why =
                 format!("controller {voter} has not registered, and may not support this feature");
-            Err(invalid(update, why))
+            return Err(invalid(update, why));
         }
-        _ => Ok(()),
     }
+
+    Ok(())
 }
 
 /// Checks an update of `kraft.version`. Its level is stored in the quorum's control records, which
@@ -146,25 +144,21 @@ fn check_kraft_version(
         return Ok(());
     };
 
-    let Some(Quorum {
-        kraft_version,
-        unready,
-        ..
-    }) = quorum
-    else {
+    let Some(quorum) = quorum else {
         return Err(invalid(update, "The quorum has no leader here."));
     };
 
-    if update.max_version_level <= *kraft_version {
+    if update.max_version_level <= quorum.kraft_version {
         return Ok(());
     }
 
-    if !unready.is_empty() {
-        let voters: Vec<String> = unready.iter().map(NodeId::to_string).collect();
+    if !quorum.unready.is_empty() {
+        let voters: Vec<String> = quorum.unready.iter().map(NodeId::to_string).collect();
         let voters = voters.join(", ");
         let why = format!(
-            "These voters have not confirmed to the active controller that they support it: {voters}. A running voter that is reachable at its endpoints \
-             does so within seconds; try again."
+            "These voters have not confirmed to the active controller that they support it: \
+             {voters}. A running voter that is reachable at its endpoints does so within seconds; \
+             try again."
         );
         return Err(invalid(update, why));
     }
@@ -179,12 +173,16 @@ fn check_kraft_version(
     Ok(())
 }
 
+/// Checks the request, and returns its records.
 fn records_of(
     image: &Image,
     settings: &Settings,
     request: &UpdateFeaturesRequest,
-    before: &dyn Fn(&str) -> i16,
+    quorum: Option<&Quorum>,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
+    check_voters(image, request, quorum)?;
+    check_kraft_version(request, quorum)?;
+
     let updates = &request.feature_updates;
     let distinct: BTreeSet<&Str> = updates.iter().map(|update| &update.feature).collect();
     if distinct.len() != updates.len() {
@@ -203,7 +201,8 @@ fn records_of(
     for update in updates {
         let name = update.feature.as_str();
         let level = update.max_version_level;
-        check(image, update, &proposed, before(name))?;
+        let before = current_level(image, quorum, name);
+        check(image, update, &proposed, before)?;
         always!(supported_levels(name).is_some_and(|levels| levels.contains(&level)));
         if name == KRAFT_VERSION {
             continue;
@@ -215,7 +214,7 @@ fn records_of(
             ..Default::default()
         }));
 
-        if name == ELIGIBLE_LEADER_REPLICAS && level != before(name) {
+        if name == ELIGIBLE_LEADER_REPLICAS && level != before {
             if level == 0 {
                 records.extend(disable_elr(image));
             } else {
@@ -232,21 +231,22 @@ fn records_of(
 /// without the feature.
 fn disable_elr(image: &Image) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
-    for (topic, index, partition) in image
-        .partitions()
-        .filter(|(.., partition)| partition.isr.is_empty())
-    {
+    for (topic, index, partition) in image.partitions() {
+        if !partition.isr.is_empty() {
+            continue;
+        }
+
         let last = if partition.elr.is_empty() {
             &partition.last_known_elr
         } else {
             &partition.elr
         };
 
-        // the last leader may no longer be a replica, after a cancelled reassignment
+        // The last leader may no longer be a replica, after a cancelled reassignment.
         let last: Vec<NodeId> = last
             .iter()
             .copied()
-            .filter(|one| partition.replicas.contains(one))
+            .filter(|replica| partition.replicas.contains(replica))
             .collect();
 
         records.push(MetadataRecord::PartitionChange(PartitionChangeRecord {
@@ -263,41 +263,38 @@ fn disable_elr(image: &Image) -> Vec<MetadataRecord> {
 }
 
 /// For partitions without a leader, the last member of the ISR is the best candidate.
-fn set_last_known_elr(image: &Image) -> impl Iterator<Item = MetadataRecord> {
-    let leaderless = image
-        .partitions()
-        .filter(|(.., partition)| partition.leader.is_none());
-    leaderless
-        .filter(|(.., partition)| partition.isr.len() == 1)
-        .map(|(topic, index, partition)| {
-            MetadataRecord::PartitionChange(PartitionChangeRecord {
+fn set_last_known_elr(image: &Image) -> Vec<MetadataRecord> {
+    let mut records = Vec::new();
+    for (topic, index, partition) in image.partitions() {
+        if partition.leader.is_none() && partition.isr.len() == 1 {
+            records.push(MetadataRecord::PartitionChange(PartitionChangeRecord {
                 partition_id: index.get(),
                 topic_id: topic,
                 last_known_elr: Some(ids(&partition.isr)),
                 ..Default::default()
-            })
-        })
+            }));
+        }
+    }
+    records
 }
 
 /// The ELR needs one `min.insync.replicas` that all nodes know: sets the cluster's default and
 /// removes the values of single brokers.
 fn set_cluster_min_isr(image: &Image, settings: &Settings) -> Vec<MetadataRecord> {
-    let own = image.configs.iter().filter(|(resource, overrides)| {
-        let is_one = resource.kind == ConfigResource::BROKER && !resource.name.is_empty();
-        is_one && overrides.contains_key(MIN_INSYNC_REPLICAS)
-    });
+    let mut records = Vec::new();
+    for (resource, overrides) in &image.configs {
+        let is_single_broker = resource.kind == ConfigResource::BROKER && !resource.name.is_empty();
+        if is_single_broker && overrides.contains_key(MIN_INSYNC_REPLICAS) {
+            records.push(MetadataRecord::Config(ConfigRecord {
+                resource_type: resource.kind,
+                resource_name: Str::copy_from(&resource.name),
+                name: Str::from(MIN_INSYNC_REPLICAS),
+                value: None,
+                ..Default::default()
+            }));
+        }
+    }
 
-    let delete = |resource: &ConfigResource| ConfigRecord {
-        resource_type: resource.kind,
-        resource_name: Str::copy_from(&resource.name),
-        name: Str::from(MIN_INSYNC_REPLICAS),
-        value: None,
-        ..Default::default()
-    };
-
-    let mut records: Vec<MetadataRecord> = own
-        .map(|(resource, _)| MetadataRecord::Config(delete(resource)))
-        .collect();
     if !image.cluster_overrides().contains_key(MIN_INSYNC_REPLICAS) {
         records.push(cluster_config(
             MIN_INSYNC_REPLICAS,
@@ -318,7 +315,7 @@ fn check(
     let name = update.feature.as_str();
     let level = update.max_version_level;
 
-    // version 0 of the request has a flag instead of the upgrade type
+    // Version 0 of the request has a flag instead of the upgrade type.
     let upgrade_type = if update.allow_downgrade {
         SAFE_DOWNGRADE
     } else {
@@ -337,8 +334,8 @@ fn check(
 
     check_support(image, update)?;
     if level < current && upgrade_type == UPGRADE {
-        let why = "Can't downgrade the version of this feature without setting the upgrade type to either safe or \
-                   unsafe downgrade.";
+        let why = "Can't downgrade the version of this feature without setting the upgrade type \
+                   to either safe or unsafe downgrade.";
         return Err(invalid(update, why));
     }
     if level > current && upgrade_type != UPGRADE {
@@ -362,7 +359,8 @@ fn check(
         .unwrap_or(image.feature(METADATA_VERSION));
     if name == ELIGIBLE_LEADER_REPLICAS && level > 0 && metadata_version < ELIGIBLE_SINCE {
         let why = format!(
-            "{name} could not be set to {level} because it depends on {METADATA_VERSION} level {ELIGIBLE_SINCE}"
+            "{name} could not be set to {level} because it depends on {METADATA_VERSION} level \
+             {ELIGIBLE_SINCE}"
         );
         return Err(invalid(update, why));
     }
@@ -372,47 +370,44 @@ fn check(
 
 /// Every node of the cluster must support the level.
 fn check_support(image: &Image, update: &FeatureUpdateKey) -> Result<(), ApiError> {
-    let check = |node: String, levels: Option<RangeInclusive<i16>>| {
-        let levels = levels.unwrap_or(0..=0);
-        if levels.contains(&update.max_version_level) {
-            return Ok(());
-        }
-
-        Err(invalid(
-            update,
-            match *levels.end() {
-                0 => format!("{node} does not support this feature."),
-                end => format!("{node} only supports versions {}-{end}", levels.start()),
-            },
-        ))
-    };
-
     let name = update.feature.as_str();
-    let Some(own) = supported_levels(name) else {
+    let Some(own_levels) = supported_levels(name) else {
         return Err(invalid(
             update,
             "The active controller does not support this feature.",
         ));
     };
+    check_node(update, "The active controller", own_levels)?;
 
-    let range = |feature: Option<&BrokerFeature>| feature.map(|levels| levels.min..=levels.max);
-    check("The active controller".to_owned(), Some(own))?;
-
+    // A node that does not name the feature supports only level 0.
+    let range =
+        |feature: Option<&BrokerFeature>| feature.map_or(0..=0, |levels| levels.min..=levels.max);
     for broker in image.brokers() {
-        check(
-            format!("Broker {}", broker.id),
-            range(broker.features.get(name)),
-        )?;
+        let levels = range(broker.features.get(name));
+        check_node(update, &format!("Broker {}", broker.id), levels)?;
     }
-
     for controller in image.controllers() {
-        check(
-            format!("Controller {}", controller.id),
-            range(controller.features.get(name)),
-        )?;
+        let levels = range(controller.features.get(name));
+        check_node(update, &format!("Controller {}", controller.id), levels)?;
     }
 
     Ok(())
+}
+
+fn check_node(
+    update: &FeatureUpdateKey,
+    node: &str,
+    levels: RangeInclusive<i16>,
+) -> Result<(), ApiError> {
+    if levels.contains(&update.max_version_level) {
+        return Ok(());
+    }
+
+    let why = match *levels.end() {
+        0 => format!("{node} does not support this feature."),
+        end => format!("{node} only supports versions {}-{end}", levels.start()),
+    };
+    Err(invalid(update, why))
 }
 
 /// The metadata version can be lowered only if the newer levels added no records: older nodes could
@@ -425,7 +420,8 @@ fn check_metadata_version(current: i16, level: i16, upgrade_type: i8) -> Result<
     let why = match upgrade_type {
         UNSAFE_DOWNGRADE => "Unsafe metadata downgrade is not supported in this version.",
         _ => {
-            "Refusing to perform the requested downgrade because it might delete metadata information."
+            "Refusing to perform the requested downgrade because it might delete metadata \
+             information."
         }
     };
     let message =

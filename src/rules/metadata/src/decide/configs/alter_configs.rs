@@ -22,7 +22,7 @@ use milena_wire::metadata_record::MetadataRecord;
 use crate::api_error::ApiError;
 use crate::decide::{Decision, RECORDS_MAX};
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
-use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Partition, Topic, ids};
+use crate::image::{ConfigResource, Image, MIN_INSYNC_REPLICAS, Topic, ids};
 use crate::permissions::check_config;
 use crate::settings::Settings;
 use crate::topic_name::check_topic_name;
@@ -35,6 +35,10 @@ const VALUE_BYTES_MAX: usize = i16::MAX as usize;
 pub(super) const SET: i8 = 0;
 /// The wire value of [`Operation::Delete`].
 pub(super) const DELETE: i8 = 1;
+/// The wire value of [`Operation::Append`].
+const APPEND: i8 = 2;
+/// The wire value of [`Operation::Subtract`].
+const SUBTRACT: i8 = 3;
 
 /// An operation on a configuration key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,8 +56,8 @@ impl Operation {
         Ok(match number {
             SET => Operation::Set,
             DELETE => Operation::Delete,
-            2 => Operation::Append,
-            3 => Operation::Subtract,
+            APPEND => Operation::Append,
+            SUBTRACT => Operation::Subtract,
             other => return Err(invalid_request(format!("Unknown operations type {other}"))),
         })
     }
@@ -80,27 +84,25 @@ pub(crate) fn alter_configs(
 
     let mut seen = BTreeMap::new();
     for resource in &request.resources {
-        *seen
-            .entry((resource.resource_type, resource.resource_name.clone()))
-            .or_insert(0) += 1;
+        let key = (resource.resource_type, &resource.resource_name);
+        *seen.entry(key).or_insert(0) += 1;
     }
 
     for resource in &request.resources {
-        let times = seen[&(resource.resource_type, resource.resource_name.clone())];
-        let altered = match times {
-            1 => alter(image, settings, access, resource),
-            _ => Err(invalid_request(
-                "Each resource must appear at most once.".to_owned(),
-            )),
+        let is_repeated = seen[&(resource.resource_type, &resource.resource_name)] > 1;
+        let altered = if is_repeated {
+            Err(invalid_request("Each resource must appear at most once."))
+        } else {
+            alter(image, settings, access, resource)
         };
 
-        responses.push(match altered {
+        match altered {
             Ok(records) => {
                 decision.records.extend(records);
-                answer(resource, None)
+                responses.push(answer(resource, None));
             }
-            Err(error) => answer(resource, Some(&error)),
-        });
+            Err(error) => responses.push(answer(resource, Some(&error))),
+        }
     }
 
     if decision.records.len() > RECORDS_MAX {
@@ -119,13 +121,11 @@ pub(crate) fn alter_configs(
         decision = Decision::nothing();
     }
 
-    (
-        decision,
-        IncrementalAlterConfigsResponse {
-            responses,
-            ..Default::default()
-        },
-    )
+    let response = IncrementalAlterConfigsResponse {
+        responses,
+        ..Default::default()
+    };
+    (decision, response)
 }
 
 /// The result for one resource.
@@ -142,7 +142,7 @@ pub(crate) fn answer(
     }
 }
 
-fn invalid_request(message: String) -> ApiError {
+fn invalid_request(message: impl Into<String>) -> ApiError {
     ApiError::new(ErrorCode::InvalidRequest, message)
 }
 
@@ -164,8 +164,8 @@ fn alter(
         ConfigResource::TOPIC => alter_topic(image, settings, resource),
         ConfigResource::BROKER => alter_broker(image, settings, resource),
         ConfigResource::GROUP => alter_group(image, settings, resource),
-        8 | 16 => Err(invalid_request(
-            "Only configurations of topics, brokers and groups can be altered.".to_owned(),
+        ConfigResource::BROKER_LOGGER | ConfigResource::CLIENT_METRICS => Err(invalid_request(
+            "Only configurations of topics, brokers and groups can be altered.",
         )),
         other => Err(invalid_request(format!("Unknown resource type {other}"))),
     }
@@ -178,7 +178,8 @@ pub(crate) fn check_size(value: &str) -> Result<(), ApiError> {
     }
 
     let message = format!(
-        "The configuration value cannot be added because it exceeds the maximum value size of {VALUE_BYTES_MAX} bytes."
+        "The configuration value cannot be added because it exceeds the maximum value size of \
+         {VALUE_BYTES_MAX} bytes."
     );
     Err(ApiError::new(ErrorCode::InvalidConfig, message))
 }
@@ -191,11 +192,14 @@ fn altered(
 ) -> Result<BTreeMap<String, String>, ApiError> {
     let mut after = before.clone();
     for config in &resource.configs {
-        let value = new_value(settings, after.get(config.name.as_str()), config)?;
-        value.iter().try_for_each(|value| check_size(value))?;
-        match value {
-            Some(value) => drop(after.insert(config.name.to_string(), value)),
-            None => drop(after.remove(config.name.as_str())),
+        match new_value(settings, after.get(config.name.as_str()), config)? {
+            Some(value) => {
+                check_size(&value)?;
+                after.insert(config.name.to_string(), value);
+            }
+            None => {
+                after.remove(config.name.as_str());
+            }
         }
     }
 
@@ -211,11 +215,9 @@ fn alter_topic(
     let before = image.topic_overrides(name);
     let after = altered(settings, before, resource)?;
 
-    // Kafka checks the values before it checks whether the topic exists
+    // Kafka checks the values before it checks whether the topic exists.
     if name.is_empty() {
-        return Err(invalid_request(
-            "Default topic resources are not allowed.".to_owned(),
-        ));
+        return Err(invalid_request("Default topic resources are not allowed."));
     }
 
     check_topic_name(name)?;
@@ -237,9 +239,7 @@ fn alter_group(
     resource: &AlterConfigsResource,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
     if resource.resource_name.is_empty() {
-        return Err(invalid_request(
-            "Default group resources are not allowed.".to_owned(),
-        ));
+        return Err(invalid_request("Default group resources are not allowed."));
     }
 
     let before = image.overrides(&ConfigResource::group(&resource.resource_name));
@@ -259,30 +259,30 @@ fn alter_broker(
     let name = resource.resource_name.as_str();
     if !name.is_empty() && name.parse::<i32>().is_err() {
         return Err(invalid_request(
-            "Unable to parse broker name as a base 10 number.".to_owned(),
+            "Unable to parse broker name as a base 10 number.",
         ));
     }
 
-    let own = ConfigResource {
+    let broker = ConfigResource {
         kind: ConfigResource::BROKER,
         name: name.to_owned(),
     };
-    let before = image.overrides(&own);
+    let before = image.overrides(&broker);
     let after = altered(settings, before, resource)?;
     if image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
         check_min_insync_replicas(resource, &after)?;
     }
 
-    let is_new = |(key, value): &(&String, &String)| before.get(*key) != Some(*value);
     let changed = after
         .iter()
-        .filter(is_new)
+        .filter(|(key, value)| before.get(*key) != Some(*value))
         .map(|(key, value)| (key.clone(), value.clone()))
         .collect();
     settings
         .rules
         .check_broker(&changed)
         .map_err(invalid_request)?;
+
     sometimes!("a broker's configuration was altered", after != *before);
     let topics: Vec<&Topic> = image.topics().collect();
     Ok(records(image, resource, before, &after, &topics))
@@ -297,50 +297,39 @@ fn check_min_insync_replicas(
         .configs
         .iter()
         .any(|config| config.name.as_str() == MIN_INSYNC_REPLICAS);
-    let message = match resource.resource_name.is_empty() {
-        false => "Broker-level min.insync.replicas cannot be altered while ELR is enabled.",
-        true if after.contains_key(MIN_INSYNC_REPLICAS) => return Ok(()),
-        true => "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.",
-    };
-
-    if is_named {
-        Err(ApiError::new(ErrorCode::InvalidConfig, message))
-    } else {
-        Ok(())
+    if !is_named {
+        return Ok(());
     }
+
+    if !resource.resource_name.is_empty() {
+        let message = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
+        return Err(ApiError::new(ErrorCode::InvalidConfig, message));
+    }
+    if !after.contains_key(MIN_INSYNC_REPLICAS) {
+        let message = "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.";
+        return Err(ApiError::new(ErrorCode::InvalidConfig, message));
+    }
+    Ok(())
 }
 
 /// Checks that apply to all resource types.
 fn check_form(resource: &AlterConfigsResource) -> Result<(), ApiError> {
     let mut names = BTreeSet::new();
-    if !resource
-        .configs
-        .iter()
-        .all(|config| names.insert(config.name.as_str()))
-    {
-        return Err(invalid_request(
-            "Error due to duplicate config keys".to_owned(),
-        ));
+    let mut nulls = Vec::new();
+    for config in &resource.configs {
+        if !names.insert(config.name.as_str()) {
+            return Err(invalid_request("Error due to duplicate config keys"));
+        }
+        if config.value.is_none() && config.config_operation != DELETE {
+            nulls.push(config.name.as_str());
+        }
     }
 
-    let is_null = |config: &&AlterableConfig| {
-        config.value.is_none() && Operation::of(config.config_operation) != Ok(Operation::Delete)
-    };
-    let nulls: Vec<&str> = resource
-        .configs
-        .iter()
-        .filter(is_null)
-        .map(|config| config.name.as_str())
-        .collect();
-
-    if nulls.is_empty() {
-        Ok(())
-    } else {
-        Err(invalid_request(format!(
-            "Null value not supported for : {}",
-            nulls.join(", ")
-        )))
+    if !nulls.is_empty() {
+        let message = format!("Null value not supported for : {}", nulls.join(", "));
+        return Err(invalid_request(message));
     }
+    Ok(())
 }
 
 /// The value of a key after the change; `None` if it is deleted.
@@ -366,18 +355,20 @@ fn new_value(
         return Err(ApiError::new(ErrorCode::InvalidConfig, message));
     };
 
-    let parts = current.map_or(default, String::clone);
-    let mut parts: Vec<&str> = parts.split(',').filter(|part| !part.is_empty()).collect();
+    let list = current.map_or(default, String::clone);
+    let mut items: Vec<&str> = list.split(',').filter(|item| !item.is_empty()).collect();
     for item in given.split(',') {
-        let at = parts.iter().position(|part| *part == item);
-        match (operation, at) {
-            (Operation::Append, None) => parts.push(item),
-            (Operation::Subtract, Some(at)) => drop(parts.remove(at)),
+        let position = items.iter().position(|listed| *listed == item);
+        match (operation, position) {
+            (Operation::Append, None) => items.push(item),
+            (Operation::Subtract, Some(position)) => {
+                items.remove(position);
+            }
             _ => {}
         }
     }
 
-    Ok(Some(parts.join(",")))
+    Ok(Some(items.join(",")))
 }
 
 /// One record for each changed key. `topics` are those whose `min.insync.replicas` may change.
@@ -389,12 +380,13 @@ fn records(
     topics: &[&Topic],
 ) -> Vec<MetadataRecord> {
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
-    let changed = names
-        .into_iter()
-        .filter(|name| before.get(*name) != after.get(*name));
     let mut records = Vec::new();
     let mut has_new_min_isr = false;
-    for name in changed {
+    for name in names {
+        if before.get(name) == after.get(name) {
+            continue;
+        }
+
         has_new_min_isr |= name == MIN_INSYNC_REPLICAS;
         records.push(MetadataRecord::Config(ConfigRecord {
             resource_type: resource.resource_type,
@@ -405,8 +397,8 @@ fn records(
         }));
     }
 
-    // the ELR depends on min.insync.replicas, so a new value clears it (KIP-966); an empty name
-    // stands for all topics
+    // The ELR depends on min.insync.replicas, so a new value clears it (KIP-966). An empty name
+    // stands for all topics.
     if has_new_min_isr && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
         let clear = ClearElrRecord {
             topic_name: resource.resource_name.detached(),
@@ -421,22 +413,19 @@ fn records(
 
 /// Restores the ELR of partitions with an empty ISR: since it became empty, nothing was committed,
 /// so those replicas stay eligible under any `min.insync.replicas`.
-fn restored_elr(topic: &Topic) -> impl Iterator<Item = MetadataRecord> {
-    let has_elr =
-        |partition: &Partition| !partition.elr.is_empty() || !partition.last_known_elr.is_empty();
-    let is_kept = move |partition: &Partition| partition.isr.is_empty() && has_elr(partition);
-    let kept = topic
-        .partitions
-        .iter()
-        .filter(move |(_, partition)| is_kept(partition));
-
-    kept.map(|(index, partition)| {
-        MetadataRecord::PartitionChange(PartitionChangeRecord {
-            partition_id: index.get(),
-            topic_id: topic.id,
-            eligible_leader_replicas: Some(ids(&partition.elr)),
-            last_known_elr: Some(ids(&partition.last_known_elr)),
-            ..Default::default()
-        })
-    })
+fn restored_elr(topic: &Topic) -> Vec<MetadataRecord> {
+    let mut records = Vec::new();
+    for (index, partition) in &topic.partitions {
+        let has_elr = !partition.elr.is_empty() || !partition.last_known_elr.is_empty();
+        if partition.isr.is_empty() && has_elr {
+            records.push(MetadataRecord::PartitionChange(PartitionChangeRecord {
+                partition_id: index.get(),
+                topic_id: topic.id,
+                eligible_leader_replicas: Some(ids(&partition.elr)),
+                last_known_elr: Some(ids(&partition.last_known_elr)),
+                ..Default::default()
+            }));
+        }
+    }
+    records
 }

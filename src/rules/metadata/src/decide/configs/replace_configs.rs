@@ -28,13 +28,15 @@ pub(crate) fn replace_configs(
     request: AlterConfigsRequest,
 ) -> (Decision, AlterConfigsResponse) {
     let mut seen = BTreeSet::new();
-    let resources = request.resources.iter().map(|resource| {
-        // a repeated resource is rejected anyway, so its deletions are not needed
+    let mut resources = Vec::new();
+    for resource in &request.resources {
+        // A repeated resource is rejected anyway, so its deletions are not needed.
         let is_first = seen.insert((resource.resource_type, &resource.resource_name));
-        changes(image, resource, is_first)
-    });
+        resources.push(changes(image, resource, is_first));
+    }
+
     let incremental = IncrementalAlterConfigsRequest {
-        resources: resources.collect(),
+        resources,
         validate_only: request.validate_only,
         ..Default::default()
     };
@@ -43,21 +45,19 @@ pub(crate) fn replace_configs(
     let responses = response
         .responses
         .into_iter()
-        .map(|one| AlterConfigsResourceResponse {
-            error_code: one.error_code,
-            error_message: one.error_message,
-            resource_type: one.resource_type,
-            resource_name: one.resource_name,
+        .map(|result| AlterConfigsResourceResponse {
+            error_code: result.error_code,
+            error_message: result.error_message,
+            resource_type: result.resource_type,
+            resource_name: result.resource_name,
             ..Default::default()
         });
 
-    (
-        decision,
-        AlterConfigsResponse {
-            responses: responses.collect(),
-            ..Default::default()
-        },
-    )
+    let response = AlterConfigsResponse {
+        responses: responses.collect(),
+        ..Default::default()
+    };
+    (decision, response)
 }
 
 /// The result for one resource.
@@ -82,28 +82,33 @@ fn changes(image: &Image, resource: &AlterConfigsResource, with_deletions: bool)
         value,
         ..Default::default()
     };
-    let named: BTreeSet<&str> = resource
-        .configs
-        .iter()
-        .map(|config| config.name.as_str())
-        .collect();
-    let set = resource
-        .configs
-        .iter()
-        .map(|config| change(config.name.clone(), SET, config.value.clone()));
-    let own = ConfigResource {
-        kind: resource.resource_type,
-        name: resource.resource_name.to_string(),
-    };
-    let others = image
-        .overrides(&own)
-        .keys()
-        .filter(|name| with_deletions && !named.contains(name.as_str()));
-    let deleted = others.map(|name| change(Str::copy_from(name), DELETE, None));
+
+    let mut configs = Vec::new();
+    for config in &resource.configs {
+        configs.push(change(config.name.clone(), SET, config.value.clone()));
+    }
+
+    if with_deletions {
+        let named: BTreeSet<&str> = resource
+            .configs
+            .iter()
+            .map(|config| config.name.as_str())
+            .collect();
+        let target = ConfigResource {
+            kind: resource.resource_type,
+            name: resource.resource_name.to_string(),
+        };
+        for name in image.overrides(&target).keys() {
+            if !named.contains(name.as_str()) {
+                configs.push(change(Str::copy_from(name), DELETE, None));
+            }
+        }
+    }
+
     Changes {
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
-        configs: set.chain(deleted).collect(),
+        configs,
         ..Default::default()
     }
 }

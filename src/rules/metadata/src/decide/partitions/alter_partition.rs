@@ -38,46 +38,30 @@ pub(crate) fn alter_partition(
 ) -> (Decision, AlterPartitionResponse) {
     let leader = NodeId(request.broker_id);
     if let Err(error) = check_broker_epoch(image, leader, BrokerEpoch(request.broker_epoch)) {
-        let error_code = error.code.code();
-        return (
-            Decision::nothing(),
-            AlterPartitionResponse {
-                error_code,
-                ..Default::default()
-            },
-        );
+        let response = AlterPartitionResponse {
+            error_code: error.code.code(),
+            ..Default::default()
+        };
+        return (Decision::nothing(), response);
     }
 
     let mut decision = Decision::nothing();
     let mut seen = BTreeSet::new();
-    let mut answer = |topic: &milena_wire::messages::alter_partition_request::TopicData,
-                      requested: &PartitionData| {
-        let index = PartitionIndex(requested.partition_index);
-
-        // the image does not change within a request, so a second change of a partition would use
-        // an outdated state
-        let altered = if seen.insert((topic.topic_id, index)) {
-            alter(
-                image,
-                settings,
-                leader,
-                image.topic_by_id(topic.topic_id),
-                requested,
-                &mut decision,
-            )
-        } else {
-            Err(ErrorCode::InvalidRequest)
-        };
-        altered.unwrap_or_else(|code| partition_error(requested, code))
-    };
-
     let mut topics = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
-        let partitions = topic
-            .partitions
-            .iter()
-            .map(|requested| answer(topic, requested))
-            .collect();
+        let known = image.topic_by_id(topic.topic_id);
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for requested in &topic.partitions {
+            // The image does not change within a request, so a second change of a partition would
+            // use an outdated state.
+            let altered = if seen.insert((topic.topic_id, requested.partition_index)) {
+                alter(image, settings, leader, known, requested, &mut decision)
+            } else {
+                Err(ErrorCode::InvalidRequest)
+            };
+            partitions.push(altered.unwrap_or_else(|code| partition_error(requested, code)));
+        }
+
         topics.push(TopicData {
             topic_id: topic.topic_id,
             partitions,
@@ -85,13 +69,11 @@ pub(crate) fn alter_partition(
         });
     }
 
-    (
-        decision,
-        AlterPartitionResponse {
-            topics,
-            ..Default::default()
-        },
-    )
+    let response = AlterPartitionResponse {
+        topics,
+        ..Default::default()
+    };
+    (decision, response)
 }
 
 fn partition_error(requested: &PartitionData, code: ErrorCode) -> Altered {
@@ -117,9 +99,11 @@ fn alter(
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let requested = check(image, leader, partition, data)?;
 
-    // a leader that an operator elected after its log was lost reports its directory only later
-    let is_there = |replica| replica == leader || online_directory(image, partition, replica);
-    let acceptable = |replica| image.is_active(replica) && is_there(replica);
+    // A leader that an operator elected after its log was lost reports its directory only later.
+    let acceptable = |replica| {
+        image.is_active(replica)
+            && (replica == leader || online_directory(image, partition, replica))
+    };
     let name = topic.name.as_str();
     let change = Change {
         topic: topic.id,
@@ -173,8 +157,8 @@ fn check(
     partition: &Partition,
     data: &PartitionData,
 ) -> Result<Requested, ErrorCode> {
-    // the leader knows newer epochs than this controller, so another controller must have replaced
-    // it
+    // If the leader knows newer epochs than this controller, another controller must have replaced
+    // this one.
     if data.leader_epoch > partition.leader_epoch.get()
         || data.partition_epoch > partition.partition_epoch.get()
     {
@@ -204,23 +188,22 @@ fn check(
     let leader_recovery =
         LeaderRecovery::from_code(data.leader_recovery_state).ok_or(ErrorCode::InvalidRequest)?;
 
-    // a recovering leader must be alone in the ISR, and a recovered one cannot go back (KIP-704)
+    // A recovering leader must be alone in the ISR, and a recovered one cannot go back (KIP-704).
     if leader_recovery == LeaderRecovery::Recovering
         && (isr.len() > 1 || partition.leader_recovery == LeaderRecovery::Recovered)
     {
         return Err(ErrorCode::InvalidRequest);
     }
 
-    // a new member must be in the directory that the metadata names; after a restart its broker
-    // must first report where it is
-    let is_known =
-        |replica| partition.isr.contains(&replica) || online_directory(image, partition, replica);
-    if !isr
-        .iter()
-        .all(|(replica, epoch)| is_eligible(image, *replica, *epoch) && is_known(*replica))
-    {
-        sometimes!("a replica was kept out of the ISR by the controller");
-        return Err(ErrorCode::IneligibleReplica);
+    for &(replica, epoch) in &isr {
+        // A new member must be in the directory that the metadata names. After a restart its broker
+        // must first report where it is.
+        let is_known =
+            partition.isr.contains(&replica) || online_directory(image, partition, replica);
+        if !is_eligible(image, replica, epoch) || !is_known {
+            sometimes!("a replica was kept out of the ISR by the controller");
+            return Err(ErrorCode::IneligibleReplica);
+        }
     }
 
     Ok(Requested {
@@ -247,6 +230,8 @@ fn requested_isr(data: &PartitionData) -> Vec<(NodeId, BrokerEpoch)> {
 
 /// Whether the replica is active, in the incarnation that the leader saw.
 fn is_eligible(image: &Image, replica: NodeId, epoch: BrokerEpoch) -> bool {
-    let broker = image.broker(replica).filter(|broker| broker.is_active());
-    broker.is_some_and(|broker| epoch == EPOCH_UNKNOWN || broker.epoch == epoch)
+    let Some(broker) = image.broker(replica) else {
+        return false;
+    };
+    broker.is_active() && (epoch == EPOCH_UNKNOWN || broker.epoch == epoch)
 }

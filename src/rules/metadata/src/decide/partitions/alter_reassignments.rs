@@ -34,26 +34,23 @@ pub(crate) fn alter_reassignments(
     settings: &Settings,
     request: &AlterPartitionReassignmentsRequest,
 ) -> (Decision, AlterPartitionReassignmentsResponse) {
-    let allowed = request.allow_replication_factor_change;
+    let may_resize = request.allow_replication_factor_change;
     let response = AlterPartitionReassignmentsResponse {
-        allow_replication_factor_change: allowed,
+        allow_replication_factor_change: may_resize,
         error_message: None,
         ..Default::default()
     };
 
-    if request
+    let count: usize = request
         .topics
         .iter()
         .map(|topic| topic.partitions.len())
-        .sum::<usize>()
-        > RECORDS_MAX
-    {
+        .sum();
+    if count > RECORDS_MAX {
         let message = Str::from("Excessively large number of partitions per request.");
-        let error_code = ErrorCode::PolicyViolation.code();
-        let error_message = Some(message);
         let rejected = AlterPartitionReassignmentsResponse {
-            error_code,
-            error_message,
+            error_code: ErrorCode::PolicyViolation.code(),
+            error_message: Some(message),
             ..response
         };
         return (Decision::nothing(), rejected);
@@ -66,14 +63,29 @@ pub(crate) fn alter_reassignments(
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for requested in &topic.partitions {
             let altered = if seen.insert((topic.name.clone(), requested.partition_index)) {
-                alter(image, settings, &topic.name, requested, allowed)
+                alter(image, settings, &topic.name, requested, may_resize)
             } else {
                 Err(ApiError::new(
                     ErrorCode::InvalidRequest,
                     "Each partition must appear at most once.",
                 ))
             };
-            partitions.push(answer(requested.partition_index, altered, &mut decision));
+
+            let error = match altered {
+                Ok(record) => {
+                    decision
+                        .records
+                        .extend(record.map(MetadataRecord::PartitionChange));
+                    None
+                }
+                Err(error) => Some(error),
+            };
+            partitions.push(ReassignablePartitionResponse {
+                partition_index: requested.partition_index,
+                error_code: ApiError::code_of(error.as_ref()),
+                error_message: error.as_ref().and_then(ApiError::text),
+                ..Default::default()
+            });
         }
 
         responses.push(ReassignableTopicResponse {
@@ -83,42 +95,14 @@ pub(crate) fn alter_reassignments(
         });
     }
 
-    (
-        decision,
-        AlterPartitionReassignmentsResponse {
-            responses,
-            ..response
-        },
-    )
-}
-
-fn answer(
-    partition_index: i32,
-    altered: Result<Option<PartitionChangeRecord>, ApiError>,
-    decision: &mut Decision,
-) -> ReassignablePartitionResponse {
-    let error = match altered {
-        Ok(record) => {
-            decision
-                .records
-                .extend(record.map(MetadataRecord::PartitionChange));
-            return ReassignablePartitionResponse {
-                partition_index,
-                error_message: None,
-                ..Default::default()
-            };
-        }
-        Err(error) => error,
+    let response = AlterPartitionReassignmentsResponse {
+        responses,
+        ..response
     };
-
-    ReassignablePartitionResponse {
-        partition_index,
-        error_code: error.code.code(),
-        error_message: error.text(),
-        ..Default::default()
-    }
+    (decision, response)
 }
 
+/// The record that starts, changes or cancels one reassignment. `None` if nothing changes.
 fn alter(
     image: &Image,
     settings: &Settings,
@@ -135,42 +119,41 @@ fn alter(
         .partition(index)
         .ok_or_else(|| unknown(format!("Unable to find partition {name}:{index}.")))?;
 
-    match &requested.replicas {
-        None => cancel(image, settings, topic, index, partition),
-        Some(target) => {
-            let target: Vec<NodeId> = target.iter().copied().map(NodeId).collect();
-            check_assignment(image, &target, None)?;
-            check_size(partition, target.len(), may_resize)?;
-            sometimes!(
-                "a reassignment replaced one under way",
-                partition.is_reassigning()
-            );
+    let Some(target) = &requested.replicas else {
+        return cancel(image, settings, topic, index, partition);
+    };
 
-            // replicas that were being added and are not in the new target are removed at once, if
-            // enough others have their records
-            let dropped: Vec<NodeId> = partition
-                .adding
-                .iter()
-                .copied()
-                .filter(|one| !target.contains(one))
-                .collect();
-            let (dropped, isr) = match without(image, topic, partition, &dropped) {
-                Ok(isr) => (dropped, isr),
-                Err(_) => (Vec::new(), partition.isr.clone()),
-            };
+    let target: Vec<NodeId> = target.iter().copied().map(NodeId).collect();
+    check_assignment(image, &target, None)?;
+    check_size(partition, target.len(), may_resize)?;
+    sometimes!(
+        "a reassignment replaced one under way",
+        partition.is_reassigning()
+    );
 
-            let assignment = Assignment::towards(image, partition, &target, &dropped);
-            Ok(change(
-                image,
-                topic,
-                index,
-                partition,
-                assignment,
-                isr,
-                Election::Online,
-            ))
-        }
-    }
+    // Replicas that were being added and are not in the new target are removed at once, if enough
+    // others have their records.
+    let dropped: Vec<NodeId> = partition
+        .adding
+        .iter()
+        .copied()
+        .filter(|replica| !target.contains(replica))
+        .collect();
+    let (dropped, isr) = match isr_without(image, topic, partition, &dropped) {
+        Ok(isr) => (dropped, isr),
+        Err(_) => (Vec::new(), partition.isr.clone()),
+    };
+
+    let assignment = Assignment::towards(image, partition, &target, &dropped);
+    Ok(change(
+        image,
+        topic,
+        index,
+        partition,
+        assignment,
+        isr,
+        Election::Online,
+    ))
 }
 
 /// An operator may forbid changes of the replication factor (KIP-860).
@@ -209,7 +192,7 @@ fn cancel(
         Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message))
     };
 
-    let isr = match without(image, topic, partition, &partition.adding) {
+    let isr = match isr_without(image, topic, partition, &partition.adding) {
         Ok(isr) => isr,
         Err(0) => Vec::new(),
         Err(left) => {
@@ -223,12 +206,13 @@ fn cancel(
     let may_lead = |replica: &NodeId| {
         image.is_active(*replica) && online_directory(image, partition, *replica)
     };
-    let allowed = image.unclean_leader_election(topic.name.as_str(), settings);
+    let allows_unclean = image.unclean_leader_election(topic.name.as_str(), settings);
     let replica_ids = before.replica_ids();
     let has_all_records = replica_ids
         .iter()
         .any(|replica| partition.elr.contains(replica));
-    if isr.is_empty() && !has_all_records && !(allowed && replica_ids.iter().any(may_lead)) {
+    let can_elect_uncleanly = allows_unclean && replica_ids.iter().any(may_lead);
+    if isr.is_empty() && !has_all_records && !can_elect_uncleanly {
         return impossible("it would require an unclean leader election");
     }
 
@@ -240,34 +224,26 @@ fn cancel(
         partition,
         before,
         isr,
-        Election::configured(allowed),
+        Election::configured(allows_unclean),
     ))
 }
 
 /// The ISR without `removed`, if the acknowledged records stay on enough replicas. Otherwise the
 /// number of remaining members.
-fn without(
+fn isr_without(
     image: &Image,
     topic: &Topic,
     partition: &Partition,
     removed: &[NodeId],
 ) -> Result<Vec<NodeId>, usize> {
-    let isr: Vec<NodeId> = partition
-        .isr
-        .iter()
-        .copied()
-        .filter(|one| !removed.contains(one))
-        .collect();
-    let replica_ids = partition
-        .replicas
-        .iter()
-        .filter(|one| !removed.contains(one))
-        .count();
+    let stays = |replica: &NodeId| !removed.contains(replica);
+    let isr: Vec<NodeId> = partition.isr.iter().copied().filter(stays).collect();
+    let replicas = partition.replicas.iter().copied().filter(stays).count();
 
-    let enough = image
-        .min_insync_replicas(topic.name.as_str())
-        .min(replica_ids);
-    if isr.len() == partition.isr.len() || (isr.len() >= enough && !isr.is_empty()) {
+    let min_isr = image.min_insync_replicas(topic.name.as_str()).min(replicas);
+    let is_unchanged = isr.len() == partition.isr.len();
+    let has_enough = !isr.is_empty() && isr.len() >= min_isr;
+    if is_unchanged || has_enough {
         Ok(isr)
     } else {
         Err(isr.len())

@@ -5,9 +5,7 @@ use std::collections::BTreeSet;
 
 use milena_probe::sometimes;
 use milena_types::{BrokerEpoch, DirectoryId, ErrorCode, NodeId, PartitionIndex, TopicId};
-use milena_wire::messages::assign_replicas_to_dirs_request::{
-    AssignReplicasToDirsRequest, DirectoryData as Requested,
-};
+use milena_wire::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
 use milena_wire::messages::assign_replicas_to_dirs_response::{
     AssignReplicasToDirsResponse, DirectoryData, PartitionData, TopicData,
 };
@@ -28,14 +26,11 @@ pub(crate) fn assign_directories(
     request: &AssignReplicasToDirsRequest,
 ) -> (Decision, AssignReplicasToDirsResponse) {
     let error_response = |code: ErrorCode| {
-        let error_code = code.code();
-        (
-            Decision::nothing(),
-            AssignReplicasToDirsResponse {
-                error_code,
-                ..Default::default()
-            },
-        )
+        let response = AssignReplicasToDirsResponse {
+            error_code: code.code(),
+            ..Default::default()
+        };
+        (Decision::nothing(), response)
     };
     if !image.supports_directories() {
         return error_response(ErrorCode::UnsupportedVersion);
@@ -49,68 +44,56 @@ pub(crate) fn assign_directories(
 
     let mut decision = Decision::nothing();
     let mut seen = BTreeSet::new();
-    let mut answer = |topic: TopicId, index: i32, directory: DirectoryId| {
-        // the image does not change within a request, so a second change of a partition would use
-        // an outdated state
-        let assigned = if seen.insert((topic, index)) {
-            assign(
-                image,
-                settings,
-                broker,
-                (topic, PartitionIndex(index)),
-                directory,
-            )
-        } else {
-            Err(ErrorCode::InvalidRequest)
-        };
+    let mut directories = Vec::new();
+    for directory in &request.directories {
+        let mut topics = Vec::new();
+        for topic in &directory.topics {
+            let mut partitions = Vec::new();
+            for partition in &topic.partitions {
+                // The image does not change within a request, so a second change of a partition
+                // would use an outdated state.
+                let index = PartitionIndex(partition.partition_index);
+                let assigned = if seen.insert((topic.topic_id, index)) {
+                    assign(image, settings, broker, topic.topic_id, index, directory.id)
+                } else {
+                    Err(ErrorCode::InvalidRequest)
+                };
 
-        let error_code = assigned
-            .as_ref()
-            .err()
-            .copied()
-            .unwrap_or(ErrorCode::None)
-            .code();
-        decision
-            .records
-            .extend(assigned.ok().flatten().map(MetadataRecord::PartitionChange));
-        PartitionData {
-            partition_index: index,
-            error_code,
-            ..Default::default()
-        }
-    };
+                let code = match assigned {
+                    Ok(record) => {
+                        decision
+                            .records
+                            .extend(record.map(MetadataRecord::PartitionChange));
+                        ErrorCode::None
+                    }
+                    Err(code) => code,
+                };
+                partitions.push(PartitionData {
+                    partition_index: index.get(),
+                    error_code: code.code(),
+                    ..Default::default()
+                });
+            }
 
-    let mut answer_all = |requested: &Requested| {
-        let topics = requested.topics.iter().map(|topic| {
-            let indexes = topic
-                .partitions
-                .iter()
-                .map(|partition| partition.partition_index);
-            let partitions = indexes
-                .map(|index| answer(topic.topic_id, index, requested.id))
-                .collect();
-            TopicData {
+            topics.push(TopicData {
                 topic_id: topic.topic_id,
                 partitions,
                 ..Default::default()
-            }
-        });
-
-        DirectoryData {
-            id: requested.id,
-            topics: topics.collect(),
-            ..Default::default()
+            });
         }
-    };
 
-    let directories = request.directories.iter().map(&mut answer_all).collect();
-    (
-        decision,
-        AssignReplicasToDirsResponse {
-            directories,
+        directories.push(DirectoryData {
+            id: directory.id,
+            topics,
             ..Default::default()
-        },
-    )
+        });
+    }
+
+    let response = AssignReplicasToDirsResponse {
+        directories,
+        ..Default::default()
+    };
+    (decision, response)
 }
 
 /// The record for the new directory; `None` if nothing changes.
@@ -118,7 +101,8 @@ fn assign(
     image: &Image,
     settings: &Settings,
     broker: &Broker,
-    (topic, index): (TopicId, PartitionIndex),
+    topic: TopicId,
+    index: PartitionIndex,
     directory: DirectoryId,
 ) -> Result<Option<PartitionChangeRecord>, ErrorCode> {
     let topic = image.topic_by_id(topic).ok_or(ErrorCode::UnknownTopicId)?;
@@ -131,17 +115,17 @@ fn assign(
         .position(|replica| *replica == broker.id);
     let place = place.ok_or(ErrorCode::NotLeaderOrFollower)?;
 
-    // an eligible replica that moved to another directory may lack records there; one whose log did
-    // not open may have them all
+    // An eligible replica that moved to another directory may lack records there. One whose log did
+    // not open may have them all.
     let before = partition.directories[place];
+    let was_unknown = [directory::UNASSIGNED, directory::MIGRATING].contains(&before);
     let is_same = [directory, directory::withheld(directory)].contains(&before);
-    let is_in_doubt = partition.elr.contains(&broker.id)
-        && partition.replicas.len() > 1
-        && ![directory::UNASSIGNED, directory::MIGRATING].contains(&before)
-        && !is_same;
+    let has_moved = !was_unknown && !is_same;
+    let is_in_doubt =
+        has_moved && partition.elr.contains(&broker.id) && partition.replicas.len() > 1;
+
     let mut assignment = Assignment::of(partition);
     assignment.replicas[place].1 = directory;
-
     let directories = assignment
         .replicas
         .iter()
@@ -151,8 +135,16 @@ fn assign(
         directories,
         ..partition.clone()
     };
-    let works = is_online(broker, directory);
-    sometimes!("a replica was assigned to an offline directory", !works);
+
+    let is_directory_online = is_online(broker, directory);
+    sometimes!(
+        "a replica was assigned to an offline directory",
+        !is_directory_online
+    );
+    let mut isr = partition.isr.clone();
+    if !is_directory_online {
+        isr.retain(|replica| *replica != broker.id);
+    }
 
     let acceptable = |replica| {
         image.is_active(replica)
@@ -166,12 +158,7 @@ fn assign(
         index,
         partition,
         assignment,
-        isr: partition
-            .isr
-            .iter()
-            .copied()
-            .filter(|replica| works || *replica != broker.id)
-            .collect(),
+        isr,
         unclean_shutdown: is_in_doubt.then_some(broker.id),
         acceptable: &acceptable,
         min_insync_replicas: image.min_insync_replicas(name),

@@ -47,28 +47,24 @@ pub(crate) fn placed_partitions(
     replicas: usize,
     seed: u64,
 ) -> Result<Vec<Partition>, ApiError> {
-    let shutting_down = |id: NodeId| {
-        image
-            .broker(id)
-            .is_some_and(|broker| broker.in_controlled_shutdown)
-    };
     let usable: Vec<Usable> = image
         .brokers()
-        .filter(|broker| broker.takes_partitions() && !shutting_down(broker.id))
+        .filter(|broker| broker.takes_partitions() && !broker.in_controlled_shutdown)
         .map(Usable::of)
         .collect();
 
-    let placed = placement::place(&usable, partitions, replicas, seed)?;
-    let built = placed.into_iter().map(|assigned| {
-        new_partition(image, assigned).ok_or_else(|| {
+    let mut placed = Vec::new();
+    for brokers in placement::place(&usable, partitions, replicas, seed)? {
+        let Some(partition) = new_partition(image, brokers) else {
             let message = format!(
-                "Unable to replicate the partition {replicas} time(s): All brokers are currently fenced or in \
-                 controlled shutdown."
+                "Unable to replicate the partition {replicas} time(s): All brokers are currently \
+                 fenced or in controlled shutdown."
             );
-            ApiError::new(ErrorCode::InvalidReplicationFactor, message)
-        })
-    });
-    built.collect()
+            return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message));
+        };
+        placed.push(partition);
+    }
+    Ok(placed)
 }
 
 /// How many partitions `topic` requests, by count or by assignment; 0 if the count is invalid.
@@ -80,11 +76,13 @@ pub(crate) fn partition_count(settings: &Settings, topic: &CreatableTopic) -> us
     }
 }
 
+/// The partitions of a topic whose replicas the client has assigned.
 fn as_assigned(image: &Image, topic: &CreatableTopic) -> Result<Vec<Partition>, ApiError> {
     let invalid_request = |message: &str| Err(ApiError::new(ErrorCode::InvalidRequest, message));
     if topic.replication_factor != -1 {
         return invalid_request(
-            "A manual partition assignment was specified, but replication factor was not set to -1.",
+            "A manual partition assignment was specified, but replication factor was not set \
+             to -1.",
         );
     }
     if topic.num_partitions != -1 {
@@ -105,17 +103,15 @@ fn as_assigned(image: &Image, topic: &CreatableTopic) -> Result<Vec<Partition>, 
 
         let replicas: Vec<NodeId> = assignment.broker_ids.iter().copied().map(NodeId).collect();
         let count = replicas.len();
-        partitions.insert(
-            index,
-            assigned_partition(image, index, replicas, replication_factor)?,
-        );
+        let partition = assigned_partition(image, index, replicas, replication_factor)?;
+        partitions.insert(index, partition);
         replication_factor = Some(count);
     }
 
-    if !(0..)
+    let is_consecutive = (0..)
         .zip(partitions.keys())
-        .all(|(expected, index)| expected == *index)
-    {
+        .all(|(expected, index)| expected == *index);
+    if !is_consecutive {
         return Err(invalid(
             "partitions should be a consecutive 0-based integer sequence",
         ));
@@ -135,8 +131,8 @@ pub(crate) fn assigned_partition(
     check_assignment(image, &brokers, replication_factor)?;
     new_partition(image, brokers).ok_or_else(|| {
         invalid(format!(
-            "All brokers specified in the manual partition assignment for partition {index} are fenced or in \
-             controlled shutdown."
+            "All brokers specified in the manual partition assignment for partition {index} are \
+             fenced or in controlled shutdown."
         ))
     })
 }
@@ -160,7 +156,8 @@ pub(super) fn check_assignment(
     for id in &distinct {
         if image.broker(*id).is_none() {
             return Err(invalid(format!(
-                "The manual partition assignment includes broker {id}, but no such broker is registered."
+                "The manual partition assignment includes broker {id}, but no such broker is \
+                 registered."
             )));
         }
         if brokers.iter().filter(|other| *other == id).count() > 1 {
@@ -170,14 +167,17 @@ pub(super) fn check_assignment(
         }
     }
 
-    match replication_factor {
-        Some(before) if before != brokers.len() => Err(invalid(format!(
-            "The manual partition assignment includes a partition with {} replica(s), but this is not consistent \
-             with previous partitions, which have {before} replica(s).",
+    if let Some(before) = replication_factor
+        && before != brokers.len()
+    {
+        return Err(invalid(format!(
+            "The manual partition assignment includes a partition with {} replica(s), but this is \
+             not consistent with previous partitions, which have {before} replica(s).",
             brokers.len()
-        ))),
-        _ => Ok(()),
+        )));
     }
+
+    Ok(())
 }
 
 /// A new partition on `replicas`. All active brokers are in the ISR. `None` if there are none.
@@ -230,12 +230,12 @@ pub(crate) fn fill_elr(image: &Image, min_insync_replicas: usize, partitions: &m
 
 /// The directory of a new replica. A broker with several directories chooses one later (KIP-858).
 pub(super) fn directory_on(image: &Image, broker: NodeId) -> DirectoryId {
-    match image
-        .broker(broker)
-        .map(|broker| broker.log_dirs.as_slice())
-    {
-        Some([only]) => *only,
-        Some([]) => directory::MIGRATING,
-        Some(_) | None => directory::UNASSIGNED,
+    let Some(broker) = image.broker(broker) else {
+        return directory::UNASSIGNED;
+    };
+    match broker.log_dirs[..] {
+        [] => directory::MIGRATING,
+        [only] => only,
+        _ => directory::UNASSIGNED,
     }
 }

@@ -16,19 +16,23 @@ pub(crate) const ELECTIONS_MAX: usize = 1_000;
 /// Elects the preferred leaders of partitions that have other leaders.
 pub(crate) fn balance_leaders(image: &Image) -> Decision {
     let mut decision = Decision::nothing();
-    let candidates = image.topics().flat_map(|topic| {
-        let led = topic.partitions.iter().filter(|(_, partition)| {
-            partition.leader.is_some() && partition.leader != partition.replicas.first().copied()
-        });
-        led.map(move |(index, _)| (topic, *index))
-    });
-    let elected = candidates
-        .filter_map(|(topic, index)| elect(image, Election::Preferred, topic, index).ok());
-    decision.records.extend(
-        elected
-            .take(ELECTIONS_MAX)
-            .map(MetadataRecord::PartitionChange),
-    );
+    'topics: for topic in image.topics() {
+        for (index, partition) in &topic.partitions {
+            let preferred = partition.replicas.first().copied();
+            if partition.leader.is_none() || partition.leader == preferred {
+                continue;
+            }
+
+            if let Ok(record) = elect(image, Election::Preferred, topic, *index) {
+                decision
+                    .records
+                    .push(MetadataRecord::PartitionChange(record));
+            }
+            if decision.records.len() == ELECTIONS_MAX {
+                break 'topics;
+            }
+        }
+    }
 
     if !decision.records.is_empty() {
         sometimes!("leadership returned to preferred replicas");

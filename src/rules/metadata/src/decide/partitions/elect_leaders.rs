@@ -22,6 +22,10 @@ use crate::image::{Image, Topic, online_directory};
 /// A request that needs more elections is rejected as a whole, as in Kafka.
 const RECORDS_MAX: usize = 10_000;
 
+/// Kafka's election types.
+const PREFERRED: i8 = 0;
+const UNCLEAN: i8 = 1;
+
 /// Elects leaders for the requested partitions. If the request is for all partitions, the response
 /// omits those that need no election.
 pub(crate) fn elect_leaders(
@@ -29,8 +33,8 @@ pub(crate) fn elect_leaders(
     request: &ElectLeadersRequest,
 ) -> (Decision, ElectLeadersResponse) {
     let election = match request.election_type {
-        0 => Election::Preferred,
-        1 => Election::Forced,
+        PREFERRED => Election::Preferred,
+        UNCLEAN => Election::Forced,
         _ => {
             return (
                 Decision::nothing(),
@@ -44,11 +48,12 @@ pub(crate) fn elect_leaders(
     match &request.topic_partitions {
         Some(requested) => {
             for topic in requested {
-                let partitions = topic.partitions.iter().map(|index| {
+                let mut partitions = Vec::new();
+                for index in &topic.partitions {
                     let elected = elect_named(image, election, &topic.topic, *index);
-                    answer(*index, elected, &mut decision)
-                });
-                results.push(result(&topic.topic, partitions.collect()));
+                    partitions.push(answer(*index, elected, &mut decision));
+                }
+                results.push(result(&topic.topic, partitions));
             }
         }
         None => {
@@ -56,7 +61,10 @@ pub(crate) fn elect_leaders(
                 let mut partitions = Vec::new();
                 for index in topic.partitions.keys() {
                     let elected = elect(image, election, topic, *index);
-                    if !matches!(&elected, Err(none) if none.code == ErrorCode::ElectionNotNeeded) {
+                    let is_not_needed = elected
+                        .as_ref()
+                        .is_err_and(|error| error.code == ErrorCode::ElectionNotNeeded);
+                    if !is_not_needed {
                         partitions.push(answer(index.get(), elected, &mut decision));
                     }
                 }
@@ -72,13 +80,11 @@ pub(crate) fn elect_leaders(
         );
     }
 
-    (
-        decision,
-        ElectLeadersResponse {
-            replica_election_results: results,
-            ..Default::default()
-        },
-    )
+    let response = ElectLeadersResponse {
+        replica_election_results: results,
+        ..Default::default()
+    };
+    (decision, response)
 }
 
 fn error_response(code: ErrorCode) -> ElectLeadersResponse {
@@ -96,6 +102,7 @@ fn result(topic: &Str, partition_result: Vec<PartitionResult>) -> ReplicaElectio
     }
 }
 
+/// The result for one partition. Adds the record of a successful election to `decision`.
 fn answer(
     partition_id: i32,
     elected: Result<PartitionChangeRecord, ApiError>,
@@ -160,8 +167,8 @@ pub(super) fn elect(
     let is_able =
         |replica: NodeId| image.is_active(replica) && online_directory(image, partition, replica);
 
-    // a broker with a new, empty disk reports no directory while the partition has no leader; an
-    // operator may still elect it
+    // A broker with a new, empty disk reports no directory while the partition has no leader. An
+    // operator may still elect it.
     let is_last_resort =
         election == Election::Forced && !partition.replicas.iter().copied().any(is_able);
     let acceptable =
@@ -180,8 +187,7 @@ pub(super) fn elect(
         leader_recovery: partition.leader_recovery,
     };
 
-    let record = change.decide();
-    record.ok_or_else(|| match election {
+    change.decide().ok_or_else(|| match election {
         Election::Preferred => ApiError::new(
             ErrorCode::PreferredLeaderNotAvailable,
             "The preferred leader was not available.",

@@ -7,6 +7,7 @@ use milena_wire::metadata_record::MetadataRecord;
 
 use super::partition_change::{Change, Election};
 use super::reassignment::Assignment;
+use crate::apply::NO_LEADER_CHANGE;
 use crate::features::ELIGIBLE_LEADER_REPLICAS;
 use crate::image::{Image, Partition, online_directory};
 use crate::settings::Settings;
@@ -49,6 +50,27 @@ pub(crate) enum Records {
     Unknown,
 }
 
+impl Retained<'_> {
+    /// Whether the replica in `directory` has all records that it acknowledged.
+    fn has_all_records(&self, directory: Option<DirectoryId>, syncs_before_ack: bool) -> bool {
+        // A missing directory may come back with all committed records. Until then the replica
+        // cannot lead, and it loses its eligibility when its broker reports another directory. If
+        // the topic does not sync before it acknowledges, only the last leader is worth waiting
+        // for.
+        let has_directory = directory.is_some_and(|directory| {
+            let may_return = syncs_before_ack && !directory.is_reserved();
+            self.directories.contains(&directory) || may_return
+        });
+
+        let has_records = match self.records {
+            Records::All => true,
+            Records::Synced => syncs_before_ack,
+            Records::Unknown => false,
+        };
+        has_directory && has_records
+    }
+}
+
 /// The records for all partitions that `event` changes.
 pub(crate) fn partition_changes(
     image: &Image,
@@ -66,6 +88,23 @@ pub(crate) fn partition_changes(
                 continue;
             }
 
+            let mut isr = partition.isr.clone();
+            isr.retain(|replica| !leaves_isr(event, *replica));
+
+            let unclean_shutdown = match event {
+                Event::Restarted(broker, retained) => {
+                    let has_all =
+                        retained.has_all_records(partition.directory_of(broker), syncs_before_ack);
+                    sometimes!(
+                        "a crashed broker with synced logs stayed eligible",
+                        has_all && retained.records == Records::Synced
+                    );
+                    (!has_all).then_some(broker)
+                }
+                Event::Unregistered(broker) => Some(broker),
+                Event::Inactive(_) | Event::Unfenced(_) | Event::DirectoryFailed(..) => None,
+            };
+
             let acceptable = |replica| {
                 may_lead(image, event, replica) && online_directory(image, partition, replica)
             };
@@ -74,37 +113,8 @@ pub(crate) fn partition_changes(
                 index: *index,
                 partition,
                 assignment: Assignment::of(partition),
-                isr: partition
-                    .isr
-                    .iter()
-                    .copied()
-                    .filter(|replica| !leaves_isr(event, *replica))
-                    .collect(),
-                unclean_shutdown: match event {
-                    Event::Restarted(broker, retained) => {
-                        // a missing directory may come back with all committed records; until then
-                        // the replica cannot lead, and it loses its eligibility when its broker
-                        // reports another directory. If the topic does not sync before it
-                        // acknowledges, only the last leader is worth waiting for
-                        let may_return = |dir: DirectoryId| {
-                            retained.directories.contains(&dir)
-                                || (syncs_before_ack && !dir.is_reserved())
-                        };
-                        let has_all = partition.directory_of(broker).is_some_and(may_return)
-                            && match retained.records {
-                                Records::All => true,
-                                Records::Synced => syncs_before_ack,
-                                Records::Unknown => false,
-                            };
-                        sometimes!(
-                            "a crashed broker with synced logs stayed eligible",
-                            has_all && retained.records == Records::Synced
-                        );
-                        (!has_all).then_some(broker)
-                    }
-                    Event::Unregistered(broker) => Some(broker),
-                    Event::Inactive(_) | Event::Unfenced(_) | Event::DirectoryFailed(..) => None,
-                },
+                isr,
+                unclean_shutdown,
                 acceptable: &acceptable,
                 min_insync_replicas,
                 remember_eligible: image.feature(ELIGIBLE_LEADER_REPLICAS) > 0,
@@ -112,12 +122,15 @@ pub(crate) fn partition_changes(
                 leader_recovery: partition.leader_recovery,
             };
             let record = change.decide();
-            let still_leads = partition
+
+            let must_step_down = partition
                 .leader
-                .is_some_and(|leader| leaves_isr(event, leader))
-                && record.as_ref().is_none_or(|r| r.leader < -1);
+                .is_some_and(|leader| leaves_isr(event, leader));
+            let changes_leader = record
+                .as_ref()
+                .is_some_and(|record| record.leader != NO_LEADER_CHANGE);
             always!(
-                !still_leads,
+                !must_step_down || changes_leader,
                 "{}-{index} keeps its leader after {event:?}",
                 topic.name
             );

@@ -15,19 +15,23 @@ pub(crate) fn list_reassignments(
     image: &Image,
     request: &ListPartitionReassignmentsRequest,
 ) -> ListPartitionReassignmentsResponse {
-    let topics = match &request.topics {
-        None => image
-            .topics()
-            .filter_map(|topic| reassignments(topic, topic.partitions.keys().copied()))
-            .collect(),
-        Some(requested) => requested
-            .iter()
-            .filter_map(|one| {
-                let indexes = one.partition_indexes.iter().copied().map(PartitionIndex);
-                reassignments(image.topic(&one.name)?, indexes)
-            })
-            .collect(),
-    };
+    let mut topics = Vec::new();
+    match &request.topics {
+        None => {
+            for topic in image.topics() {
+                topics.extend(reassignments(topic, topic.partitions.keys().copied()));
+            }
+        }
+        Some(requested_topics) => {
+            for requested in requested_topics {
+                let Some(topic) = image.topic(&requested.name) else {
+                    continue;
+                };
+                let indexes = requested.partition_indexes.iter().copied();
+                topics.extend(reassignments(topic, indexes.map(PartitionIndex)));
+            }
+        }
+    }
 
     ListPartitionReassignmentsResponse {
         topics,
@@ -36,20 +40,25 @@ pub(crate) fn list_reassignments(
     }
 }
 
+/// The reassignments among these partitions of `topic`. `None` if there are none.
 fn reassignments(
     topic: &Topic,
     indexes: impl Iterator<Item = PartitionIndex>,
 ) -> Option<OngoingTopicReassignment> {
-    let ongoing = indexes.filter_map(|index| {
-        let partition = topic
-            .partition(index)
-            .filter(|partition| partition.is_reassigning())?;
-        Some(partition_reassignment(index, partition))
-    });
-    let partitions: Vec<OngoingPartitionReassignment> = ongoing.collect();
-    let name = Str::from(&topic.name);
-    (!partitions.is_empty()).then(|| OngoingTopicReassignment {
-        name,
+    let mut partitions = Vec::new();
+    for index in indexes {
+        if let Some(partition) = topic.partition(index)
+            && partition.is_reassigning()
+        {
+            partitions.push(partition_reassignment(index, partition));
+        }
+    }
+    if partitions.is_empty() {
+        return None;
+    }
+
+    Some(OngoingTopicReassignment {
+        name: Str::from(&topic.name),
         partitions,
         ..Default::default()
     })

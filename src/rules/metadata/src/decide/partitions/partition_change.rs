@@ -84,15 +84,12 @@ fn reassign(before: &Partition, assignment: Assignment, record: &mut PartitionCh
     if is_moved || directories != before.directories {
         record.directories = Some(directories);
     }
-
     if is_moved {
         record.replicas = Some(ids(&replica_ids));
     }
-
     if assignment.adding != before.adding {
         record.adding_replicas = Some(ids(&assignment.adding));
     }
-
     if assignment.removing != before.removing {
         record.removing_replicas = Some(ids(&assignment.removing));
     }
@@ -107,29 +104,33 @@ impl Change<'_> {
             topic_id: self.topic,
             ..Default::default()
         };
+
+        // A reassignment completes only if the partition keeps a replica that can lead. One on a
+        // new disk can catch up, but cannot lead.
         let completed = self
             .assignment
             .completed(&self.isr, self.min_insync_replicas);
-
-        // a replica on a new disk can catch up, but the partition must keep a replica that can lead
         let completed =
             completed.filter(|(_, isr)| isr.iter().any(|replica| (self.acceptable)(*replica)));
         sometimes!("a reassignment was completed", completed.is_some());
-
         let (assignment, mut isr) =
             completed.unwrap_or_else(|| (self.assignment.clone(), self.isr.clone()));
         let replica_ids = assignment.replica_ids();
         let mut elr = self.eligible(&isr, &replica_ids);
+
         match self.elect(&isr, &elr, &assignment) {
             Elected::Clean(leader) if Some(leader) != before.leader => {
                 record.leader = leader.get();
                 if elr.contains(&leader) {
                     sometimes!("a leader was elected from the eligible replicas");
                     isr = vec![leader];
-                    // min.insync.replicas may be lower than when the replicas left; then the leader
-                    // can commit alone
-                    let is_enough = isr.len() >= self.min_insync_replicas.min(replica_ids.len());
-                    elr.retain(|replica| *replica != leader && !is_enough);
+                    // min.insync.replicas may be lower than when the replicas left. Then the leader
+                    // can commit alone, and no other replica stays eligible.
+                    if isr.len() >= self.min_insync_replicas.min(replica_ids.len()) {
+                        elr.clear();
+                    } else {
+                        elr.retain(|replica| *replica != leader);
+                    }
                 }
             }
             Elected::Unclean(leader) if Some(leader) != before.leader => {
@@ -138,7 +139,7 @@ impl Change<'_> {
                 record.isr = Some(vec![leader.get()]);
                 elr.clear();
                 if before.leader_recovery == LeaderRecovery::Recovered {
-                    record.leader_recovery_state = 1;
+                    record.leader_recovery_state = LeaderRecovery::Recovering.code();
                 }
             }
             Elected::None if before.leader.is_some() => record.leader = NodeId::NONE.get(),
@@ -148,13 +149,13 @@ impl Change<'_> {
         if !self.remember_eligible {
             elr.clear();
         }
-
         if elr != before.elr {
             record.eligible_leader_replicas = Some(ids(&elr));
         }
 
-        if record.isr.is_none() && isr != before.isr && (!isr.is_empty() || self.remember_eligible)
-        {
+        // Without the ELR, the ISR keeps its last members instead of becoming empty.
+        let is_isr_allowed = !isr.is_empty() || self.remember_eligible;
+        if record.isr.is_none() && isr != before.isr && is_isr_allowed {
             record.isr = Some(ids(&isr));
         }
 
@@ -162,15 +163,18 @@ impl Change<'_> {
             record.leader_recovery_state = self.leader_recovery.code();
         }
 
-        // a new leader epoch, so that removed replicas cannot be taken for followers
-        if record.leader == NO_LEADER_CHANGE
-            && !before.replicas.iter().all(|one| replica_ids.contains(one))
-        {
+        // Removing replicas begins a new leader epoch, so that they cannot be taken for followers.
+        let removes_replicas = before
+            .replicas
+            .iter()
+            .any(|replica| !replica_ids.contains(replica));
+        if removes_replicas && record.leader == NO_LEADER_CHANGE {
             record.leader = before.leader.unwrap_or(NodeId::NONE).get();
         }
 
         self.remember_last_leader(&mut record);
         reassign(before, assignment, &mut record);
+
         let unchanged = PartitionChangeRecord {
             partition_id: record.partition_id,
             topic_id: record.topic_id,
@@ -194,38 +198,36 @@ impl Change<'_> {
             return Vec::new();
         }
 
-        let candidates: BTreeSet<NodeId> = self
-            .partition
-            .elr
-            .iter()
-            .chain(&self.partition.isr)
-            .copied()
-            .collect();
-        let eligible = candidates
-            .into_iter()
-            .filter(|replica| !isr.contains(replica) && replica_ids.contains(replica));
-        eligible
-            .filter(|replica| Some(*replica) != self.unclean_shutdown)
-            .collect()
+        let mut eligible = BTreeSet::new();
+        for &replica in self.partition.elr.iter().chain(&self.partition.isr) {
+            let is_out_of_sync = replica_ids.contains(&replica) && !isr.contains(&replica);
+            if is_out_of_sync && Some(replica) != self.unclean_shutdown {
+                eligible.insert(replica);
+            }
+        }
+        eligible.into_iter().collect()
     }
 
     /// Elects the preferred leader if requested, otherwise the current leader if it can stay,
     /// otherwise the first replica that can lead.
     fn elect(&self, isr: &[NodeId], elr: &[NodeId], assignment: &Assignment) -> Elected {
         let replica_ids = &assignment.replica_ids();
-        let in_sync =
-            |replica: &NodeId| isr.contains(replica) || (isr.is_empty() && elr.contains(replica));
-        let able = |replica: &&NodeId| in_sync(replica) && (self.acceptable)(**replica);
-        let preferred = replica_ids
-            .first()
-            .filter(|_| self.election == Election::Preferred);
-        let first = preferred.into_iter().chain(&self.partition.leader);
-        if let Some(leader) = first.chain(replica_ids).find(able) {
-            return Elected::Clean(*leader);
+        let preferred = match self.election {
+            Election::Preferred => replica_ids.first(),
+            Election::Online | Election::Unclean | Election::Forced => None,
+        };
+        let current = self.partition.leader.as_ref();
+
+        // The ELR counts only when the ISR is empty.
+        let complete = if isr.is_empty() { elr } else { isr };
+        for &replica in preferred.into_iter().chain(current).chain(replica_ids) {
+            if complete.contains(&replica) && (self.acceptable)(replica) {
+                return Elected::Clean(replica);
+            }
         }
 
-        // without any replica that is known to be complete, the last leader probably has the most
-        // records
+        // Without any replica that is known to be complete, the last leader probably has the most
+        // records.
         if self.remember_eligible
             && isr.is_empty()
             && elr.is_empty()
@@ -236,20 +238,23 @@ impl Change<'_> {
             return Elected::Unclean(last);
         }
 
-        let able = || {
-            replica_ids
-                .iter()
-                .filter(|replica| (self.acceptable)(**replica))
-        };
-        let held_before = able().find(|replica| !assignment.adding.contains(replica));
-        let any = match self.election {
-            Election::Unclean => held_before,
-            Election::Forced => held_before.or_else(|| able().next()),
+        let mut able = replica_ids
+            .iter()
+            .copied()
+            .filter(|replica| (self.acceptable)(*replica));
+        let not_being_added = able
+            .clone()
+            .find(|replica| !assignment.adding.contains(replica));
+        let leader = match self.election {
+            Election::Unclean => not_being_added,
+            Election::Forced => not_being_added.or_else(|| able.next()),
             Election::Online | Election::Preferred => None,
         };
-        any.map_or(Elected::None, |leader| Elected::Unclean(*leader))
+        leader.map_or(Elected::None, Elected::Unclean)
     }
 
+    /// Stores the leader in the last known ELR when the partition loses it, and clears that when
+    /// the partition gets one.
     fn remember_last_leader(&self, record: &mut PartitionChangeRecord) {
         if !self.remember_eligible {
             return;
@@ -263,6 +268,7 @@ impl Change<'_> {
         }
     }
 
+    /// Asserts the invariants of the partition after `record`.
     fn check_record(&self, record: &PartitionChangeRecord) {
         let after = changed(self.partition, record);
         let fenced = after

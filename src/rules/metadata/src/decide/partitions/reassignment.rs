@@ -42,28 +42,27 @@ impl Assignment {
         target: &[NodeId],
         dropped: &[NodeId],
     ) -> Assignment {
-        let sorted = |chosen: &mut dyn Iterator<Item = &NodeId>| {
-            let mut chosen: Vec<NodeId> = chosen.copied().collect();
-            chosen.sort_unstable();
-            chosen
-        };
-        let is_removed =
-            |replica: &&NodeId| !target.contains(replica) && !dropped.contains(replica);
-        let removing = sorted(&mut partition.replicas.iter().filter(is_removed));
-        let is_new =
-            |node: &&NodeId| !partition.replicas.contains(node) || partition.adding.contains(node);
+        let mut removing = partition.replicas.clone();
+        removing.retain(|replica| !target.contains(replica) && !dropped.contains(replica));
+        removing.sort_unstable();
 
-        let directory = |replica: &NodeId| {
-            let known = partition.directory_of(*replica);
-            (
-                *replica,
-                known.unwrap_or_else(|| directory_on(image, *replica)),
-            )
-        };
+        let mut adding = target.to_vec();
+        adding.retain(|replica| {
+            !partition.replicas.contains(replica) || partition.adding.contains(replica)
+        });
+        adding.sort_unstable();
+
+        let mut replicas = Vec::new();
+        for &replica in target.iter().chain(&removing) {
+            let directory = partition
+                .directory_of(replica)
+                .unwrap_or_else(|| directory_on(image, replica));
+            replicas.push((replica, directory));
+        }
 
         Assignment {
-            replicas: target.iter().chain(&removing).map(directory).collect(),
-            adding: sorted(&mut target.iter().filter(is_new)),
+            replicas,
+            adding,
             removing,
         }
     }
@@ -115,11 +114,14 @@ impl Assignment {
             .copied()
             .filter(|replica| replica_ids.contains(replica))
             .collect();
-        let has_all = |wanted: &[NodeId]| wanted.iter().all(|replica| isr.contains(replica));
+
+        let min_isr = min_insync.min(replica_ids.len()).max(1);
         let is_smaller = self.adding.len() < self.removing.len();
-        let is_complete = isr.len() >= min_insync.clamp(1, replica_ids.len().max(1))
-            && has_all(&self.adding)
-            && (!is_smaller || has_all(&replica_ids));
+        let are_in_sync =
+            |replicas: &[NodeId]| replicas.iter().all(|replica| isr.contains(replica));
+        let is_complete = isr.len() >= min_isr
+            && are_in_sync(&self.adding)
+            && (!is_smaller || are_in_sync(&replica_ids));
         is_complete.then_some((target, isr))
     }
 }

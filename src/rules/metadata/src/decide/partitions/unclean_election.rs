@@ -15,28 +15,31 @@ use crate::settings::Settings;
 /// Elects a leader for each partition that has none and allows an unclean election.
 pub(crate) fn elect_uncleanly(image: &Image, settings: &Settings) -> Decision {
     let mut decision = Decision::nothing();
-    let leaderless = image.topics().flat_map(|topic| {
-        let indices = topic
-            .partitions
-            .iter()
-            .filter(|(_, partition)| partition.leader.is_none());
-        indices.map(move |(index, _)| (topic, *index))
-    });
-    let allowed = leaderless
-        .filter(|(topic, _)| image.unclean_leader_election(topic.name.as_str(), settings));
-    let elected =
-        allowed.filter_map(|(topic, index)| elect(image, Election::Unclean, topic, index).ok());
-    decision.records.extend(
-        elected
-            .take(ELECTIONS_MAX)
-            .map(MetadataRecord::PartitionChange),
-    );
+    'topics: for topic in image.topics() {
+        for (index, partition) in &topic.partitions {
+            if partition.leader.is_some()
+                || !image.unclean_leader_election(topic.name.as_str(), settings)
+            {
+                continue;
+            }
+
+            if let Ok(record) = elect(image, Election::Unclean, topic, *index) {
+                decision
+                    .records
+                    .push(MetadataRecord::PartitionChange(record));
+            }
+            if decision.records.len() == ELECTIONS_MAX {
+                break 'topics;
+            }
+        }
+    }
 
     if !decision.records.is_empty() {
         sometimes!("an unclean election was allowed for a leaderless partition");
         let count = decision.records.len();
         decision.warn(format!(
-            "{count} partitions without a leader got one that may lack records, as their topics allow"
+            "{count} partitions without a leader got one that may lack records, as their topics \
+             allow"
         ));
     }
 
@@ -46,7 +49,8 @@ pub(crate) fn elect_uncleanly(image: &Image, settings: &Settings) -> Decision {
 /// Whether `decision` changes the configuration of unclean elections, so that they should run
 /// immediately.
 pub(crate) fn may_allow_unclean(decision: &Decision) -> bool {
-    decision.records.iter().any(
-        |record| matches!(record, MetadataRecord::Config(config) if config.name == UNCLEAN_LEADER_ELECTION),
-    )
+    decision.records.iter().any(|record| match record {
+        MetadataRecord::Config(config) => config.name == UNCLEAN_LEADER_ELECTION,
+        _ => false,
+    })
 }

@@ -38,6 +38,7 @@ pub(crate) fn create_acls(
     entropy: &[u64],
 ) -> Result<(Decision, CreateAclsResponse), ApiError> {
     check_authorizer(settings)?;
+
     let mut new = BTreeSet::new();
     let mut results = Vec::with_capacity(request.creations.len());
     for creation in &request.creations {
@@ -54,19 +55,17 @@ pub(crate) fn create_acls(
     }
 
     let ids = (0..).map(|step| Uuid::from_entropy(entropy[0], entropy[1].wrapping_add(step)));
-    let free = ids.filter(|id| image.acls().get(*id).is_none());
-    let records = new
-        .iter()
-        .zip(free)
-        .map(|(acl, id)| MetadataRecord::AccessControlEntry(acl.to_record(id)));
+    let free_ids = ids.filter(|id| image.acls().get(*id).is_none());
+    let mut records = Vec::new();
+    for (acl, id) in new.iter().zip(free_ids) {
+        records.push(MetadataRecord::AccessControlEntry(acl.to_record(id)));
+    }
 
-    Ok((
-        Decision::of(records.collect()),
-        CreateAclsResponse {
-            results,
-            ..Default::default()
-        },
-    ))
+    let response = CreateAclsResponse {
+        results,
+        ..Default::default()
+    };
+    Ok((Decision::of(records), response))
 }
 
 /// The result for one ACL.
@@ -110,14 +109,12 @@ fn check_new(image: &Image, acl: &AclBinding) -> Result<(), ApiError> {
     ) {
         return invalid_field("resourceType", acl.resource_type.name());
     }
-
     if !matches!(
         acl.pattern_type,
         PatternType::Literal | PatternType::Prefixed
     ) {
         return invalid_field("patternType", acl.pattern_type.name());
     }
-
     if matches!(acl.operation, Operation::Any | Operation::Unknown(_)) {
         return invalid_field("operation", acl.operation.name());
     }
@@ -127,8 +124,8 @@ fn check_new(image: &Image, acl: &AclBinding) -> Result<(), ApiError> {
 
     if !acl.principal.contains(':') {
         return invalid(format!(
-            "Could not parse principal from `{}` (no colon is present separating the principal type from the \
-             principal name)",
+            "Could not parse principal from `{}` (no colon is present separating the principal \
+             type from the principal name)",
             acl.principal
         ));
     }
@@ -164,6 +161,7 @@ pub(crate) fn delete_acls(
     request: &DeleteAclsRequest,
 ) -> Result<(Decision, DeleteAclsResponse), ApiError> {
     check_authorizer(settings)?;
+
     let filters: Vec<AclFilter> = request.filters.iter().map(AclFilter::from_delete).collect();
     let scans = filters.iter().filter(|filter| reads_all(filter)).count();
     if scans > 1 && scans.saturating_mul(image.acls().len()) > COMPARISONS_MAX {
@@ -203,22 +201,20 @@ pub(crate) fn delete_acls(
         });
     }
 
-    let record = |id| RemoveAccessControlEntryRecord {
-        id,
+    let mut records = Vec::new();
+    for id in removed {
+        let record = RemoveAccessControlEntryRecord {
+            id,
+            ..Default::default()
+        };
+        records.push(MetadataRecord::RemoveAccessControlEntry(record));
+    }
+
+    let response = DeleteAclsResponse {
+        filter_results,
         ..Default::default()
     };
-    let records = removed
-        .into_iter()
-        .map(record)
-        .map(MetadataRecord::RemoveAccessControlEntry);
-
-    Ok((
-        Decision::of(records.collect()),
-        DeleteAclsResponse {
-            filter_results,
-            ..Default::default()
-        },
-    ))
+    Ok((Decision::of(records), response))
 }
 
 /// The result of a filter that deleted nothing because of `error`.
@@ -233,7 +229,8 @@ pub(crate) fn failed_filter(error: &ApiError) -> DeleteAclsFilterResult {
 /// Whether no index serves the filter.
 fn reads_all(filter: &AclFilter) -> bool {
     let has_pattern = filter.name.is_some() && filter.pattern_type != PatternType::Any;
-    filter.resource_type == ResourceType::Any || !(has_pattern || filter.principal.is_some())
+    let has_index = has_pattern || filter.principal.is_some();
+    filter.resource_type == ResourceType::Any || !has_index
 }
 
 fn check_filter(filter: &AclFilter) -> Result<(), ApiError> {

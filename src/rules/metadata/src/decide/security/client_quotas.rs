@@ -33,14 +33,15 @@ pub(crate) fn alter_client_quotas(
     for entry in &request.entries {
         let parts = parts(entry);
         let mut keys = BTreeSet::new();
+        let repeats_key = entry.ops.iter().any(|op| !keys.insert(&op.key));
 
-        // Kafka has one message for both, and keeps the first change of a repeated entity
-        let altered =
-            if results.contains_key(&parts) || !entry.ops.iter().all(|op| keys.insert(&op.key)) {
-                invalid(format!("Ignoring duplicate entity {}", entity_text(&parts)))
-            } else {
-                alter(image, &parts, &entry.ops)
-            };
+        // Kafka has one message for a repeated entity and a repeated key, and keeps the first
+        // change of a repeated entity.
+        let altered = if results.contains_key(&parts) || repeats_key {
+            invalid(format!("Ignoring duplicate entity {}", entity_text(&parts)))
+        } else {
+            alter(image, &parts, &entry.ops)
+        };
         results.insert(parts, answer(entry, altered.as_ref().err()));
         decision.records.extend(altered.unwrap_or_default());
         if decision.records.len() > RECORDS_MAX {
@@ -52,14 +53,11 @@ pub(crate) fn alter_client_quotas(
         decision = Decision::nothing();
     }
 
-    let entries = results.into_values().collect();
-    Ok((
-        decision,
-        AlterClientQuotasResponse {
-            entries,
-            ..Default::default()
-        },
-    ))
+    let response = AlterClientQuotasResponse {
+        entries: results.into_values().collect(),
+        ..Default::default()
+    };
+    Ok((decision, response))
 }
 
 /// The result for one entity.
@@ -107,7 +105,7 @@ fn alter(
     let entity = check_entity(parts)?;
     let stored = |op: &OpData| image.client_quotas().get(&entity, &op.key);
 
-    // Apache Kafka may have stored a host name, which must stay removable
+    // Apache Kafka may have stored a host name, which must stay removable.
     if let Entity::Ip(Some(name)) = &entity
         && name.trim_matches(['[', ']']).parse::<IpAddr>().is_err()
         && !ops.iter().all(|op| op.remove && stored(op).is_some())
@@ -119,10 +117,12 @@ fn alter(
 
     let mut records = Vec::new();
     for op in ops {
-        let value = (!op.remove).then_some(op.value);
-        if !op.remove {
+        let value = if op.remove {
+            None
+        } else {
             check_value(&entity, &op.key, op.value)?;
-        }
+            Some(op.value)
+        };
 
         if value != stored(op) {
             records.push(record(&entity, &op.key, value));
@@ -149,14 +149,17 @@ fn check_entity(parts: &Parts<'_>) -> Result<Entity, ApiError> {
     match Entity::from_parts(parts.clone()) {
         Some(entity) => Ok(entity),
         None => invalid(
-            "Invalid quota entity combination, IP entity should not be combined with User or ClientId",
+            "Invalid quota entity combination, IP entity should not be combined with User or \
+             ClientId",
         ),
     }
 }
 
 fn check_value(entity: &Entity, key: &str, value: f64) -> Result<(), ApiError> {
-    let applies = |kind: &Kind| (*kind == Kind::Connection) == matches!(entity, Entity::Ip(_));
-    let Some(kind) = Kind::of_key(key).filter(applies) else {
+    // Addresses have only the quota of connections, and no other entity has that.
+    let is_address = matches!(entity, Entity::Ip(_));
+    let kind = Kind::of_key(key).filter(|kind| (*kind == Kind::Connection) == is_address);
+    let Some(kind) = kind else {
         return invalid(format!("Invalid configuration key {key}"));
     };
     if !value.is_finite() {
@@ -166,12 +169,12 @@ fn check_value(entity: &Entity, key: &str, value: f64) -> Result<(), ApiError> {
         return invalid(format!("Quota {key} must be greater than 0"));
     }
 
-    let (most, type_name) = match kind {
+    let (max, type_name) = match kind {
         Kind::Produce | Kind::Fetch => (i64::MAX as f64, "a LONG"),
         Kind::Connection => (f64::from(i32::MAX), "an INT"),
         Kind::Request | Kind::Mutation => return Ok(()),
     };
-    if value > most {
+    if value > max {
         return invalid(format!(
             "Proposed value for {key} is too large for {type_name}."
         ));

@@ -33,18 +33,21 @@ pub(crate) fn alter_scram_credentials(
     let deletions = request
         .deletions
         .iter()
-        .map(|one| (&one.name, delete(image, one)));
+        .map(|deletion| (&deletion.name, delete(image, deletion)));
     let upsertions = request
         .upsertions
         .iter()
-        .map(|one| (&one.name, upsert(image, one)));
+        .map(|upsertion| (&upsertion.name, upsert(image, upsertion)));
 
     let mut users = BTreeMap::<&Str, Result<MetadataRecord, ApiError>>::new();
     for (user, change) in deletions.chain(upsertions) {
         match users.get(user) {
-            None => drop(users.insert(user, change)),
+            None => {
+                users.insert(user, change);
+            }
+            // The first error stays.
             Some(Err(_)) => {}
-            // even with two mechanisms, as in Kafka
+            // As in Kafka, this is refused even for two different mechanisms.
             Some(Ok(_)) => {
                 let message = "A user credential cannot be altered twice in the same request";
                 users.insert(
@@ -60,14 +63,12 @@ pub(crate) fn alter_scram_credentials(
         .map(|(user, change)| answer(user, change.as_ref().err()))
         .collect();
 
-    let decision = Decision::of(users.into_values().flatten().collect());
-    Ok((
-        decision,
-        AlterUserScramCredentialsResponse {
-            results,
-            ..Default::default()
-        },
-    ))
+    let records = users.into_values().filter_map(Result::ok).collect();
+    let response = AlterUserScramCredentialsResponse {
+        results,
+        ..Default::default()
+    };
+    Ok((Decision::of(records), response))
 }
 
 /// The result for one user.
@@ -93,13 +94,12 @@ fn check(image: &Image, user: &str, mechanism: i8) -> Result<ScramMechanism, Api
         return unacceptable("Username must not be empty");
     }
 
-    let unknown = || {
+    ScramMechanism::from_code(mechanism).ok_or_else(|| {
         ApiError::new(
             ErrorCode::UnsupportedSaslMechanism,
             "Unknown SCRAM mechanism",
         )
-    };
-    ScramMechanism::from_code(mechanism).ok_or_else(unknown)
+    })
 }
 
 fn delete(image: &Image, deletion: &ScramCredentialDeletion) -> Result<MetadataRecord, ApiError> {

@@ -29,6 +29,9 @@ use crate::settings::TokenRules;
 /// The most expired tokens that one batch removes.
 pub(crate) const REMOVALS_MAX: usize = 1000;
 
+/// The length of a token's HMAC.
+const HMAC_BYTES: usize = 64;
+
 /// The only type of principals that may own or renew tokens.
 const USER: &str = "User";
 
@@ -40,12 +43,11 @@ pub(crate) struct TokenIndex(BTreeMap<Vec<u8>, String>);
 impl TokenIndex {
     /// The index of the tokens in `image`.
     pub(crate) fn of(image: &Image, key: &TokenKey) -> TokenIndex {
-        TokenIndex(
-            image
-                .tokens()
-                .map(|token| (digest(key, &key.hmac(&token.id)), token.id.clone()))
-                .collect(),
-        )
+        let mut index = BTreeMap::new();
+        for token in image.tokens() {
+            index.insert(digest(key, &key.hmac(&token.id)), token.id.clone());
+        }
+        TokenIndex(index)
     }
 
     /// Follows a change of the image.
@@ -73,15 +75,10 @@ impl fmt::Debug for TokenIndex {
 
 /// Hides an HMAC with the key, so that the time of a search tells nothing about the stored ones.
 fn digest(key: &TokenKey, hmac: &[u8]) -> Vec<u8> {
-    // one byte more than a real HMAC is enough to find nothing
-    key.hmac(
-        &hmac
-            .iter()
-            .take(65)
-            .copied()
-            .map(char::from)
-            .collect::<String>(),
-    )
+    // One byte more than a real HMAC is enough to find nothing.
+    let bytes = hmac.iter().take(HMAC_BYTES + 1);
+    let text: String = bytes.copied().map(char::from).collect();
+    key.hmac(&text)
 }
 
 /// The inputs of a decision about tokens.
@@ -115,14 +112,11 @@ impl Tokens<'_> {
         let (token, rules) = match self.new_token(access, request, owner, entropy) {
             Ok(created) => created,
             Err(code) => {
-                let error_code = code.code();
-                return (
-                    Decision::nothing(),
-                    CreateDelegationTokenResponse {
-                        error_code,
-                        ..response
-                    },
-                );
+                let refused = CreateDelegationTokenResponse {
+                    error_code: code.code(),
+                    ..response
+                };
+                return (Decision::nothing(), refused);
             }
         };
 
@@ -135,10 +129,8 @@ impl Tokens<'_> {
             ..response
         };
 
-        (
-            Decision::of(vec![MetadataRecord::DelegationToken(token.to_record())]),
-            response,
-        )
+        let record = MetadataRecord::DelegationToken(token.to_record());
+        (Decision::of(vec![record]), response)
     }
 
     fn new_token(
@@ -155,7 +147,7 @@ impl Tokens<'_> {
 
         let rules = self.rules()?;
 
-        // other types belong to the node's own services, which may do everything
+        // Other types belong to the node's own services, which may do everything.
         let has_valid_types = owner.kind() == USER
             && request
                 .renewers
@@ -168,28 +160,26 @@ impl Tokens<'_> {
         let renewers = request
             .renewers
             .iter()
-            .map(|one| Principal::user(&one.principal_name))
+            .map(|renewer| Principal::user(&renewer.principal_name))
             .collect();
 
-        let ids = (0..)
-            .map(|step| Uuid::from_entropy(entropy[0], entropy[1].wrapping_add(step)).to_string());
-        let id = { ids }
+        let id = (0..)
+            .map(|step| Uuid::from_entropy(entropy[0], entropy[1].wrapping_add(step)).to_string())
             .find(|id| self.image.token(id).is_none())
             .expect("there are more ids than tokens");
+
         let max = self.after(rules.max_lifetime, request.max_lifetime_ms);
         let expires = max.min(self.after(rules.expiry_time, 0));
-        Ok((
-            DelegationToken {
-                id,
-                owner,
-                requester,
-                renewers,
-                issued: self.now,
-                max,
-                expires,
-            },
-            rules,
-        ))
+        let token = DelegationToken {
+            id,
+            owner,
+            requester,
+            renewers,
+            issued: self.now,
+            max,
+            expires,
+        };
+        Ok((token, rules))
     }
 
     /// Extends the validity of a token, up to its maximum lifetime.
@@ -197,24 +187,28 @@ impl Tokens<'_> {
         &self,
         request: &RenewDelegationTokenRequest,
     ) -> (Decision, RenewDelegationTokenResponse) {
-        let renewed = self.find(&request.hmac).and_then(|(token, rules)| {
-            self.check_valid(&token)?;
-            self.check_renewer(&token)?;
-            Ok(valid_until(
-                token,
-                self.after(rules.expiry_time, request.renew_period_ms),
-            ))
-        });
+        let (decision, code, expires) = match self.try_renew(request) {
+            Ok((record, expires)) => (Decision::of(vec![record]), ErrorCode::None, expires),
+            Err(code) => (Decision::nothing(), code, expiry_after_error(code)),
+        };
+        let response = RenewDelegationTokenResponse {
+            error_code: code.code(),
+            expiry_timestamp_ms: expires.get(),
+            ..Default::default()
+        };
+        (decision, response)
+    }
 
-        let (decision, error_code, expiry_timestamp_ms) = result(renewed);
-        (
-            decision,
-            RenewDelegationTokenResponse {
-                error_code,
-                expiry_timestamp_ms,
-                ..Default::default()
-            },
-        )
+    fn try_renew(
+        &self,
+        request: &RenewDelegationTokenRequest,
+    ) -> Result<(MetadataRecord, Timestamp), ErrorCode> {
+        let (token, rules) = self.find(&request.hmac)?;
+        self.check_valid(&token)?;
+        self.check_renewer(&token)?;
+
+        let wanted = self.after(rules.expiry_time, request.renew_period_ms);
+        Ok(valid_until(token, wanted))
     }
 
     /// Sets the end of a token's validity. A negative period removes the token.
@@ -222,28 +216,31 @@ impl Tokens<'_> {
         &self,
         request: &ExpireDelegationTokenRequest,
     ) -> (Decision, ExpireDelegationTokenResponse) {
-        let expired = self.find(&request.hmac).and_then(|(token, _)| {
-            self.check_renewer(&token)?;
-            if request.expiry_time_period_ms < 0 {
-                return Ok((removal(&token), self.now));
-            }
+        let (decision, code, expires) = match self.try_expire(request) {
+            Ok((record, expires)) => (Decision::of(vec![record]), ErrorCode::None, expires),
+            Err(code) => (Decision::nothing(), code, expiry_after_error(code)),
+        };
+        let response = ExpireDelegationTokenResponse {
+            error_code: code.code(),
+            expiry_timestamp_ms: expires.get(),
+            ..Default::default()
+        };
+        (decision, response)
+    }
 
-            self.check_valid(&token)?;
-            Ok(valid_until(
-                token,
-                Timestamp(self.now.get().saturating_add(request.expiry_time_period_ms)),
-            ))
-        });
+    fn try_expire(
+        &self,
+        request: &ExpireDelegationTokenRequest,
+    ) -> Result<(MetadataRecord, Timestamp), ErrorCode> {
+        let (token, _) = self.find(&request.hmac)?;
+        self.check_renewer(&token)?;
+        if request.expiry_time_period_ms < 0 {
+            return Ok((removal(&token), self.now));
+        }
 
-        let (decision, error_code, expiry_timestamp_ms) = result(expired);
-        (
-            decision,
-            ExpireDelegationTokenResponse {
-                error_code,
-                expiry_timestamp_ms,
-                ..Default::default()
-            },
-        )
+        self.check_valid(&token)?;
+        let wanted = self.now.get().saturating_add(request.expiry_time_period_ms);
+        Ok(valid_until(token, Timestamp(wanted)))
     }
 
     /// The rules, if this sender can manage tokens in this cluster.
@@ -288,14 +285,15 @@ impl Tokens<'_> {
         }
     }
 
-    /// The time after `wanted_ms` if that is above zero, but after `most` at the latest.
-    fn after(&self, most: Duration, wanted_ms: i64) -> Timestamp {
-        let most = i64::try_from(most.as_millis()).unwrap_or(i64::MAX);
-        Timestamp(self.now.get().saturating_add(if wanted_ms > 0 {
-            wanted_ms.min(most)
+    /// The time after `wanted_ms` if that is above zero, but after `max` at the latest.
+    fn after(&self, max: Duration, wanted_ms: i64) -> Timestamp {
+        let max_ms = i64::try_from(max.as_millis()).unwrap_or(i64::MAX);
+        let period_ms = if wanted_ms > 0 {
+            wanted_ms.min(max_ms)
         } else {
-            most
-        }))
+            max_ms
+        };
+        Timestamp(self.now.get().saturating_add(period_ms))
     }
 }
 
@@ -316,35 +314,26 @@ pub(crate) fn token_response(
     }
 }
 
+/// The record that makes `token` valid until `wanted`, within its lifetime, and the time at which
+/// it then expires.
 fn valid_until(token: DelegationToken, wanted: Timestamp) -> (MetadataRecord, Timestamp) {
     let expires = wanted.min(token.max);
-    (
-        MetadataRecord::DelegationToken(DelegationToken { expires, ..token }.to_record()),
-        expires,
-    )
+    let record = DelegationToken { expires, ..token }.to_record();
+    (MetadataRecord::DelegationToken(record), expires)
 }
 
 fn removal(token: &DelegationToken) -> MetadataRecord {
-    let token_id = Str::copy_from(&token.id);
     MetadataRecord::RemoveDelegationToken(RemoveDelegationTokenRecord {
-        token_id,
+        token_id: Str::copy_from(&token.id),
         ..Default::default()
     })
 }
 
-/// The decision, the error code and the expiry time of the response.
-fn result(changed: Result<(MetadataRecord, Timestamp), ErrorCode>) -> (Decision, i16, i64) {
-    match changed {
-        Ok((record, expires)) => (
-            Decision::of(vec![record]),
-            ErrorCode::None.code(),
-            expires.get(),
-        ),
-        // Kafka has -1 only for this error
-        Err(code @ ErrorCode::DelegationTokenRequestNotAllowed) => {
-            (Decision::nothing(), code.code(), Timestamp::NONE.get())
-        }
-        Err(code) => (Decision::nothing(), code.code(), 0),
+/// The expiry time in a response with an error. Kafka has -1 only for one of them.
+fn expiry_after_error(code: ErrorCode) -> Timestamp {
+    match code {
+        ErrorCode::DelegationTokenRequestNotAllowed => Timestamp::NONE,
+        _ => Timestamp(0),
     }
 }
 

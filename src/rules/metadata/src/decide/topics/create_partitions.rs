@@ -18,7 +18,7 @@ use milena_wire::metadata_record::MetadataRecord;
 use crate::api_error::ApiError;
 use crate::decide::Decision;
 use crate::decide::partitions::assignment::{assigned_partition, fill_elr, placed_partitions};
-use crate::image::{Image, Partition, Topic, partition_record};
+use crate::image::{Image, Topic, partition_record};
 use crate::mutation_quota::MutationQuota;
 
 /// More new partitions in one request are rejected.
@@ -28,7 +28,8 @@ const PARTITIONS_MAX: usize = 10_000;
 /// topic.
 pub(crate) fn create_partitions(
     image: &Image,
-    (access, quota): (&Access, &mut MutationQuota<'_>),
+    access: &Access,
+    quota: &mut MutationQuota<'_>,
     request: &CreatePartitionsRequest,
     entropy: &[u64],
 ) -> (Decision, CreatePartitionsResponse) {
@@ -40,23 +41,21 @@ pub(crate) fn create_partitions(
 
     let mut decision = Decision::nothing();
     let mut results = Vec::with_capacity(request.topics.len());
+
     let mut seen = BTreeSet::new();
-    let again: BTreeSet<&Str> = request
-        .topics
-        .iter()
-        .map(|topic| &topic.name)
-        .filter(|name| !seen.insert(*name))
-        .collect();
+    let mut duplicates = BTreeSet::new();
+    for topic in &request.topics {
+        if !seen.insert(&topic.name) {
+            duplicates.insert(&topic.name);
+        }
+    }
     let duplicate = ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
-    results.extend(again.iter().map(|name| answer(name, Some(&duplicate))));
+    results.extend(duplicates.iter().map(|name| answer(name, Some(&duplicate))));
 
-    let once = request
-        .topics
-        .iter()
-        .zip(entropy)
-        .filter(|(topic, _)| !again.contains(&topic.name));
-
-    for (requested, seed) in once {
+    for (requested, seed) in request.topics.iter().zip(entropy) {
+        if duplicates.contains(&requested.name) {
+            continue;
+        }
         if let Err(code) = access.check(Operation::Alter, ResourceType::Topic, &requested.name) {
             results.push(CreatePartitionsTopicResult {
                 error_code: code.code(),
@@ -66,28 +65,25 @@ pub(crate) fn create_partitions(
         }
 
         let room = PARTITIONS_MAX - decision.records.len();
-        results.push(match create(image, quota, requested, room, *seed) {
+        match create(image, quota, requested, room, *seed) {
             Ok(records) => {
                 decision.records.extend(records);
-                answer(&requested.name, None)
+                results.push(answer(&requested.name, None));
             }
-            Err(error) => answer(&requested.name, Some(&error)),
-        });
+            Err(error) => results.push(answer(&requested.name, Some(&error))),
+        }
     }
 
     if request.validate_only {
         decision = Decision::nothing();
     }
 
-    let throttle_time_ms = quota.throttle_time_ms();
-    (
-        decision,
-        CreatePartitionsResponse {
-            results,
-            throttle_time_ms,
-            ..Default::default()
-        },
-    )
+    let response = CreatePartitionsResponse {
+        results,
+        throttle_time_ms: quota.throttle_time_ms(),
+        ..Default::default()
+    };
+    (decision, response)
 }
 
 /// The result for one topic.
@@ -100,6 +96,7 @@ pub(crate) fn answer(name: &Str, error: Option<&ApiError>) -> CreatePartitionsTo
     }
 }
 
+/// The records of the new partitions of one topic. The request may still add `room` partitions.
 fn create(
     image: &Image,
     quota: &mut MutationQuota<'_>,
@@ -107,13 +104,11 @@ fn create(
     room: usize,
     seed: u64,
 ) -> Result<Vec<MetadataRecord>, ApiError> {
-    let unknown = || {
-        ApiError::new(
-            ErrorCode::UnknownTopicOrPartition,
-            "This server does not host this topic-partition.",
-        )
+    let Some(topic) = image.topic(&requested.name) else {
+        let message = "This server does not host this topic-partition.";
+        return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, message));
     };
-    let topic = image.topic(&requested.name).ok_or_else(unknown)?;
+
     let existing = topic.partitions.len();
     let additional = additional(topic, requested)?;
     if additional > room {
@@ -124,19 +119,20 @@ fn create(
     let mut new = match &requested.assignments {
         Some(assignments) if assignments.len() != additional => {
             let message = format!(
-                "Attempted to add {additional} additional partition(s), but only {} assignment(s) were specified.",
+                "Attempted to add {additional} additional partition(s), but only {} assignment(s) \
+                 were specified.",
                 assignments.len()
             );
             return Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message));
         }
         Some(assignments) => {
             let replicas = Some(topic.replication_factor());
-            let built = (existing..).zip(assignments).map(|(index, assignment)| {
-                let brokers: Vec<NodeId> =
-                    assignment.broker_ids.iter().copied().map(NodeId).collect();
-                assigned_partition(image, index as i32, brokers, replicas)
-            });
-            built.collect::<Result<Vec<Partition>, ApiError>>()?
+            let mut assigned = Vec::new();
+            for (index, assignment) in (existing..).zip(assignments) {
+                let brokers = assignment.broker_ids.iter().copied().map(NodeId).collect();
+                assigned.push(assigned_partition(image, index as i32, brokers, replicas)?);
+            }
+            assigned
         }
         None => placed_partitions(image, additional, topic.replication_factor(), seed)?,
     };
@@ -146,12 +142,10 @@ fn create(
         "{} partitions instead of {additional}",
         new.len()
     );
+
     quota.take(additional)?;
-    fill_elr(
-        image,
-        image.min_insync_replicas(topic.name.as_str()),
-        &mut new,
-    );
+    let min_insync_replicas = image.min_insync_replicas(topic.name.as_str());
+    fill_elr(image, min_insync_replicas, &mut new);
     sometimes!("a topic got more partitions");
 
     let records = (existing..).zip(&new).map(|(index, partition)| {
@@ -173,7 +167,8 @@ fn additional(topic: &Topic, requested: &CreatePartitionsTopic) -> Result<usize,
     if wanted < existing {
         let name = &requested.name;
         return invalid(format!(
-            "The topic {name} currently has {existing} partition(s); {count} would not be an increase."
+            "The topic {name} currently has {existing} partition(s); {count} would not be an \
+             increase."
         ));
     }
 

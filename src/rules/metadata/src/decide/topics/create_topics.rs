@@ -34,7 +34,8 @@ const PARTITIONS_MAX: usize = 10_000;
 pub(crate) fn create_topics(
     image: &Image,
     settings: &Settings,
-    (access, quota): (&Access, &mut MutationQuota<'_>),
+    access: &Access,
+    quota: &mut MutationQuota<'_>,
     request: CreateTopicsRequest,
     entropy: &[u64],
 ) -> (Decision, CreateTopicsResponse) {
@@ -45,24 +46,22 @@ pub(crate) fn create_topics(
     );
 
     let may_create_all = access.allows_cluster(Operation::Create);
-    let denial = |topic: &CreatableTopic| {
-        let checked = || {
+    let mut denials = Vec::with_capacity(request.topics.len());
+    let mut requested = 0;
+    for topic in &request.topics {
+        let denial = if may_create_all {
+            None
+        } else {
             access
                 .check(Operation::Create, ResourceType::Topic, &topic.name)
                 .err()
         };
-        if may_create_all { None } else { checked() }
-    };
-    let denials: Vec<Option<ErrorCode>> = request.topics.iter().map(denial).collect();
-    let allowed = request
-        .topics
-        .iter()
-        .zip(&denials)
-        .filter(|(_, denial)| denial.is_none());
+        if denial.is_none() {
+            requested += partition_count(settings, topic);
+        }
+        denials.push(denial);
+    }
 
-    let requested: usize = allowed
-        .map(|(topic, _)| partition_count(settings, topic))
-        .sum();
     if requested > PARTITIONS_MAX {
         sometimes!("a request for too many partitions was refused");
         let message = "Excessively large number of partitions per request.";
@@ -72,57 +71,47 @@ pub(crate) fn create_topics(
             .iter()
             .map(|topic| failed_topic(&topic.name, &error))
             .collect();
-
-        return (
-            Decision::nothing(),
-            CreateTopicsResponse {
-                topics,
-                ..Default::default()
-            },
-        );
+        let response = CreateTopicsResponse {
+            topics,
+            ..Default::default()
+        };
+        return (Decision::nothing(), response);
     }
 
     let duplicates = duplicate_names(&request);
     let mut decision = Decision::nothing();
     let mut ids = BTreeSet::new();
     let mut topics = Vec::with_capacity(request.topics.len());
-    for ((topic, denial), entropy) in request
-        .topics
-        .iter()
-        .zip(denials)
-        .zip(entropy.chunks_exact(3))
-    {
+    for (index, topic) in request.topics.iter().enumerate() {
+        // These get their errors below, once for each name.
         if duplicates.contains(&topic.name) || topic.name == CLUSTER_METADATA {
             continue;
         }
 
-        if let Some(code) = denial {
-            topics.push(failed_topic(
-                &topic.name,
-                &ApiError::new(code, "Authorization failed."),
-            ));
+        if let Some(code) = denials[index] {
+            let error = ApiError::new(code, "Authorization failed.");
+            topics.push(failed_topic(&topic.name, &error));
             continue;
         }
 
+        let entropy = &entropy[3 * index..];
         let id = fresh_id(image, &mut ids, entropy[0], entropy[1]);
-        topics.push(
-            match create_topic(image, settings, quota, topic, id, entropy[2]) {
-                Ok((records, result)) => {
-                    decision.records.extend(records);
-                    visible_part(access, result)
-                }
-                Err(error) => failed_topic(&topic.name, &error),
-            },
-        );
+        match create_topic(image, settings, quota, topic, id, entropy[2]) {
+            Ok((records, result)) => {
+                decision.records.extend(records);
+                topics.push(visible_part(access, result));
+            }
+            Err(error) => topics.push(failed_topic(&topic.name, &error)),
+        }
     }
 
     let duplicate = ApiError::new(ErrorCode::InvalidRequest, "Duplicate topic name.");
     topics.extend(duplicates.iter().map(|name| failed_topic(name, &duplicate)));
+
     let asks_for_metadata = request
         .topics
         .iter()
         .any(|topic| topic.name == CLUSTER_METADATA);
-
     if asks_for_metadata && !duplicates.contains(CLUSTER_METADATA) {
         let message = format!("Creation of internal topic {CLUSTER_METADATA} is prohibited.");
         let error = ApiError::new(ErrorCode::InvalidRequest, message);
@@ -133,15 +122,12 @@ pub(crate) fn create_topics(
         decision = Decision::nothing();
     }
 
-    let throttle_time_ms = quota.throttle_time_ms();
-    (
-        decision,
-        CreateTopicsResponse {
-            topics,
-            throttle_time_ms,
-            ..Default::default()
-        },
-    )
+    let response = CreateTopicsResponse {
+        topics,
+        throttle_time_ms: quota.throttle_time_ms(),
+        ..Default::default()
+    };
+    (decision, response)
 }
 
 /// Leaves out the configuration of a new topic, unless the client may describe it (KIP-525).
@@ -178,11 +164,13 @@ pub(crate) fn failed_topic(name: &Str, error: &ApiError) -> CreatableTopicResult
 
 fn duplicate_names(request: &CreateTopicsRequest) -> BTreeSet<Str> {
     let mut seen = BTreeSet::new();
-    let again = request
-        .topics
-        .iter()
-        .filter(|topic| !seen.insert(&topic.name));
-    again.map(|topic| topic.name.clone()).collect()
+    let mut duplicates = BTreeSet::new();
+    for topic in &request.topics {
+        if !seen.insert(&topic.name) {
+            duplicates.insert(topic.name.clone());
+        }
+    }
+    duplicates
 }
 
 /// An id that no topic has. Random ids practically never collide; if they do, the next free one is
@@ -211,9 +199,8 @@ fn create_topic(
 
     let min_insync_replicas = overrides
         .get(MIN_INSYNC_REPLICAS)
-        .and_then(|value| value.trim().parse().ok());
-    let min_insync_replicas =
-        min_insync_replicas.unwrap_or_else(|| image.min_insync_replicas(name.as_str()));
+        .and_then(|value| value.trim().parse().ok())
+        .unwrap_or_else(|| image.min_insync_replicas(name.as_str()));
     fill_elr(image, min_insync_replicas, &mut partitions);
     always!(!partitions.is_empty(), "a topic has partitions");
     let records = records_of(image, &name, id, &overrides, &partitions);
@@ -223,7 +210,11 @@ fn create_topic(
         .effective_topic(&overrides, image.cluster_overrides());
     let configs = effective.into_iter().map(|entry| CreatableTopicConfigs {
         name: Str::from(entry.name),
-        value: entry.value.filter(|_| !entry.sensitive).map(Str::from),
+        value: if entry.sensitive {
+            None
+        } else {
+            entry.value.map(Str::from)
+        },
         read_only: false,
         config_source: entry.source as i8,
         is_sensitive: entry.sensitive,
@@ -246,7 +237,7 @@ fn create_topic(
 fn check_name(image: &Image, name: &str) -> Result<TopicName, ApiError> {
     let legal = check_topic_name(name)?;
 
-    // Kafka checks for the same name first, because the name also collides with itself
+    // Kafka checks for the same name first, because the name also collides with itself.
     if image.topic(name).is_some() {
         return Err(ApiError::new(
             ErrorCode::TopicAlreadyExists,
@@ -267,12 +258,16 @@ fn check_overrides(
     topic: &CreatableTopic,
 ) -> Result<BTreeMap<String, String>, ApiError> {
     let invalid = |message: String| ApiError::new(ErrorCode::InvalidConfig, message);
-    let nulls: Vec<&str> = topic
-        .configs
-        .iter()
-        .filter(|config| config.value.is_none())
-        .map(|config| config.name.as_str())
-        .collect();
+    let mut overrides = BTreeMap::new();
+    let mut nulls = Vec::new();
+    for config in &topic.configs {
+        match &config.value {
+            Some(value) => {
+                overrides.insert(config.name.to_string(), value.to_string());
+            }
+            None => nulls.push(config.name.as_str()),
+        }
+    }
     if !nulls.is_empty() {
         return Err(invalid(format!(
             "Null value not supported for topic configs: {}",
@@ -280,14 +275,9 @@ fn check_overrides(
         )));
     }
 
-    let set = topic.configs.iter().filter_map(|config| {
-        config
-            .value
-            .as_ref()
-            .map(|value| (config.name.to_string(), value.to_string()))
-    });
-    let overrides: BTreeMap<String, String> = set.collect();
-    overrides.values().try_for_each(|value| check_size(value))?;
+    for value in overrides.values() {
+        check_size(value)?;
+    }
     settings.rules.check_topic(&overrides).map_err(invalid)?;
     Ok(overrides)
 }
@@ -307,17 +297,17 @@ fn records_of(
     };
 
     let mut records = vec![MetadataRecord::Topic(topic)];
-    records.extend(overrides.iter().map(|(key, value)| {
-        MetadataRecord::Config(ConfigRecord {
+    for (key, value) in overrides {
+        records.push(MetadataRecord::Config(ConfigRecord {
             resource_type: ConfigResource::TOPIC,
             resource_name: Str::from(name),
             name: Str::copy_from(key),
             value: Some(Str::copy_from(value)),
             ..Default::default()
-        })
-    }));
+        }));
+    }
 
-    // the ELR depends on min.insync.replicas, so a new value clears it (KIP-966)
+    // The ELR depends on min.insync.replicas, so a new value clears it (KIP-966).
     if overrides.contains_key(MIN_INSYNC_REPLICAS) && image.feature(ELIGIBLE_LEADER_REPLICAS) > 0 {
         let clear = ClearElrRecord {
             topic_name: Str::from(name),
@@ -326,9 +316,9 @@ fn records_of(
         records.push(MetadataRecord::ClearElr(clear));
     }
 
-    let partitions = (0..).zip(partitions);
-    records.extend(partitions.map(|(index, partition)| {
-        MetadataRecord::Partition(partition_record(id, index, partition))
-    }));
+    for (index, partition) in (0..).zip(partitions) {
+        let record = partition_record(id, index, partition);
+        records.push(MetadataRecord::Partition(record));
+    }
     records
 }

@@ -26,10 +26,13 @@ const UNKNOWN_ID: &str = "This server does not host this topic ID.";
 pub(crate) fn delete_topics(
     image: &Image,
     settings: &Settings,
-    (access, quota): (&Access, &mut MutationQuota<'_>),
+    access: &Access,
+    quota: &mut MutationQuota<'_>,
     request: DeleteTopicsRequest,
 ) -> (Decision, DeleteTopicsResponse) {
     let mut responses = Vec::new();
+
+    // How often the request has each name and each id.
     let mut names = BTreeMap::new();
     let mut ids = BTreeMap::new();
     for name in &request.topic_names {
@@ -69,32 +72,35 @@ pub(crate) fn delete_topics(
         removed: BTreeSet::new(),
     };
 
-    // a topic that the request names twice is not deleted, so the names come first
-    let by_name: Vec<_> = names
-        .iter()
-        .map(|(name, times)| deletion.by_name(name, *times, &mut ids))
-        .collect();
-    responses.extend(ids.into_iter().map(|(id, times)| deletion.by_id(id, times)));
+    // A topic that the request has by name and by id is not deleted, so the names are decided
+    // first.
+    let mut by_name = Vec::new();
+    for (name, times) in &names {
+        by_name.push(deletion.by_name(name, *times, &mut ids));
+    }
+    for (id, times) in ids {
+        responses.push(deletion.by_id(id, times));
+    }
     responses.extend(by_name);
 
-    let throttle_time_ms = deletion.quota.throttle_time_ms();
-    let record = |topic_id| {
-        MetadataRecord::RemoveTopic(RemoveTopicRecord {
+    let mut records = Vec::new();
+    for topic_id in deletion.removed {
+        let record = RemoveTopicRecord {
             topic_id,
             ..Default::default()
-        })
-    };
+        };
+        records.push(MetadataRecord::RemoveTopic(record));
+    }
 
-    (
-        Decision::of(deletion.removed.into_iter().map(record).collect()),
-        DeleteTopicsResponse {
-            responses,
-            throttle_time_ms,
-            ..Default::default()
-        },
-    )
+    let response = DeleteTopicsResponse {
+        responses,
+        throttle_time_ms: deletion.quota.throttle_time_ms(),
+        ..Default::default()
+    };
+    (Decision::of(records), response)
 }
 
+/// The state of one request while its topics are decided.
 struct Deletion<'a, 'q> {
     image: &'a Image,
     settings: &'a Settings,
@@ -103,7 +109,7 @@ struct Deletion<'a, 'q> {
     removed: BTreeSet<TopicId>,
 }
 
-impl Deletion<'_, '_> {
+impl<'a> Deletion<'a, '_> {
     /// Takes the topic out of `ids` if it is there as well.
     fn by_name(
         &mut self,
@@ -120,13 +126,7 @@ impl Deletion<'_, '_> {
             );
         }
 
-        let checked = self.check(Operation::Describe, name).and_then(|()| {
-            let unknown = || ApiError::new(ErrorCode::UnknownTopicOrPartition, UNKNOWN_NAME);
-            let topic = self.image.topic(name).ok_or_else(unknown)?;
-            self.check(Operation::Delete, name).map(|()| topic)
-        });
-
-        match checked {
+        match self.find_deletable(name) {
             Err(error) => failure(Some(name), TopicId::ZERO, error.code, &error.message),
             Ok(topic) if ids.remove(&topic.id).is_some() => {
                 let message = "The provided topic name maps to an ID that was already supplied.";
@@ -134,6 +134,20 @@ impl Deletion<'_, '_> {
             }
             Ok(topic) => self.remove(topic),
         }
+    }
+
+    /// The topic, if the client may delete it. Only a client that may describe it learns whether it
+    /// exists.
+    fn find_deletable(&self, name: &str) -> Result<&'a Topic, ApiError> {
+        self.check(Operation::Describe, name)?;
+        let Some(topic) = self.image.topic(name) else {
+            return Err(ApiError::new(
+                ErrorCode::UnknownTopicOrPartition,
+                UNKNOWN_NAME,
+            ));
+        };
+        self.check(Operation::Delete, name)?;
+        Ok(topic)
     }
 
     fn by_id(&mut self, id: TopicId, times: u32) -> DeletableTopicResult {
