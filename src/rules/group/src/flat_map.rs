@@ -20,7 +20,7 @@ impl<K, V> Default for FlatMap<K, V> {
 
 impl<K: Ord, V> FlatMap<K, V> {
     fn find(&self, key: &K) -> Result<usize, usize> {
-        // records and sorted requests bring the keys in order
+        // Records and sorted requests bring the keys in order.
         match self.0.last() {
             Some((last, _)) if last < key => Err(self.0.len()),
             _ => self.0.binary_search_by(|(other, _)| other.cmp(key)),
@@ -59,8 +59,8 @@ impl<K: Ord, V> FlatMap<K, V> {
         }
     }
 
-    /// The value of `key`, which is created if there is none.
-    pub(crate) fn get_or_default(&mut self, key: &K, own: impl FnOnce(&K) -> K) -> &mut V
+    /// The value of `key`, which is created if there is none. Only then is `copy_key` called.
+    pub(crate) fn get_or_default(&mut self, key: &K, copy_key: impl FnOnce(&K) -> K) -> &mut V
     where
         V: Default,
     {
@@ -68,7 +68,7 @@ impl<K: Ord, V> FlatMap<K, V> {
             Ok(index) => index,
             Err(index) => {
                 self.reserve();
-                self.0.insert(index, (own(key), V::default()));
+                self.0.insert(index, (copy_key(key), V::default()));
                 index
             }
         };
@@ -130,16 +130,22 @@ mod tests {
 
     proptest! {
         #[test]
-        fn behaves_like_a_b_tree_map(steps in prop::collection::vec((0u8..20, prop::option::of(0u8..9)), 0..200)) {
-            let (mut flat, mut model) = (FlatMap::default(), BTreeMap::new());
+        fn behaves_like_a_b_tree_map(
+            steps in prop::collection::vec((0u8..20, prop::option::of(0u8..9)), 0..200),
+        ) {
+            let mut flat = FlatMap::default();
+            let mut model = BTreeMap::new();
             for (key, value) in steps {
                 match value {
-                    Some(value) => prop_assert_eq!(flat.insert(key, value), model.insert(key, value)),
+                    Some(value) => {
+                        prop_assert_eq!(flat.insert(key, value), model.insert(key, value));
+                    }
                     None => prop_assert_eq!(flat.remove(&key), model.remove(&key)),
                 }
                 prop_assert!(flat.iter().eq(model.iter()));
                 prop_assert_eq!((flat.len(), flat.is_empty()), (model.len(), model.is_empty()));
-                prop_assert_eq!((flat.get(&key), flat.contains(&key)), (model.get(&key), model.contains_key(&key)));
+                prop_assert_eq!(flat.get(&key), model.get(&key));
+                prop_assert_eq!(flat.contains(&key), model.contains_key(&key));
             }
         }
     }
