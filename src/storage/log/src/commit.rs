@@ -51,10 +51,11 @@ impl Committer {
     /// Syncs `work` with the next group, then calls `done` from the committer's task. The calls are
     /// in the order of submission, and must be short.
     pub fn submit(&self, work: Unsynced, done: Committed) {
-        if let Err(refused) = self.sender.send(Work {
+        let work = Work {
             unsynced: work,
             done,
-        }) {
+        };
+        if let Err(refused) = self.sender.send(work) {
             let cause = "the committer has stopped with its node".to_owned();
             (refused.0.done)(Err(SyncFailed {
                 directory: self.disk.path().to_owned(),
@@ -84,12 +85,12 @@ async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>) {
     loop {
         // in tests, groups end anywhere, because the guarantees of two partitions must not depend
         // on a common sync
-        let most = if buggify!("committer: a group of one") {
+        let group_max = if buggify!("committer: a group of one") {
             1
         } else {
             GROUP_MAX
         };
-        if queue.recv_many(&mut group, most).await == 0 {
+        if queue.recv_many(&mut group, group_max).await == 0 {
             return;
         }
 
@@ -126,21 +127,19 @@ fn targets(group: &[Work]) -> (Vec<Arc<dyn File>>, BTreeSet<String>) {
 
     // addresses identify files. The set is only used for membership, so their order affects nothing
     let mut seen = BTreeSet::new();
-    let files = group
-        .iter()
-        .flat_map(|work| &work.unsynced.files)
-        .filter(|file| seen.insert(Arc::as_ptr(file).cast::<()>() as usize))
-        .cloned()
-        .collect();
+    let mut files = Vec::new();
+    let mut dirs = BTreeSet::new();
+    for Work { unsynced, .. } in group {
+        for file in &unsynced.files {
+            let address = Arc::as_ptr(file).cast::<()>() as usize;
+            if seen.insert(address) {
+                files.push(file.clone());
+            }
+        }
+        dirs.extend(unsynced.dirs.iter().cloned());
+    }
 
-    (
-        files,
-        group
-            .iter()
-            .flat_map(|work| &work.unsynced.dirs)
-            .cloned()
-            .collect(),
-    )
+    (files, dirs)
 }
 
 /// Syncs all files, then the directories that contain them.

@@ -30,10 +30,10 @@ impl Damaged {
             is_apart
         });
 
-        let at = self
+        let index = self
             .ranges
             .partition_point(|known| known.start < merged.start);
-        self.ranges.insert(at, merged);
+        self.ranges.insert(index, merged);
     }
 
     /// Adds the position in its segment of the batch at `offset`, which follows damage. Reads
@@ -45,10 +45,12 @@ impl Damaged {
     /// The last batch after damage that starts at or before `offset`, in the segment at `base`, and
     /// its position.
     pub(crate) fn resume_before(&self, base: Offset, offset: Offset) -> Option<(Offset, u32)> {
-        let before = (base <= offset)
-            .then(|| self.resumes.range(base..=offset).next_back())
-            .flatten();
-        before.map(|(offset, position)| (*offset, *position))
+        if offset < base {
+            return None;
+        }
+
+        let (offset, position) = self.resumes.range(base..=offset).next_back()?;
+        Some((*offset, *position))
     }
 
     /// The positions of the batches after damage that start in `range`.
@@ -85,8 +87,8 @@ impl Damaged {
 
     /// The end of a read that starts at `from`: the next damaged offset, or `below`.
     pub(crate) fn bound(&self, from: Offset, below: Offset) -> Result<Offset, ReadError> {
-        let at = self.ranges.partition_point(|range| range.end <= from);
-        match self.ranges.get(at) {
+        let next = self.ranges.partition_point(|range| range.end <= from);
+        match self.ranges.get(next) {
             Some(range) if range.start <= from && from < below => {
                 let reason = format!("offsets {} to {} are damaged", range.start, range.end);
                 Err(ReadError::Corrupt {

@@ -33,18 +33,15 @@ impl LeaderEpochs {
         }
 
         always!(start >= Offset::ZERO);
-        if self
-            .starts
-            .last()
-            .is_some_and(|last| last.epoch == epoch && start >= last.start)
+        if let Some(last) = self.starts.last()
+            && last.epoch == epoch
+            && start >= last.start
         {
             return false;
         }
 
-        while self
-            .starts
-            .last()
-            .is_some_and(|last| last.epoch >= epoch || last.start >= start)
+        while let Some(last) = self.starts.last()
+            && (last.epoch >= epoch || last.start >= start)
         {
             self.starts.pop();
         }

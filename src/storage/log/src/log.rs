@@ -19,10 +19,13 @@ use crate::{AppendError, LogConfig, LogError, LogView};
 
 /// The log of one partition, owned by its only writer.
 ///
-/// The owner must: 1. submit the result of [`Log::take_unsynced`] to the [`crate::Committer`]; 2.
-/// treat nothing as durable before the committer reports it; 3. call [`Log::fence`] and drop the
-/// log when the committer fails; 4. wait for pending syncs before it truncates or closes the
-/// log; 5. never drop a future of a method that takes `&mut self`.
+/// The owner must:
+///
+/// 1. submit the result of [`Log::take_unsynced`] to the [`crate::Committer`];
+/// 2. treat nothing as durable before the committer reports it;
+/// 3. call [`Log::fence`] and drop the log when the committer fails;
+/// 4. wait for pending syncs before it truncates or closes the log;
+/// 5. never drop a future of a method that takes `&mut self`.
 pub struct Log {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: String,
@@ -31,12 +34,14 @@ pub struct Log {
     pub(crate) writer: Writer,
     /// The log start offset. It may lie inside the first segment.
     pub(crate) start: Offset,
+    /// The segments before the active one, oldest first.
     pub(crate) rolled: Arc<Vec<Arc<Segment>>>,
     pub(crate) active: Segment,
     pub(crate) active_created: Timestamp,
     pub(crate) epochs: Arc<LeaderEpochs>,
     pub(crate) producers: Producers,
     pub(crate) damaged: Arc<Damaged>,
+    /// The segment files that were written since the last ticket, by base offset.
     pub(crate) unsynced: BTreeMap<Offset, Arc<dyn File>>,
     pub(crate) unsynced_dirs: BTreeSet<String>,
     /// Other files of the log that are synced together with its segments.
@@ -200,15 +205,13 @@ impl Log {
             return None;
         }
 
+        let segments = std::mem::take(&mut self.unsynced);
+        let other_files = std::mem::take(&mut self.unsynced_others);
+        let dirs = std::mem::take(&mut self.unsynced_dirs);
         Some(Unsynced {
             dir: self.dir.clone(),
-            files: std::mem::take(&mut self.unsynced)
-                .into_values()
-                .chain(std::mem::take(&mut self.unsynced_others))
-                .collect(),
-            dirs: std::mem::take(&mut self.unsynced_dirs)
-                .into_iter()
-                .collect(),
+            files: segments.into_values().chain(other_files).collect(),
+            dirs: dirs.into_iter().collect(),
             end: self.log_end_offset(),
             submission: self.writer.submit(),
         })
@@ -284,27 +287,22 @@ impl Log {
             "the log start offset is not above the log end offset"
         );
 
+        let first_base = self
+            .rolled
+            .first()
+            .map_or(self.active.base, |first| first.base);
         always!(
-            self.rolled
-                .first()
-                .map_or(self.active.base, |first| first.base)
-                <= self.start,
+            first_base <= self.start,
             "the first segment starts at or before the log start offset"
         );
 
-        always!(
-            self.rolled
-                .last()
-                .is_none_or(|last| last.end == self.active.base),
-            "segments are contiguous"
-        );
+        if let Some(last) = self.rolled.last() {
+            always!(last.end == self.active.base, "segments are contiguous");
+        }
         always!(self.active.size == 0 || self.active.end > self.active.base);
-        always!(
-            self.epochs
-                .entries()
-                .last()
-                .is_none_or(|last| last.start <= self.active.end)
-        );
+        if let Some(last) = self.epochs.entries().last() {
+            always!(last.start <= self.active.end);
+        }
     }
 
     /// The damaged offsets that are known so far.
@@ -316,8 +314,14 @@ impl Log {
     /// position `resume` of its segment, if that is known. Nothing is written to the disk.
     pub fn mark_damaged(&mut self, range: Range<Offset>, resume: Option<u32>) {
         reachable!("log: damage was found below the recovery point");
-        tracing::error!(log = %self.dir, from = %range.start, upto = %range.end,
-            "the log has damaged records, which are not served; refetch the partition from another replica, or skip them");
+        tracing::error!(
+        log = %self.dir,
+        from = %range.start,
+        upto = %range.end,
+        "the log has damaged records, which are not served; refetch the partition from \
+         another replica, or skip them"
+            );
+
         let damaged = Arc::make_mut(&mut self.damaged);
         if let Some(position) = resume {
             damaged.resume_at(range.end, position);

@@ -140,10 +140,10 @@ pub fn is_future_dir(name: &str) -> bool {
 }
 
 fn has_last_name(name: &str, suffix: &str) -> bool {
-    let Some((_, unique)) = name
-        .strip_suffix(suffix)
-        .and_then(|name| name.rsplit_once('.'))
-    else {
+    let Some(stem) = name.strip_suffix(suffix) else {
+        return false;
+    };
+    let Some((_, unique)) = stem.rsplit_once('.') else {
         return false;
     };
     unique.len() == 32 && unique.bytes().all(|c| c.is_ascii_hexdigit())

@@ -60,40 +60,40 @@ pub fn plan(
     always!(segments.windows(2).all(|pair| pair[0].end <= pair[1].end));
 
     let last = segments.len() - 1;
+    let may_delete = |index: usize| {
+        let Some(segment) = segments.get(index) else {
+            return false;
+        };
+        let is_empty_active = index == last && segment.size == 0;
+        segment.end <= bound && !is_empty_active
+    };
+
     let mut plan = Plan::default();
-    while plan.delete < last
-        && may_go(&segments[plan.delete], bound)
-        && segments[plan.delete].end <= log_start
-    {
+    while plan.delete < last && may_delete(plan.delete) && segments[plan.delete].end <= log_start {
         plan.delete += 1;
+        plan.below_start += 1;
     }
 
-    plan.below_start = plan.delete;
-    if retention.delete {
-        let by_size = retention.bytes >= 0;
-        let by_time = retention.ms >= 0;
+    if retention.delete && retention.bytes >= 0 {
         let rest: u64 = segments[plan.delete..]
             .iter()
             .map(|segment| segment.size)
             .sum();
-
-        let mut excess = rest.saturating_sub(retention.bytes.max(0).unsigned_abs());
-        let goes = |at: usize| {
-            at <= last && may_go(&segments[at], bound) && (at < last || segments[at].size > 0)
-        };
-        while by_size && goes(plan.delete) && excess > 0 && segments[plan.delete].size <= excess {
+        let mut excess = rest.saturating_sub(retention.bytes.unsigned_abs());
+        while may_delete(plan.delete) && excess > 0 && segments[plan.delete].size <= excess {
             excess -= segments[plan.delete].size;
             plan.delete += 1;
+            plan.by_size += 1;
         }
+    }
 
-        plan.by_size = plan.delete - plan.below_start;
+    if retention.delete && retention.ms >= 0 {
         let is_old =
             |segment: &SegmentAge| now.get().saturating_sub(segment.newest.get()) > retention.ms;
-        while by_time && goes(plan.delete) && is_old(&segments[plan.delete]) {
+        while may_delete(plan.delete) && is_old(&segments[plan.delete]) {
             plan.delete += 1;
+            plan.by_time += 1;
         }
-
-        plan.by_time = plan.delete - plan.below_start - plan.by_size;
     }
 
     plan.roll_active = plan.delete == segments.len();
@@ -104,10 +104,6 @@ pub fn plan(
         "retention deletes nothing above its bound"
     );
     plan
-}
-
-fn may_go(segment: &SegmentAge, bound: Offset) -> bool {
-    segment.end <= bound
 }
 
 #[cfg(test)]

@@ -72,9 +72,11 @@ pub struct Cleaning {
     last_batches: LastBatches,
     now: Timestamp,
     /// Set by `prepare`.
+    /// `None` before `prepare`, and while a blocking job has it.
     filter: Option<Filter>,
-    /// The first segment of the next group, and the sizes of the remaining groups in reverse order.
+    /// The index of the first segment of the next group.
     next_segment: usize,
+    /// The number of segments in each remaining group, in reverse order.
     groups: Vec<usize>,
 }
 
@@ -87,15 +89,17 @@ impl Log {
         rules: &CleanRules,
         now: Timestamp,
     ) -> DirtySection {
-        let facts = |segment: &Arc<Segment>| SegmentFacts {
-            base: segment.base,
-            end: segment.end,
-            size: u64::from(segment.size),
-            first_timestamp: segment.first_timestamp(),
-            max_timestamp: segment.max_timestamp().map(|(newest, _)| newest),
-        };
+        let mut rolled = Vec::with_capacity(self.rolled.len());
+        for segment in self.rolled.iter() {
+            rolled.push(SegmentFacts {
+                base: segment.base,
+                end: segment.end,
+                size: u64::from(segment.size),
+                first_timestamp: segment.first_timestamp(),
+                max_timestamp: segment.max_timestamp().map(|(newest, _)| newest),
+            });
+        }
 
-        let rolled: Vec<SegmentFacts> = self.rolled.iter().map(facts).collect();
         measure(
             &rolled,
             self.log_start_offset().offset(),
@@ -152,19 +156,17 @@ impl Cleaning {
         memory: KeyMemory,
     ) -> Result<Offset, CleanError> {
         let survey = self.survey(context).await?;
-        if let Some(undecided) = survey
-            .first_undecided()
-            .filter(|first| *first < self.dirt.end)
+        if let Some(undecided) = survey.first_undecided()
+            && undecided < self.dirt.end
         {
-            // the caller did not know about this transaction
-            let mut whole = self
+            // The caller did not know about this open transaction. Stop at the last segment that
+            // ends before it.
+            let last_decided = self
                 .view
                 .rolled
                 .iter()
-                .filter(|segment| segment.end <= undecided);
-            self.dirt.end = whole
-                .next_back()
-                .map_or(self.dirt.first_dirty, |last| last.end);
+                .rfind(|segment| segment.end <= undecided);
+            self.dirt.end = last_decided.map_or(self.dirt.first_dirty, |last| last.end);
         }
 
         let transactions = survey.into_transactions();
@@ -173,6 +175,7 @@ impl Cleaning {
         }
 
         let (keys, mapped_to) = self.map_keys(context, memory, transactions.clone()).await?;
+
         let segments = self
             .view
             .rolled
@@ -213,18 +216,19 @@ impl Cleaning {
             self.next_segment += count;
             let old = self.view.rolled[from..self.next_segment].to_vec();
             let mut new = self.new_segment(&old).await?;
+
             let filter = self.filter_mut();
             filter.is_changed = false;
             filter.aborted = Vec::new();
 
-            let mut done = self.clean_into(context, &old, &mut new).await;
+            let mut result = self.clean_into(context, &old, &mut new).await;
             let is_changed = count > 1 || self.filter_mut().is_changed;
-            if done.is_ok() && is_changed {
+            if result.is_ok() && is_changed {
                 let aborted = std::mem::take(&mut self.filter_mut().aborted);
-                done = new.seal(&aborted).await.map_err(CleanError::of_write);
+                result = new.seal(&aborted).await.map_err(CleanError::of_write);
             }
 
-            match done {
+            match result {
                 Ok(()) if is_changed => return Ok(Some(new)),
                 Ok(()) => new.discard().await,
                 Err(error) => {
@@ -253,12 +257,12 @@ impl Cleaning {
     /// Reads the batch headers up to the stable offset to find aborted and open transactions.
     async fn survey(&self, context: &TaskContext<'_>) -> Result<Survey, CleanError> {
         let mut survey = Survey::default();
-        for segment in self
-            .view
-            .segments()
-            .filter(|segment| segment.base < self.stable)
-        {
-            check(context)?;
+        for segment in self.view.segments() {
+            if segment.base >= self.stable {
+                continue;
+            }
+            check_not_stopped(context)?;
+
             let mut walk = Walk::from_start(&self.view, segment);
             while !walk.is_at_end() {
                 let (position, header) = walk.next(segment.base).await?;
@@ -277,16 +281,17 @@ impl Cleaning {
                     .await
                     .map_err(CleanError::Read)?;
 
-                let marker = Batch::parse(Bytes::from(bytes)).and_then(|batch| Marker::of(&batch));
-                survey.control(
-                    &header,
-                    marker.map_err(|error| damaged(header.base_offset, &error))?,
-                );
+                let marker = Batch::parse(Bytes::from(bytes))
+                    .and_then(|batch| Marker::of(&batch))
+                    .map_err(|error| damaged(header.base_offset, &error))?;
+                survey.control(&header, marker);
             }
 
+            // Only the headers were read, so a fraction of the segment counts.
+            let estimated_bytes = u64::from(segment.size) / 16;
             context
                 .throttle
-                .spent(context.runtime, u64::from(segment.size) / 16)
+                .spent(context.runtime, estimated_bytes)
                 .await;
         }
 
@@ -301,25 +306,26 @@ impl Cleaning {
         memory: KeyMemory,
         transactions: Transactions,
     ) -> Result<(KeyOffsets, Offset), CleanError> {
-        let dirty = usize::try_from(self.dirt.end.since(self.dirt.first_dirty).max(0))
-            .unwrap_or(usize::MAX);
-        let keys = KeyOffsets::new(memory.bytes, memory.load_factor, dirty, memory.secret);
         let first_dirty = self.dirt.first_dirty;
+        let end = self.dirt.end;
+        let dirty_offsets = usize::try_from(end.since(first_dirty).max(0)).unwrap_or(usize::MAX);
         let mut mapper = Mapper {
-            keys,
+            keys: KeyOffsets::new(
+                memory.bytes,
+                memory.load_factor,
+                dirty_offsets,
+                memory.secret,
+            ),
             transactions,
             codecs: Codecs::new(),
             first_dirty,
         };
 
-        let first_dirty = self.dirt.first_dirty;
-        let end = self.dirt.end;
-        for segment in self
-            .view
-            .rolled
-            .iter()
-            .filter(|segment| segment.base < end && segment.end > first_dirty)
-        {
+        for segment in self.view.rolled.iter() {
+            if segment.base >= end || segment.end <= first_dirty {
+                continue;
+            }
+
             let mut batches = Batches::of(&self.view, segment);
             while let Some(chunk) = batches.next_chunk(context).await? {
                 let job = move || -> Result<(Mapper, Option<Offset>), CleanError> {
@@ -333,10 +339,10 @@ impl Cleaning {
 
                 let full_at;
                 (mapper, full_at) = context.runtime.blocking(job).await?;
-                if let Some(at) = full_at {
+                if let Some(full_at) = full_at {
                     reachable!("log: a cleaning met more keys than fit its memory");
-                    always!(at > first_dirty, "at least one key fits");
-                    return Ok((mapper.keys, at));
+                    always!(full_at > first_dirty, "at least one key fits");
+                    return Ok((mapper.keys, full_at));
                 }
             }
         }
@@ -363,11 +369,9 @@ impl Cleaning {
             .max()
             .expect("a group has a segment");
 
-        let disk = self.disk.clone();
-        let dir = self.dir.clone();
         Ok(NewSegment {
-            disk,
-            dir,
+            disk: self.disk.clone(),
+            dir: self.dir.clone(),
             old: old.to_vec(),
             segment,
             next: base,
@@ -375,6 +379,7 @@ impl Cleaning {
         })
     }
 
+    /// Filters the batches of the segments `old`, and writes those that stay to `new`.
     async fn clean_into(
         &mut self,
         context: &TaskContext<'_>,
@@ -382,30 +387,31 @@ impl Cleaning {
         new: &mut NewSegment,
     ) -> Result<(), CleanError> {
         // the last batch always stays, even if empty, so that the segment keeps its end offset
-        let with_batches = old.iter().rposition(|segment| segment.size > 0);
-        for (number, segment) in old.iter().enumerate() {
+        let last_with_batches = old.iter().rposition(|segment| segment.size > 0);
+        for (index, segment) in old.iter().enumerate() {
             let mut batches = Batches::of(&self.view, segment);
             while let Some(chunk) = batches.next_chunk(context).await? {
-                let ends = Some(number) == with_batches && batches.is_at_end();
+                let is_last_chunk = Some(index) == last_with_batches && batches.is_at_end();
                 let mut filter = self.filter.take().expect("prepared");
                 let job = move || {
                     let last = chunk.len() - 1;
-                    let mut left = Vec::new();
-                    for (number, batch) in chunk.into_iter().enumerate() {
+                    let mut kept = Vec::new();
+                    for (index, batch) in chunk.into_iter().enumerate() {
                         let offset = batch.header.base_offset;
-                        match filter.keep(batch, ends && number == last) {
-                            Ok(kept) => left.extend(kept),
+                        let ends_segment = is_last_chunk && index == last;
+                        match filter.keep(batch, ends_segment) {
+                            Ok(batch) => kept.extend(batch),
                             Err(error) => return (filter, Err(damaged(offset, &error))),
                         }
                     }
 
-                    (filter, Ok(left))
+                    (filter, Ok(kept))
                 };
-                let (filter, left) = context.runtime.blocking(job).await;
+                let (filter, kept) = context.runtime.blocking(job).await;
                 self.filter = Some(filter);
+                let kept = kept?;
 
-                let left = left?;
-                let written = write(new, &left).await?;
+                let written = write(new, &kept).await?;
                 context.throttle.spent(context.runtime, written).await;
             }
         }
@@ -427,28 +433,28 @@ impl Mapper {
     /// fit.
     fn batch(&mut self, batch: &Batch) -> Result<Option<Offset>, CleanError> {
         let header = &batch.header;
-        let wrong = |error: BatchError| damaged(header.base_offset, &error);
+        let to_damage = |error: BatchError| damaged(header.base_offset, &error);
         if header.attributes.is_control() {
-            self.transactions
-                .control(header, Marker::of(batch).map_err(wrong)?);
+            let marker = Marker::of(batch).map_err(to_damage)?;
+            self.transactions.control(header, marker);
             return Ok(None);
         }
 
         // records of aborted transactions do not count as newest values
-        if self.transactions.data(header) || header.last_offset() < self.first_dirty {
+        let is_aborted = self.transactions.data(header);
+        if is_aborted || header.last_offset() < self.first_dirty {
             return Ok(None);
         }
 
-        for record in self
-            .codecs
-            .records(batch, &Limits::default())
-            .map_err(wrong)?
-        {
-            let record = record.map_err(wrong)?;
-            let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else {
+        let limits = Limits::default();
+        for record in self.codecs.records(batch, &limits).map_err(to_damage)? {
+            let record = record.map_err(to_damage)?;
+            if record.offset < self.first_dirty {
                 continue;
-            };
-            if !self.keys.put(&key, record.offset) {
+            }
+            if let Some(key) = &record.key
+                && !self.keys.put(key, record.offset)
+            {
                 return Ok(Some(record.offset));
             }
         }
@@ -486,6 +492,7 @@ async fn write(new: &mut NewSegment, batches: &[Batch]) -> Result<u64, CleanErro
         let len = batch.bytes.len() as u32;
         segment.has_holes |= batch.header.base_offset > *next;
         *next = batch.header.next_offset();
+
         let position = segment.size;
         segment.growing_mut().batch(BatchShape {
             position,
@@ -528,7 +535,8 @@ impl Batches {
         &mut self,
         context: &TaskContext<'_>,
     ) -> Result<Option<Vec<Batch>>, CleanError> {
-        check(context)?;
+        check_not_stopped(context)?;
+
         let mut chunk = Vec::new();
         let mut bytes = 0;
         while bytes < CHUNK {
@@ -554,12 +562,11 @@ impl Batches {
     }
 }
 
-fn check(context: &TaskContext<'_>) -> Result<(), CleanError> {
+fn check_not_stopped(context: &TaskContext<'_>) -> Result<(), CleanError> {
     if (context.is_stopped)() {
-        Err(CleanError::Stopped("a stop was requested"))
-    } else {
-        Ok(())
+        return Err(CleanError::Stopped("a stop was requested"));
     }
+    Ok(())
 }
 
 fn damaged(offset: Offset, error: &BatchError) -> CleanError {

@@ -38,27 +38,23 @@ impl LastBatches {
     /// The last batch of every producer, as in Kafka, and also its last batch below `bound`: a
     /// crash may lose the batches above, and then the one below identifies a retry.
     pub fn of(producers: &Producers, bound: Offset) -> LastBatches {
-        let last = |entry: &crate::producers::ProducerEntry| {
-            let newest = entry.batches().last().map(|batch| batch.last_offset);
-            let below = entry
-                .batches()
-                .map(|batch| batch.last_offset)
-                .filter(|last| *last < bound)
-                .last();
-            Last {
-                offsets: newest.into_iter().chain(below).collect(),
-                epoch: entry.epoch(),
-            }
-        };
+        let mut last_batches = BTreeMap::new();
+        for (producer_id, entry) in producers.entries() {
+            let last_offsets = || entry.batches().map(|batch| batch.last_offset);
+            let newest = last_offsets().last();
+            let newest_below = last_offsets().filter(|offset| *offset < bound).last();
 
-        LastBatches(
-            producers
-                .entries()
-                .map(|(id, entry)| (id, last(entry)))
-                .collect(),
-        )
+            let last = Last {
+                offsets: newest.into_iter().chain(newest_below).collect(),
+                epoch: entry.epoch(),
+            };
+            last_batches.insert(producer_id, last);
+        }
+
+        LastBatches(last_batches)
     }
 
+    /// Whether the state of its producer could not be rebuilt without `batch`.
     fn needs(&self, batch: &Batch) -> bool {
         let header = &batch.header;
         match self.0.get(&header.producer_id) {
@@ -124,52 +120,53 @@ impl Filter {
     pub fn keep(&mut self, batch: Batch, ends_segment: bool) -> Result<Option<Batch>, BatchError> {
         self.cleaned.bytes_read += batch.bytes.len() as u64;
         self.cleaned.records_read += batch.header.records_count.max(0) as u64;
+
         let before = batch.bytes.clone();
         let fate = self.fate(&batch, ends_segment)?;
-        let left = match fate.discard {
-            true if fate.keep_empty => Some(batch.emptied()),
-            true => None,
-            false => self.filter_records(batch, &fate)?,
+        let kept = if fate.discard {
+            fate.keep_empty.then(|| batch.emptied())
+        } else {
+            self.filter_records(batch, &fate)?
         };
-        self.is_changed |= left.as_ref().is_none_or(|left| left.bytes != before);
+        self.is_changed |= kept.as_ref().is_none_or(|kept| kept.bytes != before);
 
-        if let Some(left) = &left {
-            self.cleaned.bytes_kept += left.bytes.len() as u64;
-            self.cleaned.records_kept += left.header.records_count.max(0) as u64;
+        if let Some(kept) = &kept {
+            self.cleaned.bytes_kept += kept.bytes.len() as u64;
+            self.cleaned.records_kept += kept.header.records_count.max(0) as u64;
         }
 
-        Ok(left)
+        Ok(kept)
     }
 
     fn fate(&mut self, batch: &Batch, ends_segment: bool) -> Result<Fate, BatchError> {
         let header = &batch.header;
         let keep_empty = ends_segment || self.last_batches.needs(batch);
+        // Records from `mapped_to` on are not cleaned.
+        let is_mapped = header.last_offset() < self.mapped_to;
 
         if !header.attributes.is_control() {
-            // records from `mapped_to` on are not cleaned
-            let discard = self.transactions.data(header) && header.last_offset() < self.mapped_to;
+            let is_aborted = self.transactions.data(header);
             return Ok(Fate {
-                discard,
+                discard: is_aborted && is_mapped,
                 keep_empty,
                 is_lone_marker: false,
             });
         }
 
-        let (of_nothing, aborted) = self.transactions.control(header, Marker::of(batch)?);
+        let (is_lone_marker, aborted) = self.transactions.control(header, Marker::of(batch)?);
         always!(
-            aborted.is_none() || !of_nothing,
+            aborted.is_none() || !is_lone_marker,
             "an aborted transaction in the index has a marker"
         );
         self.aborted.extend(aborted);
 
-        let is_over = header
+        let is_past_horizon = header
             .delete_horizon()
             .is_some_and(|horizon| horizon <= self.now);
-        let is_over = is_over && header.last_offset() < self.mapped_to;
         Ok(Fate {
-            discard: of_nothing && is_over,
+            discard: is_lone_marker && is_past_horizon && is_mapped,
             keep_empty,
-            is_lone_marker: of_nothing,
+            is_lone_marker,
         })
     }
 
@@ -181,18 +178,18 @@ impl Filter {
 
         let mut kept = Vec::new();
         let mut has_tombstone = false;
-        let mut last = None;
+        let mut previous_offset = None;
         let limits = Limits::default();
         for (index, record) in (0..).zip(self.codecs.records(&batch, &limits)?) {
             let record = record?;
-            if last.is_some_and(|last| last >= record.offset) {
+            if previous_offset.is_some_and(|previous| previous >= record.offset) {
                 return Err(BatchError::Record {
                     index,
                     reason: "its offset is not above the previous one",
                 });
             }
+            previous_offset = Some(record.offset);
 
-            last = Some(record.offset);
             if header.attributes.is_control() || self.stays(&record, header.delete_horizon()) {
                 has_tombstone |= record.value.is_none();
                 kept.push(record);
@@ -205,7 +202,8 @@ impl Filter {
 
         let needs_horizon =
             header.delete_horizon().is_none() && (has_tombstone || fate.is_lone_marker);
-        if kept.len() == header.records_count.max(0) as usize && !needs_horizon {
+        let keeps_all = kept.len() == header.records_count.max(0) as usize;
+        if keeps_all && !needs_horizon {
             return Ok(Some(batch));
         }
 
@@ -224,10 +222,13 @@ impl Filter {
             return true;
         }
         let Some(key) = &record.key else { return false };
+
         let is_newest = self
             .keys
             .get(key)
             .is_none_or(|newest| record.offset >= newest);
-        is_newest && (record.value.is_some() || horizon.is_none_or(|horizon| self.now < horizon))
+        let is_expired_tombstone =
+            record.value.is_none() && horizon.is_some_and(|horizon| horizon <= self.now);
+        is_newest && !is_expired_tombstone
     }
 }

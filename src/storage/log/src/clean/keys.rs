@@ -57,6 +57,7 @@ impl KeyOffsets {
         };
         let max_len = max_len.min((slots as f64 * load_factor) as usize).max(1);
         always!(max_len < slots, "a search always meets a free slot");
+
         KeyOffsets {
             secret,
             slots: vec![FREE; slots],
@@ -71,8 +72,9 @@ impl KeyOffsets {
     pub fn put(&mut self, key: &[u8], offset: Offset) -> bool {
         always!(offset >= Offset::ZERO);
         let digest = self.digest(key);
-        let at = self.slot_of(digest);
-        let slot = &mut self.slots[at];
+
+        let index = self.slot_of(digest);
+        let slot = &mut self.slots[index];
         if slot.offset < 0 {
             if self.len == self.max_len {
                 return false;
@@ -113,11 +115,11 @@ impl KeyOffsets {
     /// The slot of the digest, or the free slot for it.
     fn slot_of(&self, digest: [u64; 2]) -> usize {
         let mask = self.slots.len() - 1;
-        let mut at = digest[0] as usize & mask;
-        while self.slots[at].offset >= 0 && self.slots[at].digest != digest {
-            at = (at + 1) & mask;
+        let mut index = digest[0] as usize & mask;
+        while self.slots[index].offset >= 0 && self.slots[index].digest != digest {
+            index = (index + 1) & mask;
         }
-        at
+        index
     }
 }
 

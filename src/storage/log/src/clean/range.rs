@@ -75,45 +75,48 @@ pub fn measure(
     let first_dirty = cleaned_to
         .filter(|to| (log_start..=active).contains(to))
         .unwrap_or(log_start);
-    let is_young = |segment: &&SegmentFacts| {
-        let lag = |at: Timestamp| now.get().saturating_sub(at.get());
-        segment.end > first_dirty
-            && segment
-                .max_timestamp
-                .is_none_or(|at| lag(at) < rules.min_lag_ms)
-    };
 
-    let young = rolled
+    // Cleaning stops at the stable offset, the active segment, or the first young segment.
+    let mut bound = stable.min(active);
+    if rules.min_lag_ms > 0 {
+        let is_young = |segment: &SegmentFacts| match segment.max_timestamp {
+            Some(newest) => now.get().saturating_sub(newest.get()) < rules.min_lag_ms,
+            None => true,
+        };
+        let first_young = rolled
+            .iter()
+            .find(|segment| segment.end > first_dirty && is_young(segment));
+        if let Some(young) = first_young {
+            bound = bound.min(young.base);
+        }
+    }
+
+    let mut end = first_dirty;
+    let mut clean_bytes = 0;
+    let mut dirty_bytes = 0;
+    for segment in rolled.iter().filter(|segment| segment.end <= bound) {
+        end = segment.end.max(first_dirty);
+        if segment.end > first_dirty {
+            dirty_bytes += segment.size;
+        } else {
+            clean_bytes += segment.size;
+        }
+    }
+
+    let oldest_dirty = rolled
         .iter()
-        .find(is_young)
-        .filter(|_| rules.min_lag_ms > 0);
-    let bound = stable
-        .min(young.map_or(active, |segment| segment.base))
-        .min(active);
-    let whole = rolled.iter().filter(|segment| segment.end <= bound);
-    let end = whole
-        .clone()
-        .next_back()
-        .map_or(first_dirty, |last| last.end.max(first_dirty));
-    let bytes = |dirty: bool| -> u64 {
-        let wanted = whole
-            .clone()
-            .filter(|segment| (segment.end > first_dirty) == dirty);
-        wanted.map(|segment| segment.size).sum()
-    };
-    let oldest = rolled.iter().filter(|segment| segment.end > first_dirty);
-    let oldest = oldest
+        .filter(|segment| segment.end > first_dirty)
         .filter_map(|segment| segment.first_timestamp)
-        .filter(|at| at.get() > 0)
+        .filter(|timestamp| timestamp.get() > 0)
         .min();
+    let overdue_before = now.get().saturating_sub(rules.max_lag_ms.max(0));
 
-    let overdue = |at: Timestamp| at.get() < now.get().saturating_sub(rules.max_lag_ms.max(0));
     let dirt = DirtySection {
         first_dirty,
         end,
-        clean_bytes: bytes(false),
-        dirty_bytes: bytes(true),
-        is_overdue: oldest.is_some_and(overdue),
+        clean_bytes,
+        dirty_bytes,
+        is_overdue: oldest_dirty.is_some_and(|oldest| oldest.get() < overdue_before),
     };
 
     always!(
@@ -149,11 +152,11 @@ impl DirtySection {
 pub fn dirtiest<'a, L>(
     logs: impl IntoIterator<Item = (L, &'a DirtySection, &'a CleanRules)>,
 ) -> Option<L> {
-    let due = logs
-        .into_iter()
-        .filter(|(_, dirt, rules)| dirt.is_due(rules));
     let mut best: Option<(L, f64)> = None;
-    for (log, dirt, _) in due {
+    for (log, dirt, rules) in logs {
+        if !dirt.is_due(rules) {
+            continue;
+        }
         if best.as_ref().is_none_or(|(_, ratio)| dirt.ratio() > *ratio) {
             best = Some((log, dirt.ratio()));
         }

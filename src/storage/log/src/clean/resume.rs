@@ -26,27 +26,32 @@ struct Plan {
 
 /// Plans by the file names in a log's directory. Other files are ignored.
 fn plan(names: &[String]) -> Plan {
-    let of = |name: &str, suffix: &str| {
-        let name = name.strip_suffix(suffix)?;
-        KINDS
-            .into_iter()
-            .find_map(|kind| Some((kind, base_of(name, kind)?)))
-    };
-
     let mut plan = Plan::default();
     for name in names {
-        if let Some((SegmentFile::Log, base)) = of(name, SWAP) {
+        if let Some((SegmentFile::Log, base)) = parse_name(name, SWAP) {
             plan.finish.push(base);
         }
     }
-
     plan.finish.sort_unstable();
-    let is_orphan = |base: &Offset| plan.finish.binary_search(base).is_err();
-    let nothing_yet = |name: &&String| {
-        of(name, CLEANED).is_some() || of(name, SWAP).is_some_and(|(_, base)| is_orphan(&base))
-    };
-    plan.remove = names.iter().filter(nothing_yet).cloned().collect();
+
+    for name in names {
+        // The batches are renamed last. Without their `.swap` file, the swap does not count yet.
+        let is_orphan = parse_name(name, SWAP)
+            .is_some_and(|(_, base)| plan.finish.binary_search(&base).is_err());
+        if is_orphan || parse_name(name, CLEANED).is_some() {
+            plan.remove.push(name.clone());
+        }
+    }
+
     plan
+}
+
+/// The kind and base offset of a segment's file whose name ends with `suffix`.
+fn parse_name(name: &str, suffix: &str) -> Option<(SegmentFile, Offset)> {
+    let name = name.strip_suffix(suffix)?;
+    KINDS
+        .into_iter()
+        .find_map(|kind| Some((kind, base_of(name, kind)?)))
 }
 
 /// Removes the files of an unfinished cleaning, or finishes its swap. Returns whether there was
@@ -65,6 +70,7 @@ pub(crate) async fn resume(
         .into_iter()
         .filter(|entry| entry.kind == EntryKind::File);
     let names: Vec<String> = files.map(|entry| entry.name).collect();
+
     let plan = plan(&names);
     if plan == Plan::default() {
         return Ok(false);
@@ -83,23 +89,22 @@ pub(crate) async fn resume(
 
     let mut ends = Vec::with_capacity(plan.finish.len());
     for base in &plan.finish {
-        let end = directory
+        let checked = directory
             .check(*base)
             .await
             .map_err(io("reading a cleaned segment failed"))?;
-        let path = format!(
-            "{}{SWAP}",
-            join(dir, &segment_file(*base, SegmentFile::Log))
-        );
-        let describe = |reason| {
-            format!(
-                "{reason}. Nothing was changed. To open the log without this file, move it away"
-            )
-        };
-        ends.push(end.map_err(|reason| LogError::BadFile {
-            path,
-            reason: describe(reason),
-        })?);
+        match checked {
+            Ok(end) => ends.push(end),
+            Err(reason) => {
+                let path = join(dir, &segment_file(*base, SegmentFile::Log));
+                return Err(LogError::BadFile {
+                    path: format!("{path}{SWAP}"),
+                    reason: format!(
+                        "{reason}. Nothing was changed. To open the log without this file, move it away"
+                    ),
+                });
+            }
+        }
     }
 
     for name in &plan.remove {

@@ -102,9 +102,10 @@ impl NewSegment {
     }
 
     async fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let is_there =
-            |kind: &SegmentFile| *kind != SegmentFile::TxnIndex || self.segment.aborted.is_some();
-        for kind in KINDS.into_iter().filter(is_there) {
+        for kind in KINDS {
+            if kind == SegmentFile::TxnIndex && self.segment.aborted.is_none() {
+                continue;
+            }
             if kind == SegmentFile::Log {
                 self.disk.sync_dir(&self.dir).await?;
             }
@@ -122,22 +123,17 @@ impl Log {
     /// or its oldest segments were deleted), `new` is discarded and the log is unchanged. A disk
     /// error fences the log; when it is opened again it has either the old segments or the new one.
     pub async fn swap_in(&mut self, new: NewSegment) -> Result<(), CleanError> {
-        let at = self
-            .rolled
-            .iter()
-            .position(|segment| Arc::ptr_eq(segment, &new.old[0]));
-        let is_there = |at: usize| {
-            let now = self.rolled[at..].iter();
-            new.old.len() <= now.len() && now.zip(&new.old).all(|(now, old)| Arc::ptr_eq(now, old))
-        };
-
         // a truncation may have removed the newer value because of which an older one was dropped;
         // then the key would be lost
         let is_as_read = self.fenced.is_none() && self.cuts == new.cuts;
-        let Some(at) = at.filter(|at| is_as_read && is_there(*at)) else {
-            new.discard().await;
-            return Err(CleanError::Stopped("the log has changed in the meantime"));
+        let first = match self.position_of(&new.old) {
+            Some(first) if is_as_read => first,
+            _ => {
+                new.discard().await;
+                return Err(CleanError::Stopped("the log has changed in the meantime"));
+            }
         };
+
         if let Err(error) = self.expect_holes().await {
             new.discard().await;
             return Err(CleanError::of_write(error));
@@ -153,21 +149,37 @@ impl Log {
         let count = new.old.len();
         let others: Vec<Offset> = new.old[1..].iter().map(|segment| segment.base).collect();
         self.snapshots.retain(|offset| !others.contains(offset));
-        Arc::make_mut(&mut self.rolled).splice(at..at + count, [Arc::new(new.segment)]);
+        Arc::make_mut(&mut self.rolled).splice(first..first + count, [Arc::new(new.segment)]);
+
         self.check_invariants();
         always!(self.log_start_offset() == start && self.log_end_offset() == end);
         Ok(())
+    }
+
+    /// The index of the first of `segments` among the rolled ones, if the log still has them all.
+    fn position_of(&self, segments: &[Arc<Segment>]) -> Option<usize> {
+        let first = self
+            .rolled
+            .iter()
+            .position(|segment| Arc::ptr_eq(segment, &segments[0]))?;
+        let current = self.rolled.get(first..first + segments.len())?;
+        let is_same = current
+            .iter()
+            .zip(segments)
+            .all(|(current, old)| Arc::ptr_eq(current, old));
+        is_same.then_some(first)
     }
 
     /// Sets the log's offset in the cleaner checkpoint to `to`; the caller flushes the checkpoint.
     /// Returns false and does nothing if the log was truncated below `to`.
     pub fn note_cleaned(&self, to: Offset) -> bool {
         // only rolled segments are cleaned
-        let is_there = to <= self.active.base;
-        if is_there {
-            self.writer.points().cleaned().set(&self.dir, to);
+        if to > self.active.base {
+            return false;
         }
-        is_there
+
+        self.writer.points().cleaned().set(&self.dir, to);
+        true
     }
 
     /// Records durably, before offsets are removed, that some may be missing. Otherwise they would

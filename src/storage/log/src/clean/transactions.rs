@@ -62,8 +62,7 @@ impl Survey {
 
     /// Adds the next control batch, which contains `marker`.
     pub fn control(&mut self, header: &BatchHeader, marker: Marker) {
-        let ends = matches!(marker, Marker::Abort | Marker::Commit);
-        let Some(first_offset) = self.open.remove(&header.producer_id).filter(|_| ends) else {
+        let Some(first_offset) = self.open.remove(&header.producer_id) else {
             return;
         };
 
@@ -114,8 +113,8 @@ impl Transactions {
         }
 
         match self.in_aborted.get_mut(&header.producer_id) {
-            Some((_, is_met)) => {
-                *is_met = true;
+            Some((_, has_batch)) => {
+                *has_batch = true;
                 true
             }
             None => {
@@ -144,8 +143,9 @@ impl Transactions {
     /// Begins the aborted transactions that start at or before this batch. A pass may start
     /// anywhere in the log, so transactions that ended before this batch are skipped.
     fn begin_up_to(&mut self, header: &BatchHeader) {
-        let has_begun = |next: &&AbortedTxn| next.first_offset <= header.last_offset();
-        while let Some(aborted) = self.aborted.get(self.next).filter(has_begun) {
+        while let Some(aborted) = self.aborted.get(self.next)
+            && aborted.first_offset <= header.last_offset()
+        {
             self.next += 1;
             if aborted.last_offset >= header.base_offset {
                 let before = self

@@ -28,11 +28,13 @@ pub struct DeletionQueue {
     disk: Arc<dyn Disk>,
     clock: Arc<dyn Clock>,
     state: Shared<State>,
-    thrown: Arc<Signal>,
+    /// Raised when a deletion is queued.
+    queued: Arc<Signal>,
 }
 
 #[derive(Default)]
 struct State {
+    /// Keeps deletions that are due at the same time apart, in the order of queuing.
     next: u64,
     by_due: BTreeMap<(Instant, u64), Deletion>,
 }
@@ -50,7 +52,7 @@ impl DeletionQueue {
             disk: disk.clone(),
             clock: rt.clock.clone(),
             state: rt.shared(State::default()),
-            thrown: Arc::default(),
+            queued: Arc::default(),
         }
     }
 
@@ -63,15 +65,13 @@ impl DeletionQueue {
             Deletion::Directory(path) => always!(is_deleted_dir(path), "`{path}` was not renamed"),
         }
 
-        let due = self
-            .clock
-            .now()
-            .after(Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0)));
+        let delay = Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0));
+        let due = self.clock.now().after(delay);
         self.state.with_now(|state| {
             state.by_due.insert((due, state.next), what);
             state.next += 1;
         });
-        self.thrown.raise();
+        self.queued.raise();
     }
 
     /// The number of queued files and directories.
@@ -87,8 +87,8 @@ impl DeletionQueue {
     /// Waits until a file or directory must be removed.
     pub async fn until_due(&self) {
         loop {
-            let Some(due) = self.first() else {
-                self.thrown.until(|| self.first().is_some()).await;
+            let Some(due) = self.next_due() else {
+                self.queued.until(|| self.next_due().is_some()).await;
                 continue;
             };
             if due <= self.clock.now() {
@@ -97,7 +97,7 @@ impl DeletionQueue {
 
             select! {
                 () = self.clock.sleep_until(due) => {}
-                () = self.thrown.until(|| self.first() != Some(due)) => {}
+                () = self.queued.until(|| self.next_due() != Some(due)) => {}
             }
         }
     }
@@ -119,7 +119,7 @@ impl DeletionQueue {
         removed
     }
 
-    fn first(&self) -> Option<Instant> {
+    fn next_due(&self) -> Option<Instant> {
         self.state
             .with_now(|state| state.by_due.first_key_value().map(|((due, _), _)| *due))
     }
@@ -127,11 +127,9 @@ impl DeletionQueue {
     fn pop_due(&self) -> Option<Deletion> {
         let now = self.clock.now();
         self.state.with_now(|state| {
-            let first = state
-                .by_due
-                .first_entry()
-                .filter(|first| first.key().0 <= now);
-            first.map(|first| first.remove())
+            let first = state.by_due.first_entry()?;
+            let (due, _) = *first.key();
+            (due <= now).then(|| first.remove())
         })
     }
 }

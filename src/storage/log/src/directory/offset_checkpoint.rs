@@ -35,6 +35,7 @@ struct State {
     offsets: BTreeMap<String, Offset>,
     /// Logs that were removed but may still be in the file, each with the number of the change.
     forgotten: BTreeMap<String, u64>,
+    /// The number of changes so far, and how many of them the file has.
     changes: u64,
     changes_durable: u64,
 }
@@ -63,7 +64,7 @@ impl OffsetCheckpoint {
         let text = read_text(disk, name).await;
         let is_new = matches!(text, Ok(None));
 
-        let known = match text {
+        let decoded = match text {
             Ok(None) => Ok(BTreeMap::new()),
             // Kafka creates this file empty, and writes it after the first cleaning
             Ok(Some(text)) if text.is_empty() && name == CLEANER_OFFSETS => Ok(BTreeMap::new()),
@@ -72,7 +73,7 @@ impl OffsetCheckpoint {
             Err(error) => return Err(failed(error)),
         };
 
-        let offsets = match known {
+        let offsets = match decoded {
             Ok(offsets) => offsets,
             Err(reason) => {
                 reachable!("log: an offset checkpoint could not be read");
@@ -150,14 +151,14 @@ impl OffsetCheckpoint {
     /// Removes the log in `dir`, durably. Writes nothing if the file does not have the log.
     pub async fn forget_now(&self, dir: &str) -> io::Result<()> {
         self.forget(dir);
-        if self
+
+        let may_be_in_file = self
             .state
-            .with_now(|state| state.forgotten.contains_key(dir))
-        {
-            self.flush().await
-        } else {
-            Ok(())
+            .with_now(|state| state.forgotten.contains_key(dir));
+        if may_be_in_file {
+            self.flush().await?;
         }
+        Ok(())
     }
 
     /// Removes all logs except those in `dirs`, and returns them. Durable after the next
@@ -167,10 +168,12 @@ impl OffsetCheckpoint {
             let gone = state.offsets.keys().filter(|dir| !dirs.contains(*dir));
             let gone: Vec<String> = gone.cloned().collect();
             state.offsets.retain(|dir, _| dirs.contains(dir));
-            state.changes += u64::from(!gone.is_empty());
-            state
-                .forgotten
-                .extend(gone.iter().map(|dir| (dir.clone(), state.changes)));
+            if !gone.is_empty() {
+                state.changes += 1;
+            }
+            for dir in &gone {
+                state.forgotten.insert(dir.clone(), state.changes);
+            }
             gone
         })
     }
@@ -178,7 +181,7 @@ impl OffsetCheckpoint {
     /// Makes all earlier changes durable, with one write for concurrent callers. If it fails, the
     /// file has either the old or the new content, and a later flush retries.
     pub async fn flush(&self) -> io::Result<()> {
-        let asked = self.state.with_now(|state| state.changes);
+        let required = self.state.with_now(|state| state.changes);
         let _writing = self.writing.lock().await;
 
         let (durable, changes, text) = self.state.with_now(|state| {
@@ -188,7 +191,8 @@ impl OffsetCheckpoint {
                 encode_offsets(&state.offsets),
             )
         });
-        if durable >= asked {
+        if durable >= required {
+            // Another caller wrote these changes while this one waited, or there were none.
             return Ok(());
         }
 

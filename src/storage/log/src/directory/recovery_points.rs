@@ -32,7 +32,7 @@ pub struct RecoveryPoints {
     writing: Arc<Mutex<()>>,
     log_starts: OffsetCheckpoint,
     cleaned: OffsetCheckpoint,
-    trash: DeletionQueue,
+    deletion_queue: DeletionQueue,
     reserve: Reserve,
 }
 
@@ -44,6 +44,7 @@ pub(crate) struct State {
     written: BTreeMap<String, Offset>,
     /// The pending syncs of the writers of open logs.
     pub(crate) writers: BTreeMap<String, PendingSyncs>,
+    /// The number of writers so far, which is the id of the newest one.
     pub(crate) writers_ever: u64,
     /// Whether a write of the file did not succeed, so that the file may have lower values than
     /// `written`.
@@ -59,12 +60,20 @@ pub(crate) struct State {
 #[derive(Debug)]
 pub(crate) struct PendingSyncs {
     pub(crate) writer: u64,
-    /// The submissions that have not ended, oldest first: their number, and their end offset if
-    /// they are already synced.
-    pub(crate) taken: VecDeque<(u64, Option<Offset>)>,
+    /// The submissions that have not ended, oldest first.
+    pub(crate) taken: VecDeque<PendingSync>,
+    /// The number of submissions so far, which is the number of the newest one.
     pub(crate) taken_ever: u64,
     /// The reason why a submission is not known to be synced.
     pub(crate) lost: Option<String>,
+}
+
+/// A submission that has not ended.
+#[derive(Debug)]
+pub(crate) struct PendingSync {
+    pub(crate) number: u64,
+    /// Its end offset, once it is synced.
+    pub(crate) synced_end: Option<Offset>,
 }
 
 impl fmt::Debug for RecoveryPoints {
@@ -77,20 +86,18 @@ impl RecoveryPoints {
     /// Reads `recovery-point-offset-checkpoint`. If the file is missing or invalid, all recovery
     /// points are 0, as in Kafka. Fails if the disk does.
     pub async fn load(rt: &Runtime, disk: &Arc<dyn Disk>) -> Result<RecoveryPoints, LogError> {
-        let text = match read_text(disk, RECOVERY_POINTS).await {
-            Err(error) if error.kind() != io::ErrorKind::InvalidData => {
-                let what = "reading the recovery points failed";
-                return Err(LogError::Io {
-                    dir: disk.path().to_owned(),
-                    what,
+        let decoded = match read_text(disk, RECOVERY_POINTS).await {
+            Ok(None) => Ok(BTreeMap::new()),
+            Ok(Some(text)) => decode_offsets(&text).map_err(|bad| bad.to_string()),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error.to_string()),
+            Err(error) => {
+                return Err(failed(disk.path(), "reading the recovery points failed")(
                     error,
-                });
+                ));
             }
-            text => text.map_err(|error| error.to_string()),
         };
 
-        let decode = |text: String| decode_offsets(&text).map_err(|bad| bad.to_string());
-        let written = match text.and_then(|text| text.map_or(Ok(BTreeMap::new()), decode)) {
+        let written = match decoded {
             Ok(written) => written,
             Err(reason) => {
                 reachable!("log: the recovery points could not be read");
@@ -104,12 +111,9 @@ impl RecoveryPoints {
                 );
 
                 let what = "setting the unreadable recovery points aside failed";
-                let failed = |error| LogError::Io {
-                    dir: disk.path().to_owned(),
-                    what,
-                    error,
-                };
-                disk.rename(RECOVERY_POINTS, &aside).await.map_err(failed)?;
+                disk.rename(RECOVERY_POINTS, &aside)
+                    .await
+                    .map_err(failed(disk.path(), what))?;
                 BTreeMap::new()
             }
         };
@@ -126,7 +130,7 @@ impl RecoveryPoints {
             writing: Arc::default(),
             log_starts: OffsetCheckpoint::load(rt, disk, LOG_STARTS, otherwise).await?,
             cleaned: OffsetCheckpoint::load(rt, disk, CLEANER_OFFSETS, NOTHING_IS_CLEAN).await?,
-            trash: DeletionQueue::new(rt, disk),
+            deletion_queue: DeletionQueue::new(rt, disk),
             reserve: Reserve::new(rt, disk),
         })
     }
@@ -148,7 +152,7 @@ impl RecoveryPoints {
 
     /// The deleted files of the directory that are not removed yet.
     pub fn deletion_queue(&self) -> &DeletionQueue {
-        &self.trash
+        &self.deletion_queue
     }
 
     /// Call this if the previous process shut down cleanly: it wrote its marker after it had closed
@@ -183,7 +187,9 @@ impl RecoveryPoints {
 
         // an older copy may be written at this moment
         let _writing = self.writing.lock().await;
-        if self.enter(|state| state.written.get(dir).is_some_and(|point| *point > offset)) {
+        let may_be_higher =
+            self.enter(|state| state.written.get(dir).is_some_and(|point| *point > offset));
+        if may_be_higher {
             return self.write().await;
         }
 
@@ -213,9 +219,9 @@ impl RecoveryPoints {
         self.enter(|state| {
             let known = state.written.keys().chain(state.points.keys()).cloned();
             let gone: BTreeSet<String> = known.filter(|dir| !dirs.contains(dir)).collect();
-            state
-                .points
-                .extend(gone.iter().map(|dir| (dir.clone(), Offset::ZERO)));
+            for dir in &gone {
+                state.points.insert(dir.clone(), Offset::ZERO);
+            }
             gone.into_iter().collect()
         })
     }
@@ -225,15 +231,15 @@ impl RecoveryPoints {
     /// is harmless, because lower values in the file are safe.
     pub async fn flush(&self) -> io::Result<()> {
         let _writing = self.writing.lock().await;
-        let is_told = |state: &mut State| {
+        let is_up_to_date = self.enter(|state| {
             state.check_not_fenced()?;
-            let is_told = state
+            let is_written = state
                 .points
                 .iter()
                 .all(|(dir, point)| state.written.get(dir) == Some(point));
-            Ok::<_, io::Error>(is_told && !state.is_in_doubt)
-        };
-        if self.enter(is_told)? {
+            Ok::<_, io::Error>(is_written && !state.is_in_doubt)
+        })?;
+        if is_up_to_date {
             return Ok(());
         }
 
@@ -261,12 +267,9 @@ impl RecoveryPoints {
     async fn write(&self) -> io::Result<()> {
         let copy = self.enter(|state| {
             let mut copy = state.written.clone();
-            copy.extend(
-                state
-                    .points
-                    .iter()
-                    .map(|(dir, point)| (dir.clone(), *point)),
-            );
+            for (dir, point) in &state.points {
+                copy.insert(dir.clone(), *point);
+            }
             copy.retain(|_, point| *point > Offset::ZERO);
             state.is_in_doubt = true;
 
@@ -279,12 +282,8 @@ impl RecoveryPoints {
             copy
         });
 
-        replace(
-            &self.disk,
-            RECOVERY_POINTS,
-            encode_offsets(&copy).into_bytes(),
-        )
-        .await?;
+        let content = encode_offsets(&copy).into_bytes();
+        replace(&self.disk, RECOVERY_POINTS, content).await?;
 
         self.enter(|state| {
             state.written = copy;

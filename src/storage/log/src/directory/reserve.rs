@@ -77,11 +77,10 @@ impl Reserve {
 
         let made = self.make().await;
         let held = matches!(made, Ok(true));
-        let before = self.state.with_now(|state| {
-            std::mem::replace(state, if held { State::Held } else { State::Released })
-        });
-        let directory = self.disk.path();
+        let after = if held { State::Held } else { State::Released };
+        let before = self.state.with_now(|state| std::mem::replace(state, after));
 
+        let directory = self.disk.path();
         match before {
             State::Released if held => {
                 reachable!("log: a full disk has space again");
@@ -137,26 +136,24 @@ impl Reserve {
             return Ok(false);
         }
 
-        match self.write().await {
-            Ok(()) => Ok(true),
-            Err(error) => {
-                sometimes!(
-                    "log: the disk filled up while the reserve was made",
-                    is_no_space(&error)
-                );
+        let Err(error) = self.write().await else {
+            return Ok(true);
+        };
+        sometimes!(
+            "log: the disk filled up while the reserve was made",
+            is_no_space(&error)
+        );
 
-                // an incomplete reserve only wastes space
-                match self.disk.remove(RESERVE).await {
-                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                    _ => {}
-                }
+        // an incomplete reserve only wastes space
+        match self.disk.remove(RESERVE).await {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
 
-                if is_no_space(&error) {
-                    Ok(false)
-                } else {
-                    Err(error)
-                }
-            }
+        if is_no_space(&error) {
+            Ok(false)
+        } else {
+            Err(error)
         }
     }
 

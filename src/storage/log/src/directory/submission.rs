@@ -10,7 +10,7 @@ use milena_probe::always;
 use milena_runtime::io;
 use milena_types::Offset;
 
-use super::recovery_points::{PendingSyncs, State};
+use super::recovery_points::{PendingSync, PendingSyncs, State};
 use crate::{LogError, RecoveryPoints};
 
 /// A log's writer, registered with the recovery points until it is dropped.
@@ -62,7 +62,10 @@ impl Writer {
     pub(crate) fn submit(&self) -> Submission {
         let number = self.enter(|syncs| {
             syncs.taken_ever += 1;
-            syncs.taken.push_back((syncs.taken_ever, None));
+            syncs.taken.push_back(PendingSync {
+                number: syncs.taken_ever,
+                synced_end: None,
+            });
             syncs.taken_ever
         });
 
@@ -82,15 +85,22 @@ impl Writer {
 
     /// Fails unless all submissions were synced, and no sync in the directory failed.
     pub(crate) fn check_no_pending_syncs(&self) -> Result<(), LogError> {
-        let dir = || self.dir.clone();
         let fenced = self.points.fenced();
-        let known = self.enter(|syncs| (syncs.taken.len(), syncs.lost.clone()));
-        let (pending, lost) = known.unwrap_or((0, Some("another writer opened it".to_owned())));
+        let (pending, lost) = match self.enter(|syncs| (syncs.taken.len(), syncs.lost.clone())) {
+            Some(known) => known,
+            None => (0, Some("another writer opened it".to_owned())),
+        };
+
         if let Some(cause) = lost.or(fenced) {
-            return Err(LogError::Fenced { dir: dir(), cause });
+            return Err(LogError::Fenced {
+                dir: self.dir.clone(),
+                cause,
+            });
         }
         if pending > 0 {
-            return Err(LogError::SyncPending { dir: dir() });
+            return Err(LogError::SyncPending {
+                dir: self.dir.clone(),
+            });
         }
         Ok(())
     }
@@ -142,26 +152,29 @@ impl Submission {
             let is_oldest = syncs
                 .taken
                 .front()
-                .is_some_and(|(number, _)| *number == self.number);
+                .is_some_and(|oldest| oldest.number == self.number);
             always!(
                 is_oldest,
                 "submissions are committed in the order of creation"
             );
 
-            if let Some(taken) = syncs
+            if let Some(sync) = syncs
                 .taken
                 .iter_mut()
-                .find(|(number, _)| *number == self.number)
+                .find(|sync| sync.number == self.number)
             {
-                taken.1 = Some(end);
+                sync.synced_end = Some(end);
             }
 
             let mut durable = None;
-            while let Some((_, end)) = syncs.taken.pop_front_if(|(_, end)| end.is_some()) {
-                durable = end.max(durable);
+            while let Some(sync) = syncs.taken.pop_front_if(|sync| sync.synced_end.is_some()) {
+                durable = sync.synced_end.max(durable);
             }
 
-            if let Some(durable) = durable.filter(|_| syncs.lost.is_none()) {
+            // A lost submission left unsynced data below the end of every later one.
+            if let Some(durable) = durable
+                && syncs.lost.is_none()
+            {
                 state.raise(&self.dir, durable);
             }
         });
@@ -182,7 +195,7 @@ impl Submission {
             let Some(syncs) = of_writer(state, &self.dir, self.writer) else {
                 return;
             };
-            syncs.taken.retain(|(number, _)| *number != self.number);
+            syncs.taken.retain(|sync| sync.number != self.number);
             syncs.lost.get_or_insert_with(|| cause.to_owned());
         });
     }

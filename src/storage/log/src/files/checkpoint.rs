@@ -49,14 +49,15 @@ pub fn lines_of(text: &str) -> Result<Vec<&str>, BadText> {
 /// `orders-0`. Directories of future replicas are left out: readers of the file cannot parse such a
 /// name, and the next start deletes them.
 pub fn encode_offsets(offsets: &BTreeMap<String, Offset>) -> String {
-    let entries: Vec<String> = offsets
-        .iter()
-        .filter_map(|(dir, offset)| {
-            let (topic, partition) = dir.rsplit_once('-')?;
-            partition.parse::<u32>().ok()?;
-            Some(format!("{topic} {partition} {offset}\n"))
-        })
-        .collect();
+    let mut entries = Vec::new();
+    for (dir, offset) in offsets {
+        if let Some((topic, partition)) = dir.rsplit_once('-')
+            && partition.parse::<u32>().is_ok()
+        {
+            entries.push(format!("{topic} {partition} {offset}\n"));
+        }
+    }
+
     format!("0\n{}\n{}", entries.len(), entries.concat())
 }
 
@@ -111,21 +112,22 @@ pub async fn read_bytes(disk: &Arc<dyn Disk>, path: &str) -> io::Result<Option<B
     read_bytes_up_to(disk, path, SMALL_FILE_MAX).await
 }
 
-/// Like `read_bytes`, for a file of up to `most` bytes.
+/// Like `read_bytes`, for a file of up to `max_len` bytes.
 pub async fn read_bytes_up_to(
     disk: &Arc<dyn Disk>,
     path: &str,
-    most: u64,
+    max_len: u64,
 ) -> io::Result<Option<Bytes>> {
     let file = match disk.open(path, Open::Read).await {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
+
     let len = file.len().await?;
-    if len > most {
+    if len > max_len {
         return Err(invalid(format!(
-            "`{path}` has {len} bytes, more than the maximum of {most}"
+            "`{path}` has {len} bytes, more than the maximum of {max_len}"
         )));
     }
 

@@ -35,30 +35,21 @@ impl MetaProperties {
 
     /// Parses the content of the file, or returns what is wrong with it.
     pub fn decode(text: &str) -> Result<MetaProperties, String> {
-        let lines = text
-            .lines()
-            .map(str::trim)
-            .filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
-        let pairs: Vec<(&str, &str)> = lines
-            .filter_map(|line| line.split_once('='))
-            .map(|(key, value)| (key.trim(), value.trim()))
-            .collect();
-
-        let get = |key: &str| {
-            let value = pairs
-                .iter()
-                .find(|(name, _)| *name == key)
-                .map(|(_, value)| *value);
-            value
-                .filter(|value| !value.is_empty())
-                .ok_or_else(|| format!("`{key}` is missing"))
+        let mut properties = Vec::new();
+        for line in text.lines().map(str::trim) {
+            let is_comment = line.starts_with(['#', '!']);
+            if !is_comment && let Some((key, value)) = line.split_once('=') {
+                properties.push((key.trim(), value.trim()));
+            }
+        }
+        let get = |key: &str| match properties.iter().find(|(name, _)| *name == key) {
+            Some((_, value)) if !value.is_empty() => Ok(*value),
+            _ => Err(format!("`{key}` is missing")),
         };
 
-        if get("version")? != "1" {
-            return Err(format!(
-                "version {} is not supported, only 1 is",
-                get("version")?
-            ));
+        let version = get("version")?;
+        if version != "1" {
+            return Err(format!("version {version} is not supported, only 1 is"));
         }
 
         let node_id = get("node.id")?
@@ -71,16 +62,16 @@ impl MetaProperties {
             ));
         }
 
-        let directory_id = match get("directory.id") {
-            Err(_) => UNASSIGNED,
-            Ok(id) => id
+        let mut directory_id = UNASSIGNED;
+        if let Ok(id) = get("directory.id") {
+            directory_id = id
                 .parse()
-                .map_err(|error| format!("`directory.id`: {error}"))?,
-        };
-        if directory_id.is_reserved() && get("directory.id").is_ok() {
-            return Err(format!(
-                "`directory.id` is {directory_id}, which is reserved"
-            ));
+                .map_err(|error| format!("`directory.id`: {error}"))?;
+            if directory_id.is_reserved() {
+                return Err(format!(
+                    "`directory.id` is {directory_id}, which is reserved"
+                ));
+            }
         }
 
         Ok(MetaProperties {
@@ -105,6 +96,7 @@ impl MetaProperties {
                 error,
             })?;
         let Some(text) = text else { return Ok(None) };
+
         let bad = |reason| LogError::BadFile {
             path: format!("{}/{META_PROPERTIES}", disk.path()),
             reason,

@@ -43,12 +43,8 @@ pub fn decode(text: &str) -> Result<TopicId, String> {
 
 /// Writes the file durably, and syncs all other names in `dir` too.
 pub async fn write(disk: &Arc<dyn Disk>, dir: &str, topic_id: TopicId) -> io::Result<()> {
-    replace(
-        disk,
-        &join(dir, PARTITION_METADATA),
-        encode(topic_id).into_bytes(),
-    )
-    .await
+    let content = encode(topic_id).into_bytes();
+    replace(disk, &join(dir, PARTITION_METADATA), content).await
 }
 
 /// Reads the file; `None` if it does not exist.
@@ -66,6 +62,7 @@ pub async fn read(disk: &Arc<dyn Disk>, dir: &str) -> Result<Option<TopicId>, Lo
         }
         Err(error) => return Err(failed(dir, "reading partition.metadata failed")(error)),
     };
+
     decode(&text)
         .map(Some)
         .map_err(|reason| LogError::BadFile { path, reason })

@@ -16,22 +16,19 @@ impl Log {
     /// sync must not replace a failed one: it may succeed although the data was lost.
     pub async fn close(mut self) -> Result<LogEndOffset, LogError> {
         self.check_no_pending_syncs()?;
-        match self.sync_all().await {
-            // another log's sync may have failed in the meantime and fenced the directory
-            Ok(()) => {
-                self.check_no_pending_syncs()?;
-                self.writer.raise(self.active.end);
-                Ok(self.log_end_offset())
-            }
-            Err(error) => {
-                self.fence(format!("closing failed: {error}"));
-                Err(LogError::Io {
-                    dir: self.dir.clone(),
-                    what: "closing it failed",
-                    error,
-                })
-            }
+        if let Err(error) = self.sync_all().await {
+            self.fence(format!("closing failed: {error}"));
+            Err(LogError::Io {
+                dir: self.dir.clone(),
+                what: "closing it failed",
+                error,
+            })
         }
+
+        // another log's sync may have failed in the meantime and fenced the directory
+        self.check_no_pending_syncs()?;
+        self.writer.raise(self.active.end);
+        Ok(self.log_end_offset())
     }
 
     async fn sync_all(&mut self) -> io::Result<()> {

@@ -106,9 +106,8 @@ async fn check_unfinished(
     dir: &str,
     entries: &[Entry],
 ) -> Result<(), LogError> {
-    if entries.iter().any(|entry| entry.name == PARTITION_METADATA)
-        || holds_bytes(disk, dir, entries).await?
-    {
+    let is_complete = entries.iter().any(|entry| entry.name == PARTITION_METADATA);
+    if is_complete || holds_bytes(disk, dir, entries).await? {
         return Err(LogError::Exists {
             dir: dir.to_owned(),
         });

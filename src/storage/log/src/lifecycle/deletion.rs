@@ -89,7 +89,7 @@ pub async fn delete_dir(
     delay_ms: i64,
 ) -> Result<(), LogError> {
     reachable!("log: a log was deleted");
-    let last_name = take_away(disk, points, dir, unique, DELETED_DIR_SUFFIX).await?;
+    let last_name = rename_and_forget(disk, points, dir, unique, DELETED_DIR_SUFFIX).await?;
     points
         .deletion_queue()
         .delete_later(Deletion::Directory(last_name), delay_ms);
@@ -105,10 +105,12 @@ pub async fn set_aside(
     unique: Uuid,
 ) -> Result<String, LogError> {
     reachable!("log: a stray log was set aside");
-    take_away(disk, points, dir, unique, STRAY_DIR_SUFFIX).await
+    rename_and_forget(disk, points, dir, unique, STRAY_DIR_SUFFIX).await
 }
 
-async fn take_away(
+/// Renames the log in `dir` to a name with `suffix`, and removes it from the checkpoints. Returns
+/// the new name.
+async fn rename_and_forget(
     disk: &Arc<dyn Disk>,
     points: &RecoveryPoints,
     dir: &str,
@@ -223,35 +225,33 @@ pub async fn what_is(disk: &Arc<dyn Disk>, name: &str) -> Result<RootEntry, LogE
     }
 
     match partition_metadata::read(disk, name).await {
-        Ok(Some(topic_id)) => Ok(RootEntry::Log(topic_id)),
-        Ok(None) => {
-            let entries = disk
-                .list(name)
-                .await
-                .map_err(failed(name, "listing its directory failed"))?;
-
-            let is_file = |entry: &Entry| entry.kind == EntryKind::File;
-            Ok(match () {
-                // an unfinished log may be deleted, so the directory must not contain anything else
-                () if entries
-                    .iter()
-                    .all(|entry| is_file(entry) && is_of_creation(&entry.name))
-                    && !holds_bytes(disk, name, &entries).await? =>
-                {
-                    RootEntry::Unfinished
-                }
-                () if entries
-                    .iter()
-                    .any(|entry| is_file(entry) && is_known(&entry.name)) =>
-                {
-                    RootEntry::UnknownTopic
-                }
-                () => RootEntry::Foreign,
-            })
-        }
-        Err(LogError::BadFile { .. }) => Ok(RootEntry::UnknownTopic),
-        Err(error) => Err(error),
+        Ok(Some(topic_id)) => return Ok(RootEntry::Log(topic_id)),
+        Ok(None) => {}
+        Err(LogError::BadFile { .. }) => return Ok(RootEntry::UnknownTopic),
+        Err(error) => return Err(error),
     }
+
+    let entries = disk
+        .list(name)
+        .await
+        .map_err(failed(name, "listing its directory failed"))?;
+    let is_file = |entry: &Entry| entry.kind == EntryKind::File;
+
+    // an unfinished log may be deleted, so the directory must not contain anything else
+    let has_only_creation_files = entries
+        .iter()
+        .all(|entry| is_file(entry) && is_of_creation(&entry.name));
+    if has_only_creation_files && !holds_bytes(disk, name, &entries).await? {
+        return Ok(RootEntry::Unfinished);
+    }
+
+    let has_log_file = entries
+        .iter()
+        .any(|entry| is_file(entry) && is_known(&entry.name));
+    if has_log_file {
+        return Ok(RootEntry::UnknownTopic);
+    }
+    Ok(RootEntry::Foreign)
 }
 
 fn is_log_name(name: &str) -> bool {

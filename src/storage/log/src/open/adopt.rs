@@ -30,7 +30,7 @@ pub(crate) type Adopted<T> = io::Result<Result<T, String>>;
 macro_rules! adopted {
     ($adopted:expr) => {
         match $adopted {
-            Ok(it) => it,
+            Ok(value) => value,
             Err(reason) => return Ok(Err(reason)),
         }
     };
@@ -67,9 +67,9 @@ impl Opener<'_> {
         let span = next.since(base);
 
         let last = offsets.last().await?;
-        if let Some(last) = last.filter(|last| {
-            i64::from(last.relative_offset) >= span || u64::from(last.position) >= len
-        }) {
+        if let Some(last) = last
+            && (i64::from(last.relative_offset) >= span || u64::from(last.position) >= len)
+        {
             let offset = base.plus(i64::from(last.relative_offset));
             let position = last.position;
             let reason = format!(
@@ -80,34 +80,32 @@ impl Opener<'_> {
 
         adopted!(check_times(&times, span).await?);
         let aborted = adopted!(TxnIndex::adopt(self.disk, self.dir, base, next).await?);
-        let size = len as u32;
-        let touched = self.now;
-        let has_holes = self.config.compacted;
-        let unread =
-            SegmentIndex::Growing(IndexBuilder::new(base, self.config.index_interval_bytes));
+
+        // The first header is read through the segment, so its index is empty until then.
+        let empty_index = IndexBuilder::new(base, self.config.index_interval_bytes);
         let mut segment = Segment {
             base,
             end: next,
-            size,
+            size: len as u32,
             file,
-            index: unread,
+            index: SegmentIndex::Growing(empty_index),
             aborted,
-            has_holes,
-            touched,
+            has_holes: self.config.compacted,
+            touched: self.now,
         };
 
-        let first = match size {
-            0 => None,
-            _ => {
-                let first = adopted!(to_adopted(Walk::new(&segment, 0).header(base).await)?);
-                adopted!(check_epoch(epochs, &first));
-                Some(first.max_timestamp)
-            }
-        };
-        segment.index = SegmentIndex::Files(IndexFiles::adopt(base, offsets, times, first).await?);
+        let mut first_timestamp = None;
+        if segment.size > 0 {
+            let first = adopted!(to_adopted(Walk::new(&segment, 0).header(base).await)?);
+            adopted!(check_epoch(epochs, &first));
+            first_timestamp = Some(first.max_timestamp);
+        }
+        let files = IndexFiles::adopt(base, offsets, times, first_timestamp).await?;
+        segment.index = SegmentIndex::Files(files);
 
         let end = adopted!(self.end_of(&segment, last, epochs).await?);
-        if end != next && !(self.config.compacted && end < next) {
+        let ends_in_hole = self.config.compacted && end < next;
+        if end != next && !ends_in_hole {
             return Ok(Err(format!(
                 "it ends at {end}, but the next segment starts at {next}"
             )));
@@ -135,6 +133,7 @@ impl Opener<'_> {
         let interval = self.config.index_interval_bytes;
         let index = IndexBuilder::resume(base, interval, (&offsets, &times), segment.size, first);
         segment.index = SegmentIndex::Growing(index);
+
         reachable!("log: a log was opened without reading its batches");
         Ok(Ok(segment))
     }
@@ -147,6 +146,7 @@ impl Opener<'_> {
             }
             file => file?,
         };
+
         let len = file.len().await?;
         if len % T::LEN as u64 != 0 || len > i32::MAX as u64 {
             return Ok(Err(format!(
@@ -178,10 +178,10 @@ impl Opener<'_> {
 
             // the header of a wrapper of format v0 or v1 has only the last offset
             let may_skip = self.config.compacted || header.magic != MAGIC;
-            let in_order = header.base_offset == end || may_skip && header.base_offset > end;
-            let follows = match last.filter(|_| is_first) {
-                Some(last) => header.last_offset() <= segment.at(last.relative_offset),
-                None => in_order,
+            let follows = match last {
+                // Kafka's index names the last of several batches that were appended at once.
+                Some(last) if is_first => header.last_offset() <= segment.at(last.relative_offset),
+                _ => header.base_offset == end || (may_skip && header.base_offset > end),
             };
             if !follows || header.base_offset < segment.base {
                 return Ok(Err(format!(
@@ -205,20 +205,19 @@ impl Opener<'_> {
 
 /// Checks that a batch has the leader epoch that is known for its offset, if there is one.
 fn check_epoch(epochs: &LeaderEpochs, header: &BatchHeader) -> Result<(), String> {
-    let at = header.base_offset;
+    let offset = header.base_offset;
     let epoch = header.partition_leader_epoch;
-    match epochs
-        .epoch_at(at)
-        .filter(|known| epoch.get() >= 0 && *known != epoch)
+    if let Some(known) = epochs.epoch_at(offset)
+        && epoch.get() >= 0
+        && known != epoch
     {
-        Some(known) => {
-            reachable!("log: the leader epoch checkpoint did not match the batches");
-            Err(format!(
-                "the batch at offset {at} has leader epoch {epoch}, but the checkpoint has {known}"
-            ))
-        }
-        None => Ok(()),
+        reachable!("log: the leader epoch checkpoint did not match the batches");
+        return Err(format!(
+            "the batch at offset {offset} has leader epoch {epoch}, but the checkpoint has {known}"
+        ));
     }
+
+    Ok(())
 }
 
 /// Checks the first and last entry of a time index, as Kafka does.
@@ -244,7 +243,7 @@ async fn check_times(times: &Entries<TimeEntry>, span: i64) -> Adopted<()> {
 /// An unreadable header is a reason to read the segment; a disk error stays an error.
 fn to_adopted<T>(read: Result<T, ReadError>) -> Adopted<T> {
     match read {
-        Ok(it) => Ok(Ok(it)),
+        Ok(value) => Ok(Ok(value)),
         Err(ReadError::Io(error)) => Err(error),
         Err(error) => Ok(Err(error.to_string())),
     }

@@ -23,20 +23,22 @@ impl Opener<'_> {
         is_clean: bool,
     ) -> io::Result<(Findings, Vec<Offset>)> {
         let (below, served) = bases.split_at(below_start(bases, start));
-        let is_told = match served.first().filter(|_| !below.is_empty()) {
-            Some(first) => snapshots::at(self.disk, self.dir, *first, self.now)
-                .await?
-                .is_some(),
-            None => true,
+        let needs_producers = match served.first() {
+            Some(first) if !below.is_empty() => {
+                snapshots::at(self.disk, self.dir, *first, self.now)
+                    .await?
+                    .is_none()
+            }
+            _ => false,
         };
 
-        if !is_told {
+        if needs_producers {
             let found = self.find(bases, is_clean).await?;
-            if found
+            let reached_served = found
                 .unscanned
                 .first()
-                .is_none_or(|behind| behind.base > served[0])
-            {
+                .is_none_or(|unscanned| unscanned.base > served[0]);
+            if reached_served {
                 reachable!("log: segments below the log start were read for their producers");
                 return Ok((found, Vec::new()));
             }
@@ -45,7 +47,8 @@ impl Opener<'_> {
             tracing::warn!(log = self.dir, %start, "the producers of records below the log start are not known, because the segments there are damaged");
         }
 
-        Ok((self.find(served, is_clean).await?, below.to_vec()))
+        let found = self.find(served, is_clean).await?;
+        Ok((found, below.to_vec()))
     }
 
     /// Removes the segments at `gone`, which are completely below the log start offset. `first` is

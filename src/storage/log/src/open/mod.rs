@@ -118,6 +118,7 @@ impl Log {
         let io = |what| failed(dir, what);
         let config = with_holes(config, points, dir);
         clean::resume::resume(disk, dir, config.compacted).await?;
+
         let recovery_point = points.get(dir);
         let start = points.log_starts().get(dir).unwrap_or(Offset::ZERO);
         let entries = disk
@@ -132,9 +133,9 @@ impl Log {
 
         // no recovery point is known for a log that was copied here by hand, or whose checkpoint
         // was deleted
-        let is_known = recovery_point > Offset::ZERO;
+        let has_recovery_point = recovery_point > Offset::ZERO;
         let cleaned_to = points.cleaned().get(dir).unwrap_or(Offset::ZERO);
-        let no_loss_below = if is_known || !is_clean {
+        let no_loss_below = if has_recovery_point || !is_clean {
             // the cleaner syncs what it cleaned before it writes its checkpoint
             cleaned_to.max(recovery_point)
         } else {
@@ -152,29 +153,29 @@ impl Log {
             cleaned_to,
         };
 
-        let found = match topic_id {
-            Some(_) => opener.find_served(&bases, start, is_clean).await,
-            None => opener
+        let Some(topic_id) = topic_id else {
+            let found = opener
                 .scan_all(&bases, Findings::default())
                 .await
-                .map(|found| (found, Vec::new())),
-        };
-        let (mut found, below) = found.map_err(io("reading its segments failed"))?;
-        let Some(topic_id) = topic_id else {
+                .map_err(io("reading its segments failed"))?;
             return Err(incomplete(dir, &found, recovery_point));
         };
 
-        let plan = opener.judge(&found, start, (is_clean, is_known))?;
-        let removed = remove_deleted(disk, dir, &entries).await;
-        removed.map_err(io("removing deleted segments failed"))?;
-        let rewritten = opener
-            .apply_plan(&mut found, &plan, (start, &below))
-            .await?;
-        let Some(bytes_rewritten) = rewritten else {
+        let (mut found, below) = opener
+            .find_served(&bases, start, is_clean)
+            .await
+            .map_err(io("reading its segments failed"))?;
+        let plan = opener.plan_recovery(&found, start, is_clean)?;
+
+        remove_deleted(disk, dir, &entries)
+            .await
+            .map_err(io("removing deleted segments failed"))?;
+        let Some(bytes_rewritten) = opener.apply_plan(&mut found, &plan, start, &below).await?
+        else {
             return Ok(None);
         };
 
-        let mut log = opener.log(topic_id, &mut found, points);
+        let mut log = opener.build_log(topic_id, &mut found, points);
         opener
             .begin_at(&mut log, start, below)
             .await
@@ -202,7 +203,11 @@ impl Log {
             bytes_scanned: found.bytes_scanned,
         };
         report.mark();
-        Ok(Some((with_damage(log, &found.damaged), report)))
+
+        for range in found.damaged.ranges() {
+            log.mark_damaged(range.clone(), None);
+        }
+        Ok(Some((log, report)))
     }
 
     /// Reads the log in `dir` up to the first fault without changing anything, for callers that
@@ -218,17 +223,14 @@ impl Log {
             .await
             .map_err(io("listing its directory failed"))?;
 
-        let now = Timestamp::NONE;
-        let how = Open::Read;
-        let recovery_point = Offset::ZERO;
         let opener = Opener {
             disk,
             dir,
             config,
-            now,
-            how,
-            recovery_point,
-            no_loss_below: recovery_point,
+            now: Timestamp::NONE,
+            how: Open::Read,
+            recovery_point: Offset::ZERO,
+            no_loss_below: Offset::ZERO,
             cleaned_to: Offset::ZERO,
         };
 
@@ -261,16 +263,20 @@ impl Log {
     /// never cleaned.
     async fn bound_cleaned(&self, points: &RecoveryPoints) -> io::Result<()> {
         let cleaned = points.cleaned();
-        let Some(known) = cleaned
-            .get(&self.dir)
-            .filter(|known| *known > self.active.end)
-        else {
+        let Some(known) = cleaned.get(&self.dir) else {
             return Ok(());
         };
+        if known <= self.active.end {
+            return Ok(());
+        }
 
         reachable!("log: a log ended below its cleaner checkpoint");
-        tracing::warn!(log = %self.dir, cleaned = %known, end = %self.active.end,
-            "the log ends below its cleaner checkpoint, so it is cleaned from its start again");
+        tracing::warn!(
+        log = %self.dir,
+        cleaned = %known,
+        end = %self.active.end,
+        "the log ends below its cleaner checkpoint, so it is cleaned from its start again"
+            );
         cleaned.set(&self.dir, self.start);
         cleaned.flush().await
     }
@@ -281,11 +287,12 @@ impl Log {
         let text = epochs.encode();
 
         // an unreadable checkpoint is replaced too, because the epochs come from the log
-        let known = match read_text(&self.disk, &path).await {
+        let is_up_to_date = match read_text(&self.disk, &path).await {
+            Ok(Some(known)) => known == text,
             Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
-            known => known.ok().flatten(),
+            Ok(None) | Err(_) => epochs.entries().is_empty(),
         };
-        if known.as_ref() != Some(&text) && !(known.is_none() && epochs.entries().is_empty()) {
+        if !is_up_to_date {
             replace(&self.disk, &path, text.into_bytes()).await?;
         }
         Ok(())
@@ -306,6 +313,7 @@ pub(crate) struct Opener<'a> {
     pub dir: &'a str,
     pub config: LogConfig,
     pub now: Timestamp,
+    /// How segments are opened: `Open::Read` if the log is only inspected.
     pub how: Open,
     pub recovery_point: Offset,
     /// Missing offsets between segments below this offset were removed by the cleaner, not lost in
@@ -321,11 +329,11 @@ impl Opener<'_> {
     }
 
     /// Decides what recovery keeps.
-    fn judge(
+    fn plan_recovery(
         &self,
         found: &Findings,
         start: Offset,
-        (is_clean, is_known): (bool, bool),
+        is_clean: bool,
     ) -> Result<Plan, LogError> {
         let damaged = |damage| damaged(self.dir, self.recovery_point, damage);
         let plan = if found.is_adopted_whole() {
@@ -343,7 +351,7 @@ impl Opener<'_> {
                 cut: None,
             }
         } else {
-            let is_torn = !is_clean && is_known;
+            let is_torn = !is_clean && self.recovery_point > Offset::ZERO;
             let plan = plan(
                 &found.scanned,
                 &found.unscanned,
@@ -374,7 +382,8 @@ impl Opener<'_> {
         &self,
         found: &mut Findings,
         plan: &Plan,
-        (start, below): (Offset, &[Offset]),
+        start: Offset,
+        below: &[Offset],
     ) -> Result<Option<u64>, LogError> {
         let io = |what| failed(self.dir, what);
 
@@ -384,8 +393,9 @@ impl Opener<'_> {
                 .segments
                 .first()
                 .map_or(Offset::ZERO, |first| first.base);
-            let removed = self.remove_below(below, first).await;
-            removed.map_err(io("removing segments below its start offset failed"))?;
+            self.remove_below(below, first)
+                .await
+                .map_err(io("removing segments below its start offset failed"))?;
         }
 
         for copy in &found.copies {
@@ -416,24 +426,18 @@ impl Opener<'_> {
     }
 
     /// Builds the log from the results. It starts with its first segment.
-    fn log(&self, topic_id: Uuid, found: &mut Findings, points: &RecoveryPoints) -> Log {
+    fn build_log(&self, topic_id: Uuid, found: &mut Findings, points: &RecoveryPoints) -> Log {
         let active = found.segments.pop().expect("at least one segment");
+        let rolled = std::mem::take(&mut found.segments);
+
         Log {
             disk: self.disk.clone(),
             dir: self.dir.to_owned(),
             topic_id,
             config: self.config,
             writer: Writer::new(points.clone(), self.dir),
-            start: found
-                .segments
-                .first()
-                .map_or(active.base, |first| first.base),
-            rolled: Arc::new(
-                std::mem::take(&mut found.segments)
-                    .into_iter()
-                    .map(Arc::new)
-                    .collect(),
-            ),
+            start: rolled.first().map_or(active.base, |first| first.base),
+            rolled: Arc::new(rolled.into_iter().map(Arc::new).collect()),
             active,
             active_created: self.now,
             epochs: Arc::new(std::mem::take(&mut found.epochs)),
@@ -470,14 +474,6 @@ impl Opener<'_> {
         }
         self.disk.sync_dir(self.dir).await
     }
-}
-
-/// Marks the damaged offsets in the log.
-fn with_damage(mut log: Log, damaged: &Damaged) -> Log {
-    for range in damaged.ranges() {
-        log.mark_damaged(range.clone(), None);
-    }
-    log
 }
 
 /// Removes the files of segments that were deleted earlier. They have no readers any more.

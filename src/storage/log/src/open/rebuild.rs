@@ -32,7 +32,9 @@ pub(crate) struct Findings {
     pub segments: Vec<Segment>,
     /// The number of adopted segments.
     pub adopted: usize,
+    /// The segments that were read.
     pub scanned: Vec<ScannedSegment>,
+    /// The segments after the first fault or gap.
     pub unscanned: Vec<UnscannedSegment>,
     /// Segments that are copies of others under a wrong name.
     pub copies: Vec<Offset>,
@@ -50,14 +52,25 @@ pub(crate) struct Findings {
     aborted: Vec<Vec<AbortedTxn>>,
     /// The position and offset of the first batch above the recovery point, in each segment that
     /// was read.
-    first_unsynced: Vec<(u64, Offset)>,
+    first_unsynced: Vec<BatchStart>,
     /// The indexes of the segments that were read, as far as they are kept in memory.
     indexes: Kept,
     pub damaged: Damaged,
+    /// The number of intact batches after the first fault or gap.
     pub intact_beyond: u64,
+    /// The number of bytes after the first fault or gap.
     pub bytes_beyond: u64,
     pub bytes_scanned: u64,
+    /// The number of segments below the recovery point whose index files were written again.
     pub rebuilt: usize,
+}
+
+/// Where a batch starts.
+#[derive(Clone, Copy)]
+struct BatchStart {
+    /// The position in the segment's file.
+    position: u64,
+    offset: Offset,
 }
 
 /// The state of a derived file of a segment.
@@ -90,17 +103,16 @@ impl Opener<'_> {
 
         // newer snapshots may not be synced, or are of records that are lost
         (found.snapshots, found.snapshots_in_doubt) = known.into_iter().partition(|offset| {
-            *offset < self.recovery_point || is_clean && *offset == self.recovery_point
+            *offset < self.recovery_point || (is_clean && *offset == self.recovery_point)
         });
+
         let Some(epochs) = self.read_epochs().await? else {
             self.restore_deleted_producers(bases, &mut found).await?;
             return self.scan_all(bases, found).await;
         };
 
-        for pair in bases
-            .windows(2)
-            .take(trusted_segments(bases, self.recovery_point, is_clean))
-        {
+        let trusted = trusted_segments(bases, self.recovery_point, is_clean);
+        for pair in bases.windows(2).take(trusted) {
             match self.adopt(pair[0], pair[1], &epochs).await? {
                 Ok(segment) => found.segments.push(segment),
                 Err(reason) => {
@@ -110,9 +122,8 @@ impl Opener<'_> {
             }
         }
 
-        if let Some(next) = bases
-            .get(found.segments.len())
-            .filter(|next| **next >= self.recovery_point)
+        if let Some(next) = bases.get(found.segments.len())
+            && *next >= self.recovery_point
             && self.is_misnamed(*next).await?
         {
             // the next segment is a misnamed copy, so the last adopted segment is the end of the
@@ -184,17 +195,22 @@ impl Opener<'_> {
         self.forget_compacted_transactions(first, found).await
     }
 
-    /// Corrects the producers, which come from the snapshot at `at`.
+    /// Corrects the producers, which come from the snapshot at `snapshot_offset`.
     async fn forget_compacted_transactions(
         &self,
-        at: Offset,
+        snapshot_offset: Offset,
         found: &mut Findings,
     ) -> io::Result<()> {
         if !self.config.compacted {
             return Ok(());
         }
-        compacted_transactions::forget(&mut found.producers, at, &found.segments, self.cleaned_to)
-            .await
+        compacted_transactions::forget(
+            &mut found.producers,
+            snapshot_offset,
+            &found.segments,
+            self.cleaned_to,
+        )
+        .await
     }
 
     /// Adopts the active segment of a cleanly closed log. Returns false if the segment must be
@@ -242,17 +258,14 @@ impl Opener<'_> {
     /// The leader epochs from the checkpoint; `None` if the file is missing or invalid.
     async fn read_epochs(&self) -> io::Result<Option<LeaderEpochs>> {
         let path = join(self.dir, LEADER_EPOCH_CHECKPOINT);
-        let text = match read_text(self.disk, &path).await {
-            Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
-            text => text.map_err(|error| error.to_string()),
-        };
-        let epochs = match text {
+        let decoded = match read_text(self.disk, &path).await {
             Ok(None) => return Ok(None),
             Ok(Some(text)) => LeaderEpochs::decode(&text).map_err(|bad| bad.to_string()),
-            Err(reason) => Err(reason),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error.to_string()),
+            Err(error) => return Err(error),
         };
 
-        if let Err(reason) = &epochs {
+        if let Err(reason) = &decoded {
             tracing::warn!(
                 path,
                 reason,
@@ -260,19 +273,12 @@ impl Opener<'_> {
             );
         }
 
-        Ok(epochs.ok())
+        Ok(decoded.ok())
     }
 
     /// Updates the producers from the adopted segments after the snapshot at `known`.
     async fn update_producers(&self, known: Offset, found: &mut Findings) -> io::Result<()> {
-        let behind: Vec<Segment> = found
-            .segments
-            .iter()
-            .filter(|segment| segment.end > known)
-            .cloned()
-            .collect();
-
-        for segment in behind {
+        for segment in found.segments.iter().filter(|segment| segment.end > known) {
             let len = u64::from(segment.size);
             let mut scan = Scan::new(segment.file.clone(), len, segment.base, None)
                 .over(self.config.compacted);
@@ -289,20 +295,18 @@ impl Opener<'_> {
                     Step::Batch { .. } | Step::Legacy { .. } => {}
                     Step::End => break,
                     Step::Fault(fault) => {
-                        match scan
+                        let skipped = scan
                             .step_over(self.recovery_point, Some(segment.end))
-                            .await?
-                        {
-                            Some((_, header)) => found
-                                .damaged
-                                .insert(header.base_offset..header.next_offset()),
-                            None => {
-                                let segment = segment.base;
-                                let reason = fault.reason();
-                                tracing::warn!(log = self.dir, %segment, reason, "the producers in the rest of this segment are not known");
-                                break;
-                            }
-                        }
+                            .await?;
+                        let Some((_, header)) = skipped else {
+                            let segment = segment.base;
+                            let reason = fault.reason();
+                            tracing::warn!(log = self.dir, %segment, reason, "the producers in the rest of this segment are not known");
+                            break;
+                        };
+                        found
+                            .damaged
+                            .insert(header.base_offset..header.next_offset());
                     }
                 }
             }
@@ -315,23 +319,24 @@ impl Opener<'_> {
     pub async fn scan_all(&self, bases: &[Offset], mut found: Findings) -> io::Result<Findings> {
         for (number, base) in bases.iter().enumerate() {
             self.extend_over_hole(&mut found, *base);
-            let is_within = found
-                .scanned
-                .last()
-                .is_some_and(|last| last.fault.is_none() && *base < last.end);
-            if is_within && self.is_misnamed(*base).await? {
+
+            // The end of the previous segment, if it was read without a fault.
+            let is_first = found.scanned.is_empty();
+            let previous_end = match found.scanned.last() {
+                Some(last) if last.fault.is_none() => Some(last.end),
+                _ => None,
+            };
+
+            let overlaps = previous_end.is_some_and(|end| *base < end);
+            if overlaps && self.is_misnamed(*base).await? {
                 found.copies.push(*base);
                 continue;
             }
 
-            let follows = found
-                .scanned
-                .last()
-                .is_none_or(|last| last.fault.is_none() && last.end == *base);
-
             // the first segment is always read, because after adopted segments it may contain
             // synced data
-            if !follows || !found.scanned.is_empty() && self.is_misnamed(*base).await? {
+            let follows = previous_end == Some(*base);
+            if !is_first && (!follows || self.is_misnamed(*base).await?) {
                 self.examine_rest(&bases[number..], &mut found).await?;
                 break;
             }
@@ -344,8 +349,8 @@ impl Opener<'_> {
                 found.states.push((*base, found.producers.clone()));
             }
 
-            self.scan(*base, bases.get(number + 1).copied(), &mut found)
-                .await?;
+            let next = bases.get(number + 1).copied();
+            self.scan(*base, next, &mut found).await?;
         }
 
         Ok(found)
@@ -382,9 +387,11 @@ impl Opener<'_> {
                 .await?;
             let len = file.len().await?;
             let mut scan = Scan::new(file, len, base, None);
+
             let is_unknown = scan.is_unknown_here().await?;
             let intact = scan.count_intact_behind().await?;
             let is_misnamed = self.is_misnamed(base).await?;
+
             found.unscanned.push(UnscannedSegment {
                 base,
                 intact,
@@ -414,6 +421,8 @@ impl Opener<'_> {
         }
     }
 
+    /// Reads the segment at `base` up to its first fault, and adds it to `found`. `next`: the base
+    /// offset of the next segment.
     async fn scan(
         &self,
         base: Offset,
@@ -427,7 +436,10 @@ impl Opener<'_> {
         let len = file.len().await?;
         let mut segment = Segment::empty(base, file.clone(), self.config.index_interval_bytes);
         let mut aborted = Vec::new();
-        let mut first_unsynced = (0, base);
+        let mut first_unsynced = BatchStart {
+            position: 0,
+            offset: base,
+        };
 
         // positions in an index have 31 bits, so no log has data after that
         let mut scan = Scan::new(file, len.min(i32::MAX as u64), base, found.epochs.latest())
@@ -437,11 +449,11 @@ impl Opener<'_> {
         loop {
             let (position, header) = match scan.step().await? {
                 Step::Batch { position, batch } => {
-                    let ended = found.producers.learn(
-                        &ProducerBatch::of(&batch),
-                        batch.header.base_offset,
-                        self.now,
-                    );
+                    let producer_batch = ProducerBatch::of(&batch);
+                    let ended =
+                        found
+                            .producers
+                            .learn(&producer_batch, batch.header.base_offset, self.now);
                     aborted.extend(ended.and_then(|ended| ended.aborted()));
                     (position, batch.header)
                 }
@@ -450,18 +462,15 @@ impl Opener<'_> {
                 } => (position, header),
                 Step::End => break,
                 Step::Fault(found_fault) => {
-                    match scan.step_over(self.recovery_point, next).await? {
-                        Some((position, header)) => {
-                            found
-                                .damaged
-                                .insert(header.base_offset..header.next_offset());
-                            (position, header)
-                        }
-                        None => {
-                            fault = Some(found_fault);
-                            break;
-                        }
-                    }
+                    let skipped = scan.step_over(self.recovery_point, next).await?;
+                    let Some((position, header)) = skipped else {
+                        fault = Some(found_fault);
+                        break;
+                    };
+                    found
+                        .damaged
+                        .insert(header.base_offset..header.next_offset());
+                    (position, header)
                 }
             };
 
@@ -483,12 +492,16 @@ impl Opener<'_> {
             found
                 .epochs
                 .assign(header.partition_leader_epoch, header.base_offset);
+
             segment.size = scan.position() as u32;
             segment.end = scan.next_offset();
             segment.has_holes = scan.has_holes();
             segment.touched = self.now;
             if segment.end <= self.recovery_point {
-                first_unsynced = (scan.position(), segment.end);
+                first_unsynced = BatchStart {
+                    position: scan.position(),
+                    offset: segment.end,
+                };
             }
         }
 
@@ -523,18 +536,21 @@ impl Opener<'_> {
     /// when it returns.
     pub async fn cut(&self, found: &Findings, cut: &Cut) -> io::Result<()> {
         let last = found.segments.last().expect("a cut leaves a segment");
-        tracing::warn!(log = self.dir, end = %last.end, bytes = found.bytes_beyond,
-            intact = found.intact_beyond, reason = %cut.reason, "truncated the incomplete end of the log");
+        tracing::warn!(
+        log = self.dir,
+        end = %last.end,
+        bytes = found.bytes_beyond,
+        intact = found.intact_beyond,
+        reason = %cut.reason,
+        "truncated the incomplete end of the log"
+            );
 
         for base in cut.remove.iter().rev() {
             if cut.aside.contains(base) {
-                self.set_aside(
-                    *base,
-                    "it is after the end of the log, and a crash does not explain it",
-                )
-                .await?
+                let why = "it is after the end of the log, and a crash does not explain it";
+                self.set_aside(*base, why).await?;
             } else {
-                remove_segment(self.disk, self.dir, *base).await?
+                remove_segment(self.disk, self.dir, *base).await?;
             }
         }
 
@@ -577,12 +593,13 @@ impl Opener<'_> {
     async fn rewrite(
         &self,
         segment: &Segment,
-        (from, next): (u64, Offset),
+        first_unsynced: BatchStart,
     ) -> io::Result<Option<u64>> {
+        let from = first_unsynced.position;
         let to = u64::from(segment.size);
         always!(from <= to, "the first unsynced batch is before the end");
 
-        let scan = Scan::new(segment.file.clone(), to, next, None);
+        let scan = Scan::new(segment.file.clone(), to, first_unsynced.offset, None);
         let mut scan = scan.over(self.config.compacted).from(from);
         let mut written = from;
         let mut pieces = Vec::new();
@@ -688,11 +705,12 @@ impl Opener<'_> {
         }
 
         let is_rewritten = |offset: &Offset| found.states.iter().any(|(state, _)| state == offset);
-        let lost = in_doubt.into_iter().filter(|offset| !is_rewritten(offset));
-        for offset in lost
-            .chain(snapshots::strays(&found.snapshots, &bases))
-            .collect::<Vec<_>>()
-        {
+        let mut obsolete: Vec<Offset> = in_doubt
+            .into_iter()
+            .filter(|offset| !is_rewritten(offset))
+            .collect();
+        obsolete.extend(snapshots::strays(&found.snapshots, &bases));
+        for offset in obsolete {
             snapshots::remove_at(self.disk, self.dir, offset).await?;
             found.snapshots.remove(&offset);
         }
@@ -719,7 +737,9 @@ impl Opener<'_> {
 
             if number == last {
                 segment.aborted = self.write_aborted(segment.base, aborted).await?;
-            } else if segment.end >= self.recovery_point || !self.matches(segment, aborted).await? {
+            } else if segment.end >= self.recovery_point
+                || !self.reuse_files(segment, aborted).await?
+            {
                 // above the recovery point, a readable file may not be on the disk
                 let files = IndexFiles::write(self.disk, self.dir, segment.growing()).await?;
                 segment.index = SegmentIndex::Files(files);
@@ -736,8 +756,8 @@ impl Opener<'_> {
 
         for (base, producers) in std::mem::take(&mut found.states) {
             if found.snapshots.insert(base) {
-                derived_files
-                    .extend(snapshots::write(self.disk, self.dir, base, &producers).await?);
+                let files = snapshots::write(self.disk, self.dir, base, &producers).await?;
+                derived_files.extend(files);
             }
         }
 
@@ -750,30 +770,31 @@ impl Opener<'_> {
 
     /// Whether the derived files of a rolled segment match its batches. If so, the segment uses
     /// them.
-    async fn matches(&self, segment: &mut Segment, aborted: &[AbortedTxn]) -> io::Result<bool> {
+    async fn reuse_files(&self, segment: &mut Segment, aborted: &[AbortedTxn]) -> io::Result<bool> {
         let index = segment.growing().clone();
         let base = segment.base;
-        let aborted: Vec<u8> = aborted.iter().flat_map(AbortedTxn::encode).collect();
-        let offsets = index::encode_offsets(index.offsets());
-        let times = index::encode_times(index.times());
-        let DerivedFile::Same(offsets) = self
-            .compare_file(base, SegmentFile::Index, &offsets)
-            .await?
-        else {
+
+        let expected = index::encode_offsets(index.offsets());
+        let compared = self
+            .compare_file(base, SegmentFile::Index, &expected)
+            .await?;
+        let DerivedFile::Same(offsets) = compared else {
             return Ok(false);
         };
 
-        let DerivedFile::Same(times) = self
-            .compare_file(base, SegmentFile::TimeIndex, &times)
-            .await?
-        else {
+        let expected = index::encode_times(index.times());
+        let compared = self
+            .compare_file(base, SegmentFile::TimeIndex, &expected)
+            .await?;
+        let DerivedFile::Same(times) = compared else {
             return Ok(false);
         };
 
-        match self
-            .compare_file(base, SegmentFile::TxnIndex, &aborted)
-            .await?
-        {
+        let expected: Vec<u8> = aborted.iter().flat_map(AbortedTxn::encode).collect();
+        let compared = self
+            .compare_file(base, SegmentFile::TxnIndex, &expected)
+            .await?;
+        match compared {
             DerivedFile::Missing if aborted.is_empty() => {}
             DerivedFile::Same(_) => {
                 let adopted = TxnIndex::adopt(self.disk, self.dir, base, segment.end).await?;
@@ -788,9 +809,8 @@ impl Opener<'_> {
 
         let offsets = Entries::new(offsets, index.offsets().len() as u32);
         let times = Entries::new(times, index.times().len() as u32);
-        segment.index = SegmentIndex::Files(
-            IndexFiles::adopt(base, offsets, times, index.first_timestamp()).await?,
-        );
+        let files = IndexFiles::adopt(base, offsets, times, index.first_timestamp()).await?;
+        segment.index = SegmentIndex::Files(files);
         Ok(true)
     }
 
@@ -824,13 +844,12 @@ impl Opener<'_> {
         aborted: &[AbortedTxn],
     ) -> io::Result<Option<TxnIndex>> {
         if aborted.is_empty() {
-            return TxnIndex::remove(self.disk, self.dir, base)
-                .await
-                .map(|()| None);
+            TxnIndex::remove(self.disk, self.dir, base).await?;
+            return Ok(None);
         }
 
-        TxnIndex::write_as(self.disk, &self.path(base, SegmentFile::TxnIndex), aborted)
-            .await
-            .map(Some)
+        let path = self.path(base, SegmentFile::TxnIndex);
+        let index = TxnIndex::write_as(self.disk, &path, aborted).await?;
+        Ok(Some(index))
     }
 }

@@ -74,9 +74,9 @@ pub struct Damage {
 /// synced too, unless the log was closed cleanly. The last segment is never included, because only
 /// its batches show where it ends.
 pub fn trusted_segments(bases: &[Offset], recovery_point: Offset, is_clean: bool) -> usize {
-    let is_vouched =
-        |next: &&Offset| **next < recovery_point || is_clean && **next == recovery_point;
-    bases.iter().skip(1).take_while(is_vouched).count()
+    let is_synced = |end: Offset| end < recovery_point || (is_clean && end == recovery_point);
+    let ends = bases.iter().skip(1);
+    ends.take_while(|end| is_synced(**end)).count()
 }
 
 /// Plans the recovery of a log that was synced up to `recovery_point`. `unscanned`: the segments
@@ -109,17 +109,14 @@ pub fn plan(
         });
     }
 
-    let gap = unscanned.first().map(|next| {
-        format!(
+    let reason = match (&last.fault, unscanned.first()) {
+        (Some(fault), _) => Some(fault.reason().to_owned()),
+        (None, Some(next)) => Some(format!(
             "the log ends at offset {}, but the next segment starts at {}",
             last.end, next.base
-        )
-    });
-    let reason = last
-        .fault
-        .as_ref()
-        .map(|fault| fault.reason().to_owned())
-        .or(gap);
+        )),
+        (None, None) => None,
+    };
 
     // if a segment starts too early, all data from its base offset on is ambiguous
     let trusted_end = unscanned
@@ -133,13 +130,15 @@ pub fn plan(
         });
     }
 
-    let is_unexplained = |segment: &&UnscannedSegment| is_unexplained(segment, last.end, is_torn);
-    let aside: Vec<Offset> = unscanned
-        .iter()
-        .filter(is_unexplained)
-        .map(|segment| segment.base)
-        .collect();
-    let remove = unscanned.iter().map(|segment| segment.base).collect();
+    let mut remove = Vec::new();
+    let mut aside = Vec::new();
+    for segment in unscanned {
+        remove.push(segment.base);
+        if is_unexplained(segment, last.end, is_torn) {
+            aside.push(segment.base);
+        }
+    }
+
     let cut = reason.map(|reason| Cut {
         len: last.good_len,
         remove,
@@ -158,9 +157,8 @@ pub fn plan(
 /// below the end of the log, below the segment's base offset or of an unknown version are not, and
 /// a cleanly closed log has no incomplete end.
 fn is_unexplained(segment: &UnscannedSegment, end: Offset, is_torn: bool) -> bool {
-    segment.is_unknown
-        || segment.is_misnamed
-        || segment.intact > 0 && (!is_torn || segment.base < end)
+    let has_unexplained_batches = segment.intact > 0 && (!is_torn || segment.base < end);
+    segment.is_unknown || segment.is_misnamed || has_unexplained_batches
 }
 
 /// Describes a fault that a crash cannot cause, wherever the recovery point is.

@@ -27,32 +27,28 @@ pub(crate) async fn set_aside(
     dir: &str,
     base: Offset,
 ) -> io::Result<Option<String>> {
-    let path = join(dir, &segment_file(base, SegmentFile::Log));
-    let is_empty = disk.open(&path, Open::Read).await?.len().await? == 0;
-    let mut aside = None;
-    if !is_empty {
-        let names: Vec<String> = disk
-            .list(dir)
-            .await?
-            .into_iter()
-            .map(|entry| entry.name)
-            .collect();
-        let file = segment_file(base, SegmentFile::Log);
-        let free = (1..=ASIDE_MAX)
-            .map(|number| aside_name(&file, number))
-            .find(|name| !names.contains(name));
-        let name = free.ok_or_else(|| {
-            io::Error::other(format!(
-                "{ASIDE_MAX} set-aside copies of segment `{file}` exist: remove some"
-            ))
-        })?;
-        disk.rename(&path, &join(dir, &name)).await?;
-        reachable!("log: a segment was kept aside");
-        aside = Some(name);
+    let file = segment_file(base, SegmentFile::Log);
+    let path = join(dir, &file);
+    let len = disk.open(&path, Open::Read).await?.len().await?;
+    if len == 0 {
+        remove_segment(disk, dir, base).await?;
+        return Ok(None);
     }
 
+    let entries = disk.list(dir).await?;
+    let free_name = (1..=ASIDE_MAX)
+        .map(|number| aside_name(&file, number))
+        .find(|name| !entries.iter().any(|entry| entry.name == *name));
+    let Some(name) = free_name else {
+        return Err(io::Error::other(format!(
+            "{ASIDE_MAX} set-aside copies of segment `{file}` exist: remove some"
+        )));
+    };
+
+    disk.rename(&path, &join(dir, &name)).await?;
+    reachable!("log: a segment was kept aside");
     remove_segment(disk, dir, base).await?;
-    Ok(aside)
+    Ok(Some(name))
 }
 
 fn aside_name(file: &str, number: usize) -> String {
@@ -65,26 +61,26 @@ fn aside_name(file: &str, number: usize) -> String {
 
 /// Logs one warning with the unknown `entries` of `dir`. They are left alone.
 pub(crate) fn warn_about_unknown_files(dir: &str, entries: &[Entry]) {
-    let is_unknown = |name: &str, kind: EntryKind| {
-        kind != EntryKind::File || !is_known(name) && !is_of_metadata(name)
-    };
-    let strangers: Vec<&str> = entries
-        .iter()
-        .filter(|entry| is_unknown(&entry.name, entry.kind))
-        .map(|entry| entry.name.as_str())
-        .collect();
-
-    if !strangers.is_empty() {
-        reachable!("log: a log's directory had unknown files");
-        let names = strangers[..strangers.len().min(NAMES_MAX)].join(", ");
-        let count = strangers.len();
-        tracing::warn!(
-            log = dir,
-            count,
-            names,
-            "unknown files in the log's directory are ignored"
-        );
+    let mut unknown = Vec::new();
+    for Entry { name, kind } in entries {
+        let is_expected = *kind == EntryKind::File && (is_known(name) || is_of_metadata(name));
+        if !is_expected {
+            unknown.push(name.as_str());
+        }
     }
+    if unknown.is_empty() {
+        return;
+    }
+
+    reachable!("log: a log's directory had unknown files");
+    let count = unknown.len();
+    let names = unknown[..count.min(NAMES_MAX)].join(", ");
+    tracing::warn!(
+        log = dir,
+        count,
+        names,
+        "unknown files in the log's directory are ignored"
+    );
 }
 
 /// Whether a log may have a file of this name, including temporary and deleted files.
@@ -94,27 +90,23 @@ pub(crate) fn is_known(name: &str) -> bool {
         return true;
     }
 
-    let on_its_way = [DELETED_SUFFIX, CLEANED, SWAP];
-    let whole = on_its_way
+    let whole = [DELETED_SUFFIX, CLEANED, SWAP]
         .iter()
         .find_map(|suffix| whole.strip_suffix(suffix))
         .unwrap_or(whole);
-    let base = segment_of(whole);
-    base.is_some_and(|base| {
-        SegmentFile::ALL
-            .iter()
-            .any(|kind| segment_file(base, *kind) == whole)
-    })
+    let Some(base) = segment_of(whole) else {
+        return false;
+    };
+    SegmentFile::ALL
+        .iter()
+        .any(|kind| segment_file(base, *kind) == whole)
 }
 
 /// Whether the metadata log may also have such a file.
 fn is_of_metadata(name: &str) -> bool {
     let whole = name.strip_suffix(".tmp").unwrap_or(name);
-    whole == "quorum-state"
-        || whole
-            .strip_suffix(DELETED_SUFFIX)
-            .unwrap_or(whole)
-            .ends_with(".checkpoint")
+    let undeleted = whole.strip_suffix(DELETED_SUFFIX).unwrap_or(whole);
+    whole == "quorum-state" || undeleted.ends_with(".checkpoint")
 }
 
 #[cfg(test)]

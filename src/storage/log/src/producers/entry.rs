@@ -99,18 +99,20 @@ impl ProducerEntry {
         self.transaction_start = None;
     }
 
+    /// The earlier batch of which `batch` is a retry.
     pub(super) fn duplicate_of(&self, batch: &ProducerBatch) -> Option<BatchMetadata> {
         if batch.epoch != self.epoch || batch.is_control {
             return None;
         }
 
-        let same = |known: &&BatchMetadata| {
+        let duplicate = self.batches.iter().find(|known| {
             known.first_sequence == batch.first_sequence
                 && known.last_sequence == batch.last_sequence
-        };
-        self.batches.iter().find(same).copied()
+        });
+        duplicate.copied()
     }
 
+    /// Checks that a client's batch is the next one of this producer.
     pub(super) fn check(&self, batch: &ProducerBatch) -> Result<(), AppendError> {
         self.check_epochs(batch)?;
         if batch.is_control {
@@ -157,16 +159,17 @@ impl ProducerEntry {
             });
         }
 
-        match batch.marker {
-            Some(marker) if marker.coordinator_epoch < self.coordinator_epoch => {
-                Err(AppendError::CoordinatorFenced {
-                    producer_id,
-                    epoch: marker.coordinator_epoch,
-                    current: self.coordinator_epoch,
-                })
-            }
-            _ => Ok(()),
+        if let Some(marker) = batch.marker
+            && marker.coordinator_epoch < self.coordinator_epoch
+        {
+            return Err(AppendError::CoordinatorFenced {
+                producer_id,
+                epoch: marker.coordinator_epoch,
+                current: self.coordinator_epoch,
+            });
         }
+
+        Ok(())
     }
 
     /// Updates the state with a batch at `base`. Returns the first offset of the transaction that
@@ -244,11 +247,9 @@ impl ProducerEntry {
     /// Adds the older batches from the `.batches` file, if the last of them is the batch in the
     /// snapshot.
     pub(super) fn remember(&mut self, batches: VecDeque<BatchMetadata>) {
-        let is_same = |one: &BatchMetadata, other: &BatchMetadata| {
-            (one.last_sequence, one.last_offset) == (other.last_sequence, other.last_offset)
-        };
         if let (Some(known), Some(last)) = (self.batches.back(), batches.back())
-            && is_same(known, last)
+            && known.last_sequence == last.last_sequence
+            && known.last_offset == last.last_offset
         {
             self.batches = batches;
         }

@@ -41,9 +41,10 @@ impl Producers {
 
         let current = entry.epoch();
         let coordinator_epoch = new.marker.coordinator_epoch;
-
         let is_open = entry.transaction_start().is_some();
-        if new.epoch < current || (new.epoch == current && is_open && new.raises_epoch) {
+
+        let has_later_transaction = new.epoch == current && is_open && new.raises_epoch;
+        if new.epoch < current || has_later_transaction {
             sometimes!("a marker came too late for its transaction");
             return Err(AppendError::InvalidProducerEpoch {
                 producer_id: new.producer_id,

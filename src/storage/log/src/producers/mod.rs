@@ -65,11 +65,7 @@ impl ProducerBatch {
         let header = &batch.header;
         let mut producer = ProducerBatch::of_header(header);
         if producer.is_control && producer.producer_id.is_idempotent() {
-            let first = batch
-                .records(&Limits::default())
-                .ok()
-                .and_then(|mut records| records.next()?.ok());
-            producer.marker = first.and_then(|record| read_end_marker(&record).ok().flatten());
+            producer.marker = end_marker(batch);
         }
 
         producer
@@ -92,6 +88,13 @@ impl ProducerBatch {
             marker: None,
         }
     }
+}
+
+/// The transaction marker in the first record of a control batch, if it has a readable one.
+fn end_marker(batch: &Batch) -> Option<EndMarker> {
+    let mut records = batch.records(&Limits::default()).ok()?;
+    let first = records.next()?.ok()?;
+    read_end_marker(&first).ok().flatten()
 }
 
 /// All producers that a log knows. `producer.id.expiration.ms` limits their number.
@@ -144,8 +147,11 @@ impl Producers {
     /// those that `before` does not have because they had expired.
     pub(crate) fn restore_age(&mut self, before: &Producers) {
         self.entries.retain(|id, entry| {
-            let known = before.entries.get(id);
-            known.inspect(|known| entry.copy_age(known)).is_some()
+            let Some(known) = before.entries.get(id) else {
+                return false;
+            };
+            entry.copy_age(known);
+            true
         });
 
         let entries = &self.entries;

@@ -35,11 +35,7 @@ impl PendingProducers {
 
         // a producer without state (new, expired, or with deleted records) may start with any epoch
         // and sequence (KIP-360)
-        let entry = self
-            .touched
-            .get(&batch.producer_id)
-            .or_else(|| known.get(batch.producer_id));
-        let Some(entry) = entry else {
+        let Some(entry) = self.current(known, batch.producer_id) else {
             return Ok(Verdict::Append);
         };
         if let Some(duplicate) = entry.duplicate_of(batch) {
@@ -56,13 +52,19 @@ impl PendingProducers {
         known: &Producers,
         batch: &ProducerBatch,
     ) -> Result<(), AppendError> {
-        let entry = self
-            .touched
-            .get(&batch.producer_id)
-            .or_else(|| known.get(batch.producer_id));
-        entry
-            .filter(|_| batch.producer_id.is_idempotent())
-            .map_or(Ok(()), |entry| entry.check_epochs(batch))
+        if !batch.producer_id.is_idempotent() {
+            return Ok(());
+        }
+
+        match self.current(known, batch.producer_id) {
+            Some(entry) => entry.check_epochs(batch),
+            None => Ok(()),
+        }
+    }
+
+    /// The state of a producer after the earlier batches of the append.
+    fn current<'a>(&'a self, known: &'a Producers, id: ProducerId) -> Option<&'a ProducerEntry> {
+        self.touched.get(&id).or_else(|| known.get(id))
     }
 
     /// Updates the state with a batch that will be written at `base`.
@@ -82,20 +84,20 @@ impl PendingProducers {
             .touched
             .entry(id)
             .or_insert_with(|| known.get(id).cloned().unwrap_or_default());
-        let was_open = entry.transaction_start();
+        let start_before = entry.transaction_start();
         let ended = entry.learn(batch, base, now);
 
-        if let Some(start) = entry
-            .transaction_start()
-            .filter(|start| Some(*start) != was_open)
+        if let Some(start) = entry.transaction_start()
+            && start_before != Some(start)
         {
             Arc::make_mut(&mut self.transactions).begin(start, id);
         }
 
         if let (Some(start), Some(marker)) = (ended, batch.marker) {
             let transactions = Arc::make_mut(&mut self.transactions);
+            let is_aborted = !marker.committed;
             self.ended
-                .push(transactions.end(id, start, base, !marker.committed));
+                .push(transactions.end(id, start, base, is_aborted));
         }
     }
 

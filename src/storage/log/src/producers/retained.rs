@@ -5,6 +5,7 @@
 //! broken, the behaviour is Kafka's. Pure.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
 use milena_batch::crc32c;
@@ -16,6 +17,8 @@ use super::{BATCHES_RETAINED, BatchMetadata, Producers};
 const VERSION: i16 = 0;
 /// The size of the version, the CRC of the rest, and the CRC of the snapshot.
 const HEAD: usize = 10;
+/// Where the CRC of the rest is.
+const CRC: Range<usize> = 2..6;
 /// The size of a producer's header, and of a batch.
 const PRODUCER: usize = 11;
 const BATCH: usize = 40;
@@ -30,10 +33,12 @@ impl Producers {
 
         for (id, entry) in self.entries() {
             let batches: Vec<&BatchMetadata> = entry.batches().collect();
-            let is_told = batches
+
+            // The snapshot has only the last batch, and not its LogAppendTime.
+            let has_append_time = batches
                 .iter()
-                .all(|batch| batch.log_append_time == Timestamp::NONE);
-            if is_told && batches.len() < 2 {
+                .any(|batch| batch.log_append_time != Timestamp::NONE);
+            if batches.len() < 2 && !has_append_time {
                 continue;
             }
 
@@ -55,8 +60,8 @@ impl Producers {
             return None;
         }
 
-        let crc = crc32c(&bytes[6..]);
-        bytes[2..6].copy_from_slice(&crc.to_be_bytes());
+        let crc = crc32c(&bytes[CRC.end..]);
+        bytes[CRC].copy_from_slice(&crc.to_be_bytes());
         Some(bytes.into())
     }
 
@@ -76,17 +81,16 @@ impl Producers {
 
         while rest.len() >= PRODUCER {
             let id = ProducerId(rest.get_i64());
-            let epoch = rest.get_i16();
+            let epoch = ProducerEpoch(rest.get_i16());
             let count = rest.get_u8() as usize;
             if count > BATCHES_RETAINED || rest.len() < count * BATCH {
                 return Err("it is truncated");
             }
 
-            let batches: VecDeque<BatchMetadata> = (0..count).map(|_| batch(&mut rest)).collect();
-            if let Some(entry) = self
-                .entries
-                .get_mut(&id)
-                .filter(|entry| entry.epoch() == ProducerEpoch(epoch))
+            let batches: VecDeque<BatchMetadata> =
+                (0..count).map(|_| decode_batch(&mut rest)).collect();
+            if let Some(entry) = self.entries.get_mut(&id)
+                && entry.epoch() == epoch
             {
                 entry.remember(batches);
             }
@@ -100,7 +104,7 @@ impl Producers {
     }
 }
 
-fn batch(rest: &mut Bytes) -> BatchMetadata {
+fn decode_batch(rest: &mut Bytes) -> BatchMetadata {
     BatchMetadata {
         first_sequence: Sequence(rest.get_i32()),
         last_sequence: Sequence(rest.get_i32()),

@@ -13,6 +13,8 @@ use super::{BatchMetadata, ProducerEntry, Producers};
 
 /// The only version that Kafka has written so far.
 const VERSION: i16 = 1;
+/// The size of the version.
+const VERSION_LEN: usize = 2;
 /// The size of the version and the CRC.
 const HEAD: usize = 6;
 
@@ -52,12 +54,13 @@ impl Producers {
         };
         let body = milena_wire::encode(&snapshot, VERSION)
             .expect("fewer producers than an array may have");
-        let mut bytes = Vec::with_capacity(2 + body.len());
+
+        let mut bytes = Vec::with_capacity(VERSION_LEN + body.len());
         bytes.extend_from_slice(&VERSION.to_be_bytes());
         bytes.extend_from_slice(&body);
 
         let crc = crc32c(&bytes[HEAD..]);
-        bytes[2..HEAD].copy_from_slice(&crc.to_be_bytes());
+        bytes[VERSION_LEN..HEAD].copy_from_slice(&crc.to_be_bytes());
         bytes.into()
     }
 
@@ -83,16 +86,18 @@ impl Producers {
             return Err(BadSnapshot::Crc { computed, said });
         }
 
-        let snapshot: ProducerSnapshot = milena_wire::decode(bytes.slice(2..), VERSION)
-            .map_err(|error| BadSnapshot::Content(error.to_string()))?;
+        let snapshot: ProducerSnapshot =
+            milena_wire::decode(bytes.slice(VERSION_LEN..), VERSION)
+                .map_err(|error| BadSnapshot::Content(error.to_string()))?;
         let mut producers = Producers::default();
         let transactions = Arc::make_mut(&mut producers.transactions);
 
         for known in &snapshot.producer_entries {
             let (id, entry) = decode_entry(known, offset, now)?;
-            let is_new = entry
-                .transaction_start()
-                .is_none_or(|start| transactions.restore(start, id));
+            let is_new = match entry.transaction_start() {
+                Some(start) => transactions.restore(start, id),
+                None => true,
+            };
             if !is_new || producers.entries.insert(id, entry).is_some() {
                 return Err(BadSnapshot::Content(format!(
                     "producer {id} contradicts another entry"
@@ -137,12 +142,11 @@ fn decode_entry(
             return bad("an impossible last batch");
         }
 
-        let last_offset = Offset(known.last_offset);
         batches.push_back(BatchMetadata {
             first_sequence: before(Sequence(known.last_sequence), known.offset_delta),
             last_sequence: Sequence(known.last_sequence),
             first_offset: Offset(known.last_offset - i64::from(known.offset_delta)),
-            last_offset,
+            last_offset: Offset(known.last_offset),
             max_timestamp: Timestamp(known.timestamp),
             log_append_time: Timestamp::NONE,
         });

@@ -60,17 +60,20 @@ impl Transactions {
     /// The last stable offset for this high watermark: the limit for read_committed consumers. A
     /// transaction whose marker is at or above the high watermark counts as open.
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
+        let mut stable = high_watermark;
+        if let Some(first) = self.first_open() {
+            stable = stable.min(first);
+        }
+
         let unreplicated = self
             .unreplicated
             .iter()
             .find(|(_, marker)| **marker >= high_watermark);
-        let unstable = self
-            .first_open()
-            .into_iter()
-            .chain(unreplicated.map(|(first, _)| *first));
-        unstable
-            .min()
-            .map_or(high_watermark, |first| first.min(high_watermark))
+        if let Some((first, _)) = unreplicated {
+            stable = stable.min(*first);
+        }
+
+        stable
     }
 
     pub(super) fn begin(&mut self, first: Offset, producer_id: ProducerId) {
@@ -117,6 +120,7 @@ impl Transactions {
         self.open.retain(|_, id| is_known(*id));
     }
 
+    /// Adds an open transaction from a snapshot. Returns false if another one starts at `first`.
     pub(super) fn restore(&mut self, first: Offset, producer_id: ProducerId) -> bool {
         self.open.insert(first, producer_id).is_none()
     }

@@ -42,11 +42,18 @@ impl LogView {
             return Ok(nothing);
         }
 
-        let whole = below;
+        // The read stops before known damage.
+        let requested_below = below;
         let below = self.damaged.bound(from, below)?;
 
         // compaction may have removed all offsets after the last record; new records follow later
-        let Some((segment, mut walk, start, first)) = self.first_batch(from).await? else {
+        let Some(FirstBatch {
+            segment,
+            mut walk,
+            position: start,
+            header: first,
+        }) = self.first_batch(from).await?
+        else {
             return Ok(nothing);
         };
 
@@ -73,7 +80,7 @@ impl LogView {
             end,
             next_offset,
             more,
-        } = end_of_read(segment, &mut walk, (start, first), limit, below).await?;
+        } = end_of_read(segment, &mut walk, start, first, limit, below).await?;
         always!(
             end >= first_end && end <= limit.max(first_end),
             "a slice has complete batches and respects its limit"
@@ -88,15 +95,14 @@ impl LogView {
             len: (end - start) as usize,
             base_offset: first.base_offset,
             next_offset,
-            more: more || below < whole,
+            more: more || below < requested_below,
             ..nothing
         })
     }
 
-    /// The first batch that ends at or after `from`, with its segment, its position, and a walk
-    /// positioned after it. `from` is below the log end offset. `None` if there are only missing
-    /// offsets after it.
-    async fn first_batch(&self, from: Offset) -> Result<Option<First<'_>>, ReadError> {
+    /// The first batch that ends at or after `from`, which is below the log end offset. `None` if
+    /// there are only missing offsets after it.
+    async fn first_batch(&self, from: Offset) -> Result<Option<FirstBatch<'_>>, ReadError> {
         let mut segment = self.segment_of(from)?;
         loop {
             // the index only makes this faster; without it, the result is the same
@@ -123,7 +129,14 @@ impl LogView {
                         reason,
                     });
                 }
-                Some((start, first)) => return Ok(Some((segment, walk, start, first))),
+                Some((position, header)) => {
+                    return Ok(Some(FirstBatch {
+                        segment,
+                        walk,
+                        position,
+                        header,
+                    }));
+                }
                 None if hole && segment.end < self.log_end_offset.offset() => {
                     segment = self.segment_of(segment.end)?;
                 }
@@ -134,9 +147,14 @@ impl LogView {
     }
 }
 
-/// The first batch of a read: its segment, the walk positioned after it, its position, and its
-/// header.
-type First<'a> = (&'a Segment, Walk, u64, BatchHeader);
+/// The first batch of a read.
+struct FirstBatch<'a> {
+    segment: &'a Segment,
+    /// A walk that is positioned after the batch.
+    walk: Walk,
+    position: u64,
+    header: BatchHeader,
+}
 
 /// The end of a slice.
 struct End {
@@ -148,17 +166,19 @@ struct End {
     more: bool,
 }
 
-/// The end of the last batch that respects both bounds. The first batch, `first`, is always
+/// The end of the last batch that respects both bounds. The first batch is always
 /// included. Each batch is followed by a header that fits, or passes its checksum, so readers never
 /// get a batch with a corrupted base offset, length or leader epoch.
 async fn end_of_read(
     segment: &Segment,
     walk: &mut Walk,
-    first: (u64, BatchHeader),
+    first_position: u64,
+    first_header: BatchHeader,
     limit: u64,
     below: Offset,
 ) -> Result<End, ReadError> {
-    let (mut last, mut last_header) = first;
+    let mut last_position = first_position;
+    let mut last_header = first_header;
     let left = usize::try_from(limit.saturating_sub(walk.position)).unwrap_or(usize::MAX);
     walk.widen(WINDOW.min(left.saturating_add(HEADER_LEN)));
 
@@ -185,26 +205,25 @@ async fn end_of_read(
         match next {
             Ok((_, header)) if header.last_offset() >= below => return Ok(here(false)),
             Ok(_) if walk.position > limit => return Ok(here(true)),
-            Ok((start, header)) => {
-                last = start;
+            Ok((position, header)) => {
+                last_position = position;
                 last_header = header;
             }
             Err(error @ ReadError::Corrupt { .. }) => {
                 reachable!("log: a read ended before a batch that does not belong there");
-                if is_intact(segment, last, &last_header).await? {
+                if is_intact(segment, last_position, &last_header).await? {
                     return Ok(here(true));
                 }
 
-                let before = End {
-                    end: last,
+                // The last batch is the damaged one, so the slice ends before it.
+                if last_position == first_position {
+                    return Err(error);
+                }
+                return Ok(End {
+                    end: last_position,
                     next_offset: last_header.base_offset,
                     more: true,
-                };
-                return if last == first.0 {
-                    Err(error)
-                } else {
-                    Ok(before)
-                };
+                });
             }
             Err(error) => return Err(error),
         }

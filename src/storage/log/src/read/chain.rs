@@ -78,7 +78,7 @@ impl Chain {
         // the header of a wrapper of format v0 or v1 has only the last offset, and no epoch
         let is_legacy = header.magic != MAGIC;
         let fits = match self.next {
-            Link::From(next) => base == next || base > next && (self.has_holes || is_legacy),
+            Link::From(next) => base == next || (base > next && (self.has_holes || is_legacy)),
             Link::EndsBy(last) => base >= self.base && header.last_offset() <= last,
         };
 
@@ -99,11 +99,10 @@ impl Chain {
             ));
         }
 
-        let known = self
-            .epochs
-            .epoch_at(base)
-            .filter(|known| !is_legacy && *known != epoch);
-        if let Some(known) = known {
+        if !is_legacy
+            && let Some(known) = self.epochs.epoch_at(base)
+            && known != epoch
+        {
             return Err(format!(
                 "the batch at offset {base} has leader epoch {epoch}, expected {known}"
             ));

@@ -37,17 +37,15 @@ impl LogView {
                 if header.base_offset >= below {
                     return Ok(None);
                 }
-                if header.last_offset() < served_from {
+                if header.last_offset() < served_from || header.max_timestamp < timestamp {
                     continue;
                 }
 
-                if header.max_timestamp >= timestamp {
-                    let wanted = move |at, offset| at >= timestamp && offset >= served_from;
-                    let found = record(off_lane, segment, position, &header, wanted).await?;
-                    if let Some((at, offset)) = found {
-                        let epoch = header.partition_leader_epoch;
-                        return Ok((offset < below).then_some((at, offset, epoch)));
-                    }
+                let wanted = move |time, offset| time >= timestamp && offset >= served_from;
+                let found = first_record(off_lane, segment, position, &header, wanted).await?;
+                if let Some((time, offset)) = found {
+                    let epoch = header.partition_leader_epoch;
+                    return Ok((offset < below).then_some((time, offset, epoch)));
                 }
             }
         }
@@ -63,10 +61,11 @@ impl LogView {
     ) -> Result<Option<(Timestamp, Offset, LeaderEpoch)>, ReadError> {
         let served_from = self.log_start_offset.offset();
         let mut best: Option<(Timestamp, Offset, &Segment)> = None;
-        for segment in self
-            .segments()
-            .filter(|segment| segment.base < below && segment.size > 0)
-        {
+        for segment in self.segments() {
+            if segment.base >= below || segment.size == 0 {
+                continue;
+            }
+
             let newest = if segment.base < served_from {
                 newest_between(off_lane, self, segment, served_from, below).await?
             } else if segment.end <= below {
@@ -75,10 +74,10 @@ impl LogView {
                 newest_below(segment, below).await?
             };
 
-            if let Some((at, offset)) = newest
-                && best.is_none_or(|(best, ..)| at > best)
+            if let Some((time, offset)) = newest
+                && best.is_none_or(|(best_time, ..)| time > best_time)
             {
-                best = Some((at, offset, segment));
+                best = Some((time, offset, segment));
             }
         }
 
@@ -90,9 +89,10 @@ impl LogView {
         let (position, header) = walk
             .find(offset, |header| header.last_offset() >= offset)
             .await?;
-        let wanted = move |at, offset| at >= newest && offset >= served_from;
-        let found = record(off_lane, segment, position, &header, wanted).await?;
-        Ok(found.map(|(at, offset)| (at, offset, header.partition_leader_epoch)))
+
+        let wanted = move |time, offset| time >= newest && offset >= served_from;
+        let found = first_record(off_lane, segment, position, &header, wanted).await?;
+        Ok(found.map(|(time, offset)| (time, offset, header.partition_leader_epoch)))
     }
 }
 
@@ -105,6 +105,7 @@ async fn newest_below(
     // the time index covers every batch up to the last indexed one below the bound
     let (from, seen) = segment.indexed_below(below).await?;
     let mut newest = seen.map(|time| (time.timestamp, segment.at(time.relative_offset)));
+
     let mut walk = Walk::new(segment, from.map_or(0, |entry| entry.position));
     while !walk.is_at_end() {
         let (_, header) = walk.next(below).await?;
@@ -112,7 +113,8 @@ async fn newest_below(
             break;
         }
 
-        if header.max_timestamp > newest.map_or(Timestamp::NONE, |(at, _)| at) {
+        let known = newest.map_or(Timestamp::NONE, |(time, _)| time);
+        if header.max_timestamp > known {
             newest = Some((header.max_timestamp, header.last_offset()));
         }
     }
@@ -138,18 +140,22 @@ async fn newest_between(
             break;
         }
 
-        let known = newest.map_or(Timestamp::NONE, |(at, _)| at);
+        let known = newest.map_or(Timestamp::NONE, |(time, _)| time);
         if header.last_offset() < from || header.max_timestamp <= known {
             continue;
         }
 
         // the header of a wrapper of format v0 or v1 has only the last offset
-        let here = if header.base_offset < from || header.magic != MAGIC {
+        let newest_in_batch = if header.base_offset < from || header.magic != MAGIC {
             newest_record(off_lane, segment, position, &header, from).await?
         } else {
             Some((header.max_timestamp, header.last_offset()))
         };
-        newest = here.filter(|(at, _)| *at > known).or(newest);
+        if let Some((time, _)) = newest_in_batch
+            && time > known
+        {
+            newest = newest_in_batch;
+        }
     }
 
     Ok(newest)
@@ -164,12 +170,13 @@ async fn newest_record(
     header: &BatchHeader,
     from: Offset,
 ) -> Result<Option<(Timestamp, Offset)>, ReadError> {
-    ask(off_lane, segment, position, header, move |batch| {
+    search_batch(off_lane, segment, position, header, move |batch| {
+        // No record is accepted, so all of them are visited.
         let newest = Cell::new(None);
-        find_record(batch, &Limits::default(), |at, offset| {
-            let is_newer = newest.get().is_none_or(|(known, _)| at > known);
+        find_record(batch, &Limits::default(), |time, offset| {
+            let is_newer = newest.get().is_none_or(|(known, _)| time > known);
             if offset >= from && is_newer {
-                newest.set(Some((at, offset)));
+                newest.set(Some((time, offset)));
             }
             false
         })?;
@@ -180,21 +187,21 @@ async fn newest_record(
 }
 
 /// The timestamp and offset of the first record of a batch for which `wanted` is true.
-async fn record(
+async fn first_record(
     off_lane: &OffLane,
     segment: &Segment,
     position: u64,
     header: &BatchHeader,
     wanted: impl Fn(Timestamp, Offset) -> bool + Send + 'static,
 ) -> Result<Option<(Timestamp, Offset)>, ReadError> {
-    ask(off_lane, segment, position, header, move |batch| {
+    search_batch(off_lane, segment, position, header, move |batch| {
         find_record(batch, &Limits::default(), wanted)
     })
     .await
 }
 
 /// Reads the batch at `position` and applies `find` to it.
-async fn ask<T: Send + 'static>(
+async fn search_batch<T: Send + 'static>(
     off_lane: &OffLane,
     segment: &Segment,
     position: u64,

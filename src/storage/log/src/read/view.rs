@@ -12,7 +12,7 @@ use milena_types::{
 
 use crate::ReadError;
 use crate::damage::Damaged;
-use crate::epochs::{EpochStart, LeaderEpochs};
+use crate::epochs::LeaderEpochs;
 use crate::producers::Transactions;
 use crate::segment::Segment;
 
@@ -94,14 +94,16 @@ impl LogView {
     /// the follower restart at the log start offset.
     pub fn end_offset_for_follower(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         let start = self.log_start_offset.offset();
-        let is_lost =
-            |first: &EpochStart| epoch.get() >= 0 && epoch < first.epoch && first.start > start;
-        if self.epochs.entries().first().is_some_and(is_lost) {
+        let first = self.epochs.entries().first();
+        let is_lost = first
+            .is_some_and(|first| epoch.get() >= 0 && epoch < first.epoch && first.start > start);
+        if is_lost {
             reachable!(
                 "log: the end of an epoch was unknown because compaction had removed its records"
             );
             return Some((epoch, start));
         }
+
         self.end_offset_for_epoch(epoch)
     }
 

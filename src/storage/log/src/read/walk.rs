@@ -27,6 +27,7 @@ pub(crate) struct Walk {
     pub position: u64,
     /// The expected next batch, or none if any header is accepted.
     chain: Option<Chain>,
+    /// The bytes of the last read, and their position in the file.
     chunk: Vec<u8>,
     chunk_at: u64,
     /// Bytes per read while batches are short.
@@ -76,8 +77,10 @@ impl Walk {
         for _ in 0..HINTS_MAX {
             let entry = segment.entry_for(upto).await?;
             let last = entry.map(|entry| segment.at(entry.relative_offset));
-            if let Some((next, position)) =
-                resume.filter(|(next, _)| last.is_none_or(|last| last < *next))
+
+            // A known batch after damage is the better start, unless the index entry is after it.
+            if let Some((next, position)) = resume
+                && last.is_none_or(|last| last < next)
             {
                 let walk = Walk::chained(view, segment, position, Link::From(next));
                 if let Some(walk) = walk.if_it_fits(offset).await? {
@@ -107,14 +110,18 @@ impl Walk {
 
     /// The walk, if the batch at its position fits.
     async fn if_it_fits(mut self, offset: Offset) -> Result<Option<Walk>, ReadError> {
-        let chain = self.chain.clone();
-        match self.header(offset).await {
-            Ok(header) if chain.is_none_or(|mut chain| chain.follow(&header).is_ok()) => {
-                Ok(Some(self))
-            }
-            Ok(_) | Err(ReadError::Corrupt { .. }) => Ok(None),
+        let header = match self.header(offset).await {
+            Ok(header) => header,
+            Err(ReadError::Corrupt { .. }) => return Ok(None),
             Err(error) => Err(error),
-        }
+        };
+
+        // The walk has not passed the batch yet, so a copy of the chain follows it.
+        let fits = match self.chain.clone() {
+            Some(mut chain) => chain.follow(&header).is_ok(),
+            None => true,
+        };
+        Ok(fits.then_some(self))
     }
 
     /// Sets the number of bytes per read for the rest of the walk, while batches are short.
@@ -193,7 +200,9 @@ impl Walk {
         }
 
         let end = self.position + left.min(HEADER_LEN as u64);
-        if self.position < self.chunk_at || end > self.chunk_at + self.chunk.len() as u64 {
+        let is_in_chunk =
+            self.chunk_at <= self.position && end <= self.chunk_at + self.chunk.len() as u64;
+        if !is_in_chunk {
             let want = if self.last_len >= LONG_BATCH {
                 HEADER_LEN
             } else {

@@ -15,6 +15,7 @@ pub struct Entries {
     base: Offset,
     offsets: VecDeque<OffsetEntry>,
     times: VecDeque<TimeEntry>,
+    /// The largest timestamp of the batches so far.
     newest: Timestamp,
     /// The first error.
     wrong: Option<String>,
@@ -23,12 +24,11 @@ pub struct Entries {
 impl Entries {
     /// The entries of the segment at `base`.
     pub fn new(base: Offset, offsets: Vec<OffsetEntry>, times: Vec<TimeEntry>) -> Entries {
-        let newest = Timestamp::NONE;
         Entries {
             base,
             offsets: offsets.into(),
             times: times.into(),
-            newest,
+            newest: Timestamp::NONE,
             wrong: None,
         }
     }
@@ -36,16 +36,14 @@ impl Entries {
     /// Checks the entries of the segment's next batch.
     pub fn batch(&mut self, batch: &BatchShape) {
         self.newest = self.newest.max(batch.max_timestamp);
+
         let end = u64::from(batch.position) + u64::from(batch.len);
-        while let Some(entry) = self
-            .offsets
-            .front()
-            .filter(|entry| u64::from(entry.position) < end)
+        while let Some(&entry) = self.offsets.front()
+            && u64::from(entry.position) < end
         {
             let is_right = entry.position == batch.position
                 && self.at(entry.relative_offset) >= batch.last_offset;
-            let entry = *entry;
-            self.answer(is_right, || {
+            self.check(is_right, || {
                 format!(
                     "{entry:?}, but the batch at position {} ends at offset {}",
                     batch.position, batch.last_offset
@@ -54,15 +52,12 @@ impl Entries {
             self.offsets.pop_front();
         }
 
-        while let Some(entry) = self
-            .times
-            .front()
-            .filter(|entry| self.at(entry.relative_offset) <= batch.last_offset)
+        while let Some(&entry) = self.times.front()
+            && self.at(entry.relative_offset) <= batch.last_offset
         {
-            let is_right = entry.timestamp == batch.max_timestamp && entry.timestamp == self.newest;
-            let entry = *entry;
             let newest = self.newest;
-            self.answer(is_right, || {
+            let is_right = entry.timestamp == batch.max_timestamp && entry.timestamp == newest;
+            self.check(is_right, || {
                 format!("{entry:?}, but the largest timestamp is {newest}")
             });
             self.times.pop_front();
@@ -76,10 +71,8 @@ impl Entries {
 
     /// Drops the offset entries below `position`.
     pub fn skip_to(&mut self, position: u32) {
-        while self
-            .offsets
-            .front()
-            .is_some_and(|entry| entry.position < position)
+        while let Some(entry) = self.offsets.front()
+            && entry.position < position
         {
             self.offsets.pop_front();
         }
@@ -88,15 +81,15 @@ impl Entries {
     /// Ends the check and returns the first error.
     pub fn finish(mut self) -> Option<String> {
         let left = self.offsets.len() + self.times.len();
-        self.answer(left == 0, || {
+        self.check(left == 0, || {
             format!("{left} entries are after the end of the segment")
         });
         self.wrong
     }
 
-    fn answer(&mut self, is_right: bool, wrong: impl FnOnce() -> String) {
+    fn check(&mut self, is_right: bool, describe: impl FnOnce() -> String) {
         if !is_right && self.wrong.is_none() {
-            self.wrong = Some(wrong());
+            self.wrong = Some(describe());
         }
     }
 

@@ -31,8 +31,8 @@ impl Log {
     /// Prepares a scrub of the segment at `base`. Of the active segment, the current data is
     /// scrubbed. `None` if the segment no longer exists.
     pub fn begin_scrub(&self, base: Offset) -> Option<Scrub> {
-        let segment = match self.closed_at(base) {
-            Some(at) => self.rolled[at].clone(),
+        let segment = match self.rolled_index_of(base) {
+            Some(index) => self.rolled[index].clone(),
             None if self.active.base == base && self.active.size > 0 => {
                 Arc::new(self.active.clone())
             }
@@ -46,8 +46,8 @@ impl Log {
     /// damaged ranges. The results are ignored if the segment was replaced or deleted, or the log
     /// was truncated, in the meantime, because the file may have other data now.
     pub fn apply_scrub(&mut self, scrubbed: Scrubbed) -> usize {
-        let at = self.closed_at(scrubbed.base);
-        let segment = at.map_or(&self.active, |at| &*self.rolled[at]);
+        let rolled_index = self.rolled_index_of(scrubbed.base);
+        let segment = rolled_index.map_or(&self.active, |index| &*self.rolled[index]);
         let base = segment.base;
         let end = segment.end;
         let is_same = base == scrubbed.base && Arc::ptr_eq(&segment.file, &scrubbed.file);
@@ -56,7 +56,7 @@ impl Log {
             return 0;
         }
 
-        let mut fresh = 0;
+        let mut newly_damaged = 0;
         for Damage {
             offsets,
             resume,
@@ -70,28 +70,35 @@ impl Log {
                 reachable!("log: the scrubber found damage");
                 tracing::error!(log = %self.dir, segment = %scrubbed.base, reason, "the scrubber found damage");
                 self.mark_damaged(offsets, resume);
-                fresh += 1;
+                newly_damaged += 1;
             }
         }
 
-        if let Some((at, (index, reason))) = at.zip(scrubbed.right_index) {
+        if let Some(rolled_index) = rolled_index
+            && let Some((index, reason)) = scrubbed.right_index
+        {
             reachable!("log: the scrubber found a wrong index");
-            tracing::error!(log = %self.dir, segment = %scrubbed.base, reason,
-                "an index file does not match the batches. It is replaced in memory until the next start. To have it built again, \
-                 stop the broker and remove the .index and .timeindex files of this segment");
+            tracing::error!(
+            log = %self.dir,
+            segment = %scrubbed.base,
+            reason,
+            "an index file does not match the batches. It is replaced in memory until the \
+             next start. To have it built again, stop the broker and remove the .index and \
+             .timeindex files of this segment"
+                );
 
             let segment = Segment {
                 index: SegmentIndex::Growing(index),
-                ..(*self.rolled[at]).clone()
+                ..(*self.rolled[rolled_index]).clone()
             };
-            Arc::make_mut(&mut self.rolled)[at] = Arc::new(segment);
+            Arc::make_mut(&mut self.rolled)[rolled_index] = Arc::new(segment);
         }
 
         self.check_invariants();
-        fresh
+        newly_damaged
     }
 
-    fn closed_at(&self, base: Offset) -> Option<usize> {
+    fn rolled_index_of(&self, base: Offset) -> Option<usize> {
         self.rolled
             .binary_search_by_key(&base, |segment| segment.base)
             .ok()

@@ -61,14 +61,14 @@ impl Rounds {
         }
     }
 
-    /// Begins a round with the segments `there`.
-    pub fn begin(&mut self, now: Instant, there: impl IntoIterator<Item = Target>) {
+    /// Begins a round with `segments`.
+    pub fn begin(&mut self, now: Instant, segments: impl IntoIterator<Item = Target>) {
         always!(
             self.left.is_empty() && now >= self.due,
             "a round begins after the previous one has ended"
         );
 
-        let mut targets: Vec<Target> = there.into_iter().collect();
+        let mut targets: Vec<Target> = segments.into_iter().collect();
         targets.sort_unstable();
         targets.dedup();
         self.left = targets.into();
