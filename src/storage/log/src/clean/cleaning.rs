@@ -489,18 +489,12 @@ async fn write(new: &mut NewSegment, batches: &[Batch]) -> Result<u64, CleanErro
         .map_err(CleanError::of_write)?;
 
     for batch in batches {
-        let len = batch.bytes.len() as u32;
         segment.has_holes |= batch.header.base_offset > *next;
         *next = batch.header.next_offset();
 
-        let position = segment.size;
-        segment.growing_mut().batch(BatchShape {
-            position,
-            len,
-            last_offset: batch.header.last_offset(),
-            max_timestamp: batch.header.max_timestamp,
-        });
-        segment.size += len;
+        let shape = BatchShape::of(segment.size, &batch.header);
+        segment.growing_mut().batch(shape);
+        segment.size += batch.bytes.len() as u32;
     }
 
     Ok(bytes)

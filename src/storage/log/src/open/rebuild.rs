@@ -483,12 +483,9 @@ impl Opener<'_> {
                 break;
             }
 
-            segment.growing_mut().batch(BatchShape {
-                position: position as u32,
-                len: header.total_len() as u32,
-                last_offset: header.last_offset(),
-                max_timestamp: header.max_timestamp,
-            });
+            segment
+                .growing_mut()
+                .batch(BatchShape::of(position as u32, &header));
             found
                 .epochs
                 .assign(header.partition_leader_epoch, header.base_offset);

@@ -69,12 +69,7 @@ impl Opener<'_> {
             }
 
             end = header.next_offset();
-            index.batch(BatchShape {
-                position: position as u32,
-                len: header.total_len() as u32,
-                last_offset: header.last_offset(),
-                max_timestamp: header.max_timestamp,
-            });
+            index.batch(BatchShape::of(position as u32, &header));
         }
 
         index.finish();

@@ -18,13 +18,13 @@ use super::entries::Entries;
 use crate::clean::TaskContext;
 use crate::read::chain::{Chain, Link};
 use crate::segment::index::{BatchShape, IndexBuilder, OffsetEntry, TimeEntry};
-use crate::segment::scan::{Scan, Step};
+use crate::segment::scan::{CHUNK, Scan, Step};
 use crate::segment::{Segment, SegmentIndex};
 use crate::{Log, LogView};
 
 /// How many positions are tried to find a batch after damage. Each costs a read. If none is a
 /// batch, the rest of the segment counts as damaged.
-const PLACES_MAX: usize = 256;
+const CANDIDATES_MAX: usize = 256;
 
 /// A prepared scrub.
 pub struct Scrub {
@@ -69,13 +69,11 @@ impl Scrubbed {
 
 impl Scrub {
     pub(super) fn new(log: &Log, segment: Arc<Segment>) -> Scrub {
-        let cuts = log.cuts;
-        let index_interval_bytes = log.config.index_interval_bytes;
         Scrub {
             view: log.view(),
             segment,
-            cuts,
-            index_interval_bytes,
+            cuts: log.cuts,
+            index_interval_bytes: log.config.index_interval_bytes,
         }
     }
 
@@ -92,7 +90,7 @@ impl Scrub {
         let in_file = segment.file.len().await?.min(u64::from(segment.size));
         let mut scan = self.scan_from(0, segment.base, in_file);
         let mut chain = self.chain_from(segment.base);
-        let mut paid = 0;
+        let mut throttled_to = 0;
         loop {
             if (context.is_stopped)() {
                 return Ok(None);
@@ -101,18 +99,19 @@ impl Scrub {
             let position = scan.position();
             let expected = scan.next_offset();
 
-            let reason = match self.judge(&mut scan, &mut chain).await? {
-                Judged::Fits(header) => {
-                    let shape = shape(position, &header);
+            let reason = match self.next_batch(&mut scan, &mut chain).await? {
+                Found::Batch(header) => {
+                    let shape = BatchShape::of(position as u32, &header);
                     entries.batch(&shape);
                     index.batch(shape);
-                    let read = scan.position() - paid;
-                    paid = scan.position();
+
+                    let read = scan.position() - throttled_to;
+                    throttled_to = scan.position();
                     context.throttle.spent(context.runtime, read).await;
                     continue;
                 }
-                Judged::End => break,
-                Judged::Wrong(reason) => reason,
+                Found::End => break,
+                Found::Damage(reason) => reason,
             };
 
             if expected >= segment.end {
@@ -120,7 +119,7 @@ impl Scrub {
             }
 
             let found = self
-                .behind((position, in_file), expected, &offsets, context)
+                .first_batch_after_damage(position, expected, in_file, &offsets, context)
                 .await?;
             let end = found.map_or(segment.end, |(offset, _)| offset);
             let resume = found.map(|(_, position)| position);
@@ -147,11 +146,13 @@ impl Scrub {
         always!(
             damage
                 .windows(2)
-                .all(|two| two[0].offsets.end <= two[1].offsets.start)
+                .all(|pair| pair[0].offsets.end <= pair[1].offsets.start)
         );
 
-        let wrong = entries.finish().filter(|_| is_on_disk);
-        let right_index = wrong.map(|reason| (index, reason));
+        let right_index = match entries.finish() {
+            Some(reason) if is_on_disk => Some((index, reason)),
+            _ => None,
+        };
         Ok(Some(Scrubbed {
             base: segment.base,
             file: segment.file.clone(),
@@ -187,60 +188,60 @@ impl Scrub {
         Chain::within(&self.view, &self.segment, Link::From(next))
     }
 
-    async fn judge(&self, scan: &mut Scan, chain: &mut Chain) -> io::Result<Judged> {
+    /// Reads the next batch, and checks that it follows the previous one.
+    async fn next_batch(&self, scan: &mut Scan, chain: &mut Chain) -> io::Result<Found> {
         let header = match scan.step().await? {
             Step::Batch { batch, .. } => batch.header,
             Step::Legacy { header, .. } => header,
-            Step::End if chain.may_end() => return Ok(Judged::End),
-            Step::End => return Ok(Judged::Wrong("the segment ends too early".to_owned())),
-            Step::Fault(fault) => return Ok(Judged::Wrong(fault.reason().to_owned())),
+            Step::End if chain.may_end() => return Ok(Found::End),
+            Step::End => return Ok(Found::Damage("the segment ends too early".to_owned())),
+            Step::Fault(fault) => return Ok(Found::Damage(fault.reason().to_owned())),
         };
-        Ok(chain
-            .follow(&header)
-            .map_or_else(Judged::Wrong, |()| Judged::Fits(header)))
+
+        match chain.follow(&header) {
+            Ok(()) => Ok(Found::Batch(header)),
+            Err(reason) => Ok(Found::Damage(reason)),
+        }
     }
 
     /// The offset and position of the first identifiable batch after damage at `position`, where
     /// `expected` was the next offset. The file has `in_file` bytes.
-    async fn behind(
+    async fn first_batch_after_damage(
         &self,
-        (position, in_file): (u64, u64),
+        position: u64,
         expected: Offset,
+        in_file: u64,
         offsets: &[OffsetEntry],
         context: &TaskContext<'_>,
     ) -> io::Result<Option<(Offset, u32)>> {
-        let told = self
-            .scan_from(position, expected, in_file)
-            .length_here()
-            .await?
-            .map(|len| position + len as u64);
-        if told == Some(in_file) && in_file == u64::from(self.segment.size) {
+        let scan = self.scan_from(position, expected, in_file);
+        let claimed_end = scan.length_here().await?.map(|len| position + len as u64);
+        let is_last_batch = claimed_end == Some(in_file) && in_file == u64::from(self.segment.size);
+        if is_last_batch {
             return Ok(None);
         }
 
+        // Try where the damaged batch ends according to its header, then the index entries after
+        // it.
         let indexed = offsets
             .iter()
             .map(|entry| u64::from(entry.position))
-            .filter(|at| *at > position);
-
-        for place in told
+            .filter(|indexed| *indexed > position);
+        let candidates = claimed_end
             .into_iter()
             .chain(indexed)
-            .filter(|place| *place < in_file)
-            .take(PLACES_MAX)
-        {
-            let scan = self.scan_from(place, expected, in_file);
+            .filter(|candidate| *candidate < in_file);
+
+        for candidate in candidates.take(CANDIDATES_MAX) {
+            let scan = self.scan_from(candidate, expected, in_file);
             if let Some(header) = scan.intact_here().await? {
                 let follows = header.magic == MAGIC && header.base_offset > expected;
                 if follows && self.chain_from(header.base_offset).follow(&header).is_ok() {
-                    return Ok(Some((header.base_offset, place as u32)));
+                    return Ok(Some((header.base_offset, candidate as u32)));
                 }
             }
 
-            context
-                .throttle
-                .spent(context.runtime, crate::segment::scan::CHUNK as u64)
-                .await;
+            context.throttle.spent(context.runtime, CHUNK as u64).await;
         }
 
         Ok(None)
@@ -248,20 +249,11 @@ impl Scrub {
 }
 
 /// What a scrub found at its position.
-enum Judged {
+enum Found {
     /// The expected batch.
-    Fits(BatchHeader),
+    Batch(BatchHeader),
     /// The end of the segment.
     End,
     /// Anything else.
-    Wrong(String),
-}
-
-fn shape(position: u64, header: &BatchHeader) -> BatchShape {
-    BatchShape {
-        position: position as u32,
-        len: header.total_len() as u32,
-        last_offset: header.last_offset(),
-        max_timestamp: header.max_timestamp,
-    }
+    Damage(String),
 }

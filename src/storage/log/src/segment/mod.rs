@@ -52,7 +52,6 @@ impl Segment {
     /// An empty segment.
     pub fn empty(base: Offset, file: Arc<dyn File>, index_interval_bytes: u32) -> Segment {
         let index = SegmentIndex::Growing(IndexBuilder::new(base, index_interval_bytes));
-        let touched = Timestamp(i64::MAX);
         Segment {
             base,
             end: base,
@@ -61,7 +60,7 @@ impl Segment {
             index,
             aborted: None,
             has_holes: false,
-            touched,
+            touched: Timestamp(i64::MAX),
         }
     }
 
@@ -144,12 +143,8 @@ impl Segment {
                 timestamp,
             )),
             SegmentIndex::Files(files) => {
-                let found = hint(
-                    files
-                        .times()
-                        .last_where(|entry| entry.timestamp <= timestamp)
-                        .await,
-                )?;
+                let holds = |entry: TimeEntry| entry.timestamp <= timestamp;
+                let found = hint(files.times().last_where(holds).await)?;
                 Ok(found.map_or(self.base, |entry| self.at(entry.relative_offset)))
             }
         }
@@ -163,19 +158,11 @@ impl Segment {
         let is_below = |entry: OffsetEntry| self.at(entry.relative_offset) < below;
         match &self.index {
             SegmentIndex::Growing(index) => {
-                let offsets = index.offsets();
-                let entry = offsets
-                    .partition_point(is_below)
-                    .checked_sub(1)
-                    .map(|last| offsets.get(last));
-                let Some(entry) = entry else {
+                let Some(entry) = index.offsets().last_where(is_below) else {
                     return Ok((None, None));
                 };
-
-                let times = index.times();
-                let seen =
-                    times.partition_point(|time| time.relative_offset <= entry.relative_offset);
-                Ok((Some(entry), seen.checked_sub(1).map(|last| times.get(last))))
+                let is_seen = |time: TimeEntry| time.relative_offset <= entry.relative_offset;
+                Ok((Some(entry), index.times().last_where(is_seen)))
             }
             SegmentIndex::Files(files) => {
                 let Some(entry) = hint(files.offsets().last_where(is_below).await)? else {

@@ -23,8 +23,11 @@ pub(crate) struct Scan {
     file: Arc<dyn File>,
     len: u64,
     position: u64,
+    /// The bytes from `position` on that were read already.
     buffer: Bytes,
+    /// The expected offset of the next batch.
     next: Offset,
+    /// The newest leader epoch so far.
     epoch: Option<LeaderEpoch>,
     /// Whether offsets may be missing, and whether any were missing so far.
     may_have_holes: bool,
@@ -60,13 +63,11 @@ impl Scan {
     /// Scans the first `len` bytes of `file`. The first batch must have the offset `next`, and a
     /// leader epoch of at least `epoch`.
     pub fn new(file: Arc<dyn File>, len: u64, next: Offset, epoch: Option<LeaderEpoch>) -> Scan {
-        let position = 0;
-        let buffer = Bytes::new();
         Scan {
             file,
             len,
-            position,
-            buffer,
+            position: 0,
+            buffer: Bytes::new(),
             next,
             epoch,
             may_have_holes: false,
@@ -93,26 +94,28 @@ impl Scan {
 
     /// The length in the header of the batch at this position; `None` if it is not readable.
     pub async fn length_here(mut self) -> io::Result<Option<usize>> {
-        Ok(self
-            .batch_here()
-            .await?
-            .ok()
-            .map(|(header, _)| header.total_len()))
+        let Ok((header, _)) = self.batch_here().await? else {
+            return Ok(None);
+        };
+        Ok(Some(header.total_len()))
     }
 
     /// The header of the batch at this position if its checksum is correct, whatever its offset.
     pub async fn intact_here(mut self) -> io::Result<Option<BatchHeader>> {
-        let here = self.batch_here().await?;
-        Ok(here
-            .ok()
-            .and_then(|(header, batch)| checked(header, &batch).ok()))
+        let Ok((header, batch)) = self.batch_here().await? else {
+            return Ok(None);
+        };
+        Ok(checked(header, &batch).ok())
     }
 
     /// Whether there is a batch of an unknown format at this position.
     pub async fn is_unknown_here(&mut self) -> io::Result<bool> {
-        Ok(self.position < self.len
-            && self.batch_here().await?.is_err()
-            && self.unknown_here().is_some())
+        if self.position >= self.len {
+            return Ok(false);
+        }
+
+        let is_unreadable = self.batch_here().await?.is_err();
+        Ok(is_unreadable && self.unknown_here().is_some())
     }
 
     /// Whether offsets were missing between the batches so far.
@@ -137,14 +140,18 @@ impl Scan {
         }
 
         let (header, batch) = match self.batch_here().await? {
-            Ok((header, batch)) => match checked(header, &batch) {
-                Ok(header) => (header, batch),
-                Err(error) => return Ok(Step::Fault(Fault::Torn(error.to_string()))),
-            },
+            Ok(found) => found,
             Err(reason) => {
-                let unknown = self.unknown_here().map(Fault::Unknown);
-                return Ok(Step::Fault(unknown.unwrap_or(Fault::Torn(reason))));
+                let fault = match self.unknown_here() {
+                    Some(description) => Fault::Unknown(description),
+                    None => Fault::Torn(reason),
+                };
+                return Ok(Step::Fault(fault));
             }
+        };
+        let header = match checked(header, &batch) {
+            Ok(header) => header,
+            Err(error) => return Ok(Step::Fault(Fault::Torn(error.to_string()))),
         };
 
         let is_hole = header.base_offset > self.next && self.may_have_holes;
@@ -153,18 +160,20 @@ impl Scan {
                 "found offset {}, expected {}",
                 header.base_offset, self.next
             );
-            return Ok(Step::Fault(if header.base_offset > self.next {
+            let fault = if header.base_offset > self.next {
                 Fault::Gap(reason)
             } else {
                 Fault::Torn(reason)
-            }));
+            };
+            return Ok(Step::Fault(fault));
         }
 
         // the CRC does not cover the leader epoch, so the only possible check is that it does not
         // decrease (KIP-101). Formats before v2 have no epoch
-        let is_older =
-            |epoch: &LeaderEpoch| header.magic == MAGIC && header.partition_leader_epoch < *epoch;
-        if let Some(epoch) = self.epoch.filter(is_older) {
+        if let Some(epoch) = self.epoch
+            && header.magic == MAGIC
+            && header.partition_leader_epoch < epoch
+        {
             let reason = format!(
                 "found leader epoch {} after {epoch}",
                 header.partition_leader_epoch
@@ -172,9 +181,9 @@ impl Scan {
             return Ok(Step::Fault(Fault::Torn(reason)));
         }
 
-        self.epoch = Some(header.partition_leader_epoch)
-            .filter(|epoch| epoch.get() >= 0)
-            .or(self.epoch);
+        if header.partition_leader_epoch.get() >= 0 {
+            self.epoch = Some(header.partition_leader_epoch);
+        }
         self.has_holes |= is_hole;
 
         let position = self.position;
@@ -191,13 +200,13 @@ impl Scan {
         })
     }
 
-    /// Skips a batch whose records are corrupted, in a log that was synced up to `vouched`. The
+    /// Skips a batch whose records are corrupted, in a log that was synced up to `synced_to`. The
     /// header must fit, and the following batch must be right after it, or, at the end of the file,
     /// the segment at `next_base`. Returns its header, or `None` without moving if this is not
     /// certain.
     pub async fn step_over(
         &mut self,
-        vouched: Offset,
+        synced_to: Offset,
         next_base: Option<Offset>,
     ) -> io::Result<Option<(u64, BatchHeader)>> {
         // the first offset of a corrupted wrapper is unknown
@@ -208,7 +217,7 @@ impl Scan {
         let epoch = header.partition_leader_epoch;
         let fits = header.base_offset == self.next
             && header.next_offset() > self.next
-            && header.next_offset() <= vouched
+            && header.next_offset() <= synced_to
             && self.epoch.is_none_or(|latest| epoch >= latest);
         if !fits {
             return Ok(None);
@@ -220,11 +229,10 @@ impl Scan {
 
         let is_followed = if self.position == self.len {
             next_base == Some(header.next_offset())
+        } else if let Ok((next, batch)) = self.batch_here().await? {
+            checked(next, &batch).is_ok_and(|next| next.base_offset == header.next_offset())
         } else {
-            self.batch_here().await?.is_ok_and(|(behind, batch)| {
-                checked(behind, &batch)
-                    .is_ok_and(|behind| behind.base_offset == header.next_offset())
-            })
+            false
         };
 
         if !is_followed {
@@ -259,11 +267,12 @@ impl Scan {
         let mut head = self.buffer.get(..STORED_LEN_MIN)?;
         let offset = Offset(head.get_i64());
         let length = head.get_i32();
-        head.advance(size_of::<i32>());
-
+        head.advance(size_of::<i32>()); // the leader epoch
         let magic = head.get_i8();
+
         let is_whole = u64::try_from(length).is_ok_and(|length| length <= self.len - self.position);
-        let is_next = offset == self.next || self.may_have_holes && offset > self.next && is_whole;
+        let follows_hole = self.may_have_holes && offset > self.next && is_whole;
+        let is_next = offset == self.next || follows_hole;
         let is_unknown = is_next && !(0..=MAGIC).contains(&magic);
         is_unknown.then(|| format!("found a batch of version {magic}, which is not supported"))
     }
@@ -334,12 +343,12 @@ fn checked(mut header: BatchHeader, batch: &StoredBatch) -> Result<BatchHeader, 
     reachable!("log: a segment holds messages of a format before v2");
     let first = batch.first_offset(&Limits::default())?;
     let last = batch.last_offset();
-    let delta = i32::try_from(last.since(first))
-        .ok()
-        .filter(|delta| *delta >= 0);
-    let delta = delta.ok_or(BatchError::Legacy(
-        "the last offset in a wrapper differs from its own offset",
-    ))?;
+    let Ok(delta @ 0..) = i32::try_from(last.since(first)) else {
+        return Err(BatchError::Legacy(
+            "the last offset in a wrapper differs from its own offset",
+        ));
+    };
+
     header.base_offset = first;
     header.last_offset_delta = delta;
     always!(header.last_offset() == last);

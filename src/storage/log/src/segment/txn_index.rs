@@ -58,8 +58,8 @@ impl AbortedTxn {
         }
 
         let field = |number: usize| {
-            let at = 2 + number * 8;
-            i64::from_be_bytes(bytes[at..at + 8].try_into().expect("eight bytes"))
+            let start = 2 + number * 8;
+            i64::from_be_bytes(bytes[start..start + 8].try_into().expect("eight bytes"))
         };
         Some(AbortedTxn {
             producer_id: ProducerId(field(0)),
@@ -67,6 +67,15 @@ impl AbortedTxn {
             last_offset: Offset(field(2)),
             last_stable_offset: Offset(field(3)),
         })
+    }
+
+    /// Whether the producer and the offsets of the entry are possible together.
+    fn is_plausible(&self) -> bool {
+        // A reader stops at the first entry whose last stable offset is high enough, so a value
+        // that is too high would hide later entries.
+        self.producer_id.get() >= 0
+            && (Offset::ZERO..=self.last_offset).contains(&self.first_offset)
+            && (Offset::ZERO..=self.last_offset.next()).contains(&self.last_stable_offset)
     }
 }
 
@@ -80,12 +89,8 @@ pub struct TxnIndex {
 impl TxnIndex {
     /// Creates or empties the file of the segment at `base`.
     pub async fn create(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<TxnIndex> {
-        TxnIndex::write_as(
-            disk,
-            &join(dir, &segment_file(base, SegmentFile::TxnIndex)),
-            &[],
-        )
-        .await
+        let path = join(dir, &segment_file(base, SegmentFile::TxnIndex));
+        TxnIndex::write_as(disk, &path, &[]).await
     }
 
     /// Writes `entries` as the only content of the file at `path`. The caller syncs the file.
@@ -107,10 +112,8 @@ impl TxnIndex {
 
     /// Removes the file of the segment at `base`, if it exists.
     pub async fn remove(disk: &Arc<dyn Disk>, dir: &str, base: Offset) -> io::Result<()> {
-        match disk
-            .remove(&join(dir, &segment_file(base, SegmentFile::TxnIndex)))
-            .await
-        {
+        let path = join(dir, &segment_file(base, SegmentFile::TxnIndex));
+        match disk.remove(&path).await {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
         }
@@ -141,29 +144,23 @@ impl TxnIndex {
         }
 
         let index = TxnIndex { file, len };
-        let mut last = None;
-        let mut at = 0;
-        while at < len {
-            let block = index.block(at).await?;
-            for entry in block.as_chunks::<ABORTED_TXN_LEN>().0 {
+        let mut previous = None;
+        let mut number = 0;
+        while number < len {
+            let block = index.block(number).await?;
+            for bytes in block.as_chunks::<ABORTED_TXN_LEN>().0 {
                 let fits = |entry: &AbortedTxn| {
-                    (base..end).contains(&entry.last_offset)
-                        && last.is_none_or(|last| last < entry.last_offset)
-                        && entry.producer_id.get() >= 0
-                        && (Offset::ZERO..=entry.last_offset).contains(&entry.first_offset)
-                        // a reader stops at the first entry whose last stable offset is high
-                        // enough, so a value that is too high would hide later entries
-                        && (Offset::ZERO..=entry.last_offset.next()).contains(&entry.last_stable_offset)
+                    let is_in_order = previous.is_none_or(|previous| previous < entry.last_offset);
+                    (base..end).contains(&entry.last_offset) && is_in_order && entry.is_plausible()
                 };
-
-                let Some(entry) = AbortedTxn::decode(entry).filter(fits) else {
+                let Some(entry) = AbortedTxn::decode(bytes).filter(fits) else {
                     return Ok(Err(format!(
-                        "entry {at} of `{path}` does not fit its segment"
+                        "entry {number} of `{path}` does not fit its segment"
                     )));
                 };
 
-                last = Some(entry.last_offset);
-                at += 1;
+                previous = Some(entry.last_offset);
+                number += 1;
             }
         }
 
@@ -189,8 +186,8 @@ impl TxnIndex {
     pub async fn write(&self, entries: &[AbortedTxn]) -> io::Result<()> {
         always!(!entries.is_empty());
         let bytes: Vec<u8> = entries.iter().flat_map(AbortedTxn::encode).collect();
-        let at = u64::from(self.len) * ABORTED_TXN_LEN as u64;
-        self.file.write_at(at, &[Bytes::from(bytes)]).await
+        let position = u64::from(self.len) * ABORTED_TXN_LEN as u64;
+        self.file.write_at(position, &[Bytes::from(bytes)]).await
     }
 
     /// The index with `count` more entries, which were already written.
@@ -220,17 +217,16 @@ impl TxnIndex {
     pub async fn get(&self, index: u32) -> io::Result<Option<AbortedTxn>> {
         always!(index < self.len);
         let mut bytes = [0; ABORTED_TXN_LEN];
-        let at = u64::from(index) * ABORTED_TXN_LEN as u64;
-        self.file.read_exact_at(at, &mut bytes).await?;
+        let position = u64::from(index) * ABORTED_TXN_LEN as u64;
+        self.file.read_exact_at(position, &mut bytes).await?;
         Ok(AbortedTxn::decode(&bytes))
     }
 
-    /// The bytes of up to `BLOCK` entries, starting at `at`.
-    async fn block(&self, at: u32) -> io::Result<Vec<u8>> {
-        let mut bytes = vec![0; (self.len - at).min(BLOCK) as usize * ABORTED_TXN_LEN];
-        self.file
-            .read_exact_at(u64::from(at) * ABORTED_TXN_LEN as u64, &mut bytes)
-            .await?;
+    /// The bytes of up to `BLOCK` entries, starting with entry `first`.
+    async fn block(&self, first: u32) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; (self.len - first).min(BLOCK) as usize * ABORTED_TXN_LEN];
+        let position = u64::from(first) * ABORTED_TXN_LEN as u64;
+        self.file.read_exact_at(position, &mut bytes).await?;
         Ok(bytes)
     }
 
@@ -258,9 +254,9 @@ impl TxnIndex {
         upto: Offset,
         found: &mut Vec<AbortedTxn>,
     ) -> Result<bool, ReadError> {
-        let mut at = self.below(from).await?;
-        while at < self.len {
-            let block = self.block(at).await?;
+        let mut next = self.below(from).await?;
+        while next < self.len {
+            let block = self.block(next).await?;
             for entry in block.as_chunks::<ABORTED_TXN_LEN>().0 {
                 let Some(entry) = AbortedTxn::decode(entry) else {
                     let reason =
@@ -280,7 +276,7 @@ impl TxnIndex {
                 }
             }
 
-            at += BLOCK;
+            next += BLOCK;
         }
 
         Ok(false)

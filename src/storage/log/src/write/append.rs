@@ -65,6 +65,7 @@ impl Log {
         now: Timestamp,
     ) -> Result<Appended, AppendError> {
         self.check_append(&batches, epoch)?;
+
         let mut pending = self.producers.start_append();
         let mut base = self.active.end;
         for batch in &batches {
@@ -98,6 +99,7 @@ impl Log {
         now: Timestamp,
     ) -> Result<Appended, AppendError> {
         self.check_append(&batches, epoch)?;
+
         let mut pending = self.producers.start_append();
         let mut base = self.active.end;
         for batch in &batches {
@@ -106,6 +108,7 @@ impl Log {
             pending.learn(&self.producers, &producer, base, now);
             base = base.plus(i64::from(producer.last_offset_delta) + 1);
         }
+
         self.write_batches(batches, pending, epoch, now).await
     }
 
@@ -135,6 +138,7 @@ impl Log {
                 limit,
             });
         }
+
         self.write(placed, pending, now).await
     }
 
@@ -147,19 +151,20 @@ impl Log {
         bytes: Bytes,
         now: Timestamp,
     ) -> Result<Appended, AppendError> {
-        let judged = self.judge(bytes, (self.active.end, self.config.compacted), now)?;
-        if judged.has_holes {
+        let checked = self.check_batches(bytes, self.active.end, self.config.compacted, now)?;
+        if checked.has_holes {
             self.note_holes().await?;
         }
-        self.write(judged.placed, judged.pending, now).await
+        self.write(checked.placed, checked.pending, now).await
     }
 
     /// Checks batches from another node. The first one must be at `next`, or at or after it if they
     /// `may_have_holes`.
-    pub(crate) fn judge(
+    pub(crate) fn check_batches(
         &self,
         bytes: Bytes,
-        (mut next, may_have_holes): (Offset, bool),
+        mut next: Offset,
+        may_have_holes: bool,
         now: Timestamp,
     ) -> Result<CheckedBatches, AppendError> {
         if self.fenced.is_some() {
@@ -178,9 +183,9 @@ impl Log {
         let mut pending = self.producers.start_append();
         while !rest.is_empty() {
             let invalid = |error: milena_batch::BatchError| AppendError::Invalid(error.to_string());
-            let batch = Batch::split_first(&mut rest).map_err(invalid)?;
-            let batch =
-                batch.ok_or_else(|| AppendError::Invalid("the bytes end within a batch".into()))?;
+            let Some(batch) = Batch::split_first(&mut rest).map_err(invalid)? else {
+                return Err(AppendError::Invalid("the bytes end within a batch".into()));
+            };
             batch.check_crc().map_err(invalid)?;
 
             let header = batch.header;
@@ -192,7 +197,9 @@ impl Log {
                 });
             }
 
-            if let Some(latest) = epoch.filter(|latest| header.partition_leader_epoch < *latest) {
+            if let Some(latest) = epoch
+                && header.partition_leader_epoch < latest
+            {
                 return Err(AppendError::StaleLeaderEpoch {
                     epoch: header.partition_leader_epoch,
                     latest,
@@ -206,29 +213,25 @@ impl Log {
                 });
             }
 
-            epoch = Some(header.partition_leader_epoch)
-                .filter(|epoch| epoch.get() >= 0)
-                .or(epoch);
+            if header.partition_leader_epoch.get() >= 0 {
+                epoch = Some(header.partition_leader_epoch);
+            }
             has_holes |= is_hole;
             next = header.next_offset();
-            pending.learn(
-                &self.producers,
-                &ProducerBatch::of(&batch),
-                header.base_offset,
-                now,
-            );
+
+            let producer = ProducerBatch::of(&batch);
+            pending.learn(&self.producers, &producer, header.base_offset, now);
             placed.headers.push(header);
         }
 
         if placed.headers.is_empty() {
-            Err(AppendError::Invalid("nothing to append".into()))
-        } else {
-            Ok(CheckedBatches {
-                placed,
-                pending,
-                has_holes,
-            })
+            return Err(AppendError::Invalid("nothing to append".into()));
         }
+        Ok(CheckedBatches {
+            placed,
+            pending,
+            has_holes,
+        })
     }
 
     /// Records durably that offsets may be missing in this log, before a batch with a hole is
@@ -248,6 +251,8 @@ impl Log {
         }
     }
 
+    /// Writes batches that were checked and have their offsets, after a roll if one is due.
+    /// `pending` is applied only if that succeeds.
     pub(crate) async fn write(
         &mut self,
         placed: Placed,
@@ -256,18 +261,18 @@ impl Log {
     ) -> Result<Appended, AppendError> {
         // another node's batches may be longer than this node's `segment.bytes`
         let limit = i32::MAX as u32;
-        let bytes = u32::try_from(placed.bytes)
-            .ok()
-            .filter(|bytes| *bytes <= limit);
-        let bytes = bytes.ok_or(AppendError::TooLarge {
-            bytes: placed.bytes,
-            limit,
-        })?;
+        if placed.bytes > u64::from(limit) {
+            return Err(AppendError::TooLarge {
+                bytes: placed.bytes,
+                limit,
+            });
+        }
+
         let first = placed.headers[0];
         let last = placed.headers[placed.headers.len() - 1];
         always!(
             first.base_offset == self.active.end
-                || self.config.compacted && first.base_offset > self.active.end
+                || (self.config.compacted && first.base_offset > self.active.end)
         );
 
         let max_timestamp = placed
@@ -276,7 +281,7 @@ impl Log {
             .map(|header| header.max_timestamp)
             .max();
         let incoming = Incoming {
-            bytes,
+            bytes: placed.bytes as u32,
             last_offset: last.last_offset(),
             max_timestamp: max_timestamp.expect("at least one batch"),
         };
@@ -294,9 +299,9 @@ impl Log {
         }
 
         // rolling is allowed before any batch, so segment boundaries may be anywhere
-        if (is_due || (self.active.size > 0 && buggify!("log: a roll before it is due")))
-            && let Err(error) = self.roll(now).await
-        {
+        let should_roll =
+            is_due || (self.active.size > 0 && buggify!("log: a roll before it is due"));
+        if should_roll && let Err(error) = self.roll(now).await {
             // the last step of a roll activates the new segment; before that, only files beside the
             // segment were written
             return Err(self.append_failed("rolling a segment failed", &error));
@@ -316,20 +321,15 @@ impl Log {
             }
         };
 
-        let written = self
-            .active
-            .file
-            .write_at(u64::from(self.active.size), &placed.pieces)
-            .await;
-
-        match written {
+        let position = u64::from(self.active.size);
+        match self.active.file.write_at(position, &placed.pieces).await {
             Ok(()) => {}
             Err(error) if is_no_space(&error) => return Err(self.undo_write().await),
             Err(error) => return Err(self.fence_io("an append failed", &error)),
         }
 
         for header in &placed.headers {
-            self.take_in(header);
+            self.add_written(header);
         }
 
         self.active.touched = now;
@@ -402,16 +402,10 @@ impl Log {
     }
 
     /// Adds a written batch to the active segment and to the state derived from batch headers.
-    fn take_in(&mut self, header: &BatchHeader) {
-        let len = header.total_len() as u32;
-        let position = self.active.size;
-        self.active.growing_mut().batch(BatchShape {
-            position,
-            len,
-            last_offset: header.last_offset(),
-            max_timestamp: header.max_timestamp,
-        });
-        self.active.size += len;
+    fn add_written(&mut self, header: &BatchHeader) {
+        let shape = BatchShape::of(self.active.size, header);
+        self.active.growing_mut().batch(shape);
+        self.active.size += shape.len;
         self.active.has_holes |= header.base_offset > self.active.end;
         self.active.end = header.next_offset();
 
@@ -457,8 +451,7 @@ impl Log {
             preallocate(&file, self.config.segment_bytes).await?;
         }
 
-        let next = Segment::empty(base, file, self.config.index_interval_bytes);
-        self.active = next;
+        self.active = Segment::empty(base, file, self.config.index_interval_bytes);
         Arc::make_mut(&mut self.rolled).push(Arc::new(full));
         self.active_created = now;
         self.unsynced_dirs.insert(self.dir.clone());

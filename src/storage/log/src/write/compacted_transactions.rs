@@ -14,20 +14,21 @@ use crate::producers::Producers;
 use crate::segment::Segment;
 use crate::segment::scan::{Scan, Step};
 
-/// Updates `producers`, the snapshot at `at` of a compacted log. `segments` are the first segments
-/// of the log, at least up to `at`. `cleaned_to` is the log's cleaner checkpoint.
+/// Updates `producers`, the snapshot at `snapshot_offset` of a compacted log. `segments` are the
+/// first segments of the log, at least up to that offset. `cleaned_to` is the log's cleaner
+/// checkpoint.
 pub(crate) async fn forget(
     producers: &mut Producers,
-    at: Offset,
+    snapshot_offset: Offset,
     segments: &[Segment],
     cleaned_to: Offset,
 ) -> io::Result<()> {
-    let start = segments.first().map_or(at, |first| first.base);
+    let start = segments.first().map_or(snapshot_offset, |first| first.base);
     for (first, producer_id) in producers.transactions().open().clone() {
         // retention also deletes batches of open transactions, but the cleaner never passes an open
         // one
-        let may_be_open = first < start && cleaned_to <= at;
-        if !may_be_open && !has_batch(segments, producer_id, first..at).await? {
+        let may_be_open = first < start && cleaned_to <= snapshot_offset;
+        if !may_be_open && !has_batch(segments, producer_id, first..snapshot_offset).await? {
             reachable!("log: a snapshot had a transaction that compaction removed");
             producers.forget_transaction(producer_id);
         }
@@ -42,18 +43,13 @@ async fn has_batch(
     producer_id: ProducerId,
     range: std::ops::Range<Offset>,
 ) -> io::Result<bool> {
-    for segment in segments
-        .iter()
-        .filter(|segment| segment.end > range.start && segment.base < range.end)
-    {
-        let mut scan = Scan::new(
-            segment.file.clone(),
-            u64::from(segment.size),
-            segment.base,
-            None,
-        )
-        .over(true);
+    for segment in segments {
+        if segment.end <= range.start || segment.base >= range.end {
+            continue;
+        }
 
+        let len = u64::from(segment.size);
+        let mut scan = Scan::new(segment.file.clone(), len, segment.base, None).over(true);
         loop {
             match scan.step().await? {
                 Step::Batch { batch, .. } => {

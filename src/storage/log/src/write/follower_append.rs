@@ -18,7 +18,7 @@ use milena_types::{Offset, Timestamp};
 use super::append::CheckedBatches;
 use super::roll::reaches;
 use super::snapshots;
-use crate::epochs::{EpochStart, LeaderEpochs};
+use crate::epochs::LeaderEpochs;
 use crate::names::{SegmentFile, join, segment_file};
 use crate::producers::Producers;
 use crate::segment::Segment;
@@ -38,26 +38,28 @@ impl Log {
         // While the metadata log is replayed at start, this node may appear as the leader for a
         // moment and assign an epoch at the log end offset. If a power loss took the records of
         // that epoch, the real leader sends records of earlier epochs
-        let begins_later = |entry: &EpochStart| entry.start >= self.active.end;
-        if self.epochs.entries().last().is_some_and(begins_later) {
+        if let Some(last) = self.epochs.entries().last()
+            && last.start >= self.active.end
+        {
             Arc::make_mut(&mut self.epochs).truncate_from_end(self.active.end);
         }
 
         let first = Batch::split_first(&mut bytes.clone());
         let first = first.map_err(|error| AppendError::Invalid(error.to_string()))?;
-        let contains_start = first
-            .map(|batch| batch.header)
-            .filter(|first| self.contains_start(first));
-        let Some(first) = contains_start else {
-            return self.append_after_end(bytes, now).await;
+        let first = match first {
+            Some(batch) if self.contains_start(&batch.header) => batch.header,
+            _ => return self.append_after_end(bytes, now).await,
         };
 
         // check everything before anything changes
-        self.judge(bytes.clone(), (first.base_offset, true), now)?;
+        self.check_batches(bytes.clone(), first.base_offset, true, now)?;
         let before = self.restart_before(first.base_offset, now).await?;
 
         match self.append_after_end(bytes, now).await {
-            Ok(appended) => self.finish_restart(&before).await.map(|()| appended),
+            Ok(appended) => {
+                self.finish_restart(&before).await?;
+                Ok(appended)
+            }
             Err(error) => {
                 before.restore(self);
                 Err(error)
@@ -79,22 +81,22 @@ impl Log {
         bytes: Bytes,
         now: Timestamp,
     ) -> Result<Appended, AppendError> {
-        let mut judged = self.judge(bytes.clone(), (self.active.end, true), now)?;
-        if judged.has_holes {
+        let mut checked = self.check_batches(bytes.clone(), self.active.end, true, now)?;
+        if checked.has_holes {
             self.note_holes().await?;
         }
 
-        if let Some(to) = self.beyond_segment_range(&judged) {
+        if let Some(to) = self.beyond_segment_range(&checked) {
             self.jump_to(to, now).await?;
-            judged = self.judge(bytes, (to, true), now)?;
+            checked = self.check_batches(bytes, to, true, now)?;
         }
-        self.write(judged.placed, judged.pending, now).await
+        self.write(checked.placed, checked.pending, now).await
     }
 
     /// The base offset of the batches, if they are too far away for a segment that starts at the
     /// log end offset.
-    fn beyond_segment_range(&self, judged: &CheckedBatches) -> Option<Offset> {
-        let headers = &judged.placed.headers;
+    fn beyond_segment_range(&self, checked: &CheckedBatches) -> Option<Offset> {
+        let headers = &checked.placed.headers;
         let first = headers[0].base_offset;
         let last = headers[headers.len() - 1].last_offset();
         (!reaches(self.active.end, last) && reaches(first, last)).then_some(first)
@@ -155,22 +157,15 @@ impl Log {
         self.unsynced.remove(&before.active.base);
         self.start_at(before.start);
 
-        match self.remove_before(before).await {
-            Ok(()) => Ok(()),
-            Err(error) => {
-                Err(self.fence_io("removing the segment that a log began with failed", &error))
-            }
-        }
+        self.remove_before(before).await.map_err(|error| {
+            self.fence_io("removing the segment that a log began with failed", &error)
+        })
     }
 
     /// Removes the old segment and its snapshots, durably. If they came back after a crash, they
     /// would pass for the start of the log.
     async fn remove_before(&self, before: &Before) -> io::Result<()> {
-        for snapshot in before
-            .snapshots
-            .iter()
-            .filter(|offset| !self.snapshots.contains(offset))
-        {
+        for snapshot in before.snapshots.difference(&self.snapshots) {
             snapshots::remove_at(&self.disk, &self.dir, *snapshot).await?;
         }
 
@@ -187,16 +182,7 @@ impl Log {
 
     /// Deletes all segments below the log start offset, so that one empty segment is left.
     async fn delete_all(&mut self, now: Timestamp) -> Result<(), AppendError> {
-        let deleted = if self.active.size > 0 {
-            self.roll_to_delete(now).await
-        } else {
-            Ok(true)
-        };
-        let deleted = match deleted {
-            Ok(true) => self.retain(self.active.end, now).await.map(drop),
-            Ok(false) => Ok(()),
-            Err(error) => Err(error),
-        };
+        let deleted = self.roll_and_retain(now).await;
         let is_bare = self.rolled.is_empty() && self.active.size == 0 && self.gone.is_empty();
 
         match deleted {
@@ -207,6 +193,15 @@ impl Log {
             }),
             _ => Err(self.storage_error()),
         }
+    }
+
+    async fn roll_and_retain(&mut self, now: Timestamp) -> Result<(), LogError> {
+        if self.active.size > 0 && !self.roll_to_delete(now).await? {
+            return Ok(());
+        }
+
+        self.retain(self.active.end, now).await?;
+        Ok(())
     }
 
     /// Continues the log at `to`, beyond its end offset.
@@ -223,24 +218,17 @@ impl Log {
             };
         }
 
+        let what = "starting a segment after missing offsets failed";
         let mut full = self.active.clone();
-        let prepared = self.prepare_jump(&mut full, to).await;
-        let (next, files) = match prepared {
+        let (next, files) = match self.prepare_jump(&mut full, to).await {
             Ok(prepared) => prepared,
             // only files outside the log were written so far
-            Err(error) => {
-                return Err(
-                    self.append_failed("starting a segment after missing offsets failed", &error)
-                );
-            }
+            Err(error) => return Err(self.append_failed(what, &error)),
         };
 
-        match self.jump(full, next, files, now).await {
-            Ok(()) => Ok(()),
-            Err(error) => {
-                Err(self.fence_io("starting a segment after missing offsets failed", &error))
-            }
-        }
+        self.jump(full, next, files, now)
+            .await
+            .map_err(|error| self.fence_io(what, &error))
     }
 
     /// Creates a segment at `to`. Returns it with the files to sync, including those that complete
@@ -261,10 +249,9 @@ impl Log {
         file.set_len(0).await?;
         files.push(file.clone());
         files.append(&mut snapshots::write(&self.disk, &self.dir, to, &self.producers).await?);
-        Ok((
-            Segment::empty(to, file, self.config.index_interval_bytes),
-            files,
-        ))
+
+        let next = Segment::empty(to, file, self.config.index_interval_bytes);
+        Ok((next, files))
     }
 
     /// Ends the active segment where the `next` one starts. Only the recovery point can tell such a
@@ -299,14 +286,15 @@ impl Log {
         full.has_holes = true;
 
         if full.size > 0 {
-            Arc::make_mut(&mut self.rolled).push(Arc::new(full))
+            Arc::make_mut(&mut self.rolled).push(Arc::new(full));
         } else {
             // an empty segment is removed, and the previous one ends here instead
-            self.extend_last_to(to, full.base).await?
+            self.extend_last_to(to, full.base).await?;
         }
 
         self.check_invariants();
         self.writer.raise(to);
+
         let points = self.writer.points();
         let mut written = points.flush().await;
         if points.reserve().release_if_full(&written).await {
@@ -325,6 +313,7 @@ impl Log {
         let last = Arc::make_mut(last);
         last.end = to;
         last.has_holes = true;
+
         self.snapshots.remove(&empty);
         remove_segments(&self.disk, &self.dir, &[empty]).await
     }

@@ -40,9 +40,8 @@ impl Log {
     ) -> Result<LogStartOffset, LogError> {
         self.check_not_fenced()?;
         if to > high_watermark {
-            let dir = self.dir.clone();
             return Err(LogError::StartAboveHighWatermark {
-                dir,
+                dir: self.dir.clone(),
                 high_watermark,
                 offset: to,
             });
@@ -68,9 +67,8 @@ impl Log {
         if let Err(error) = written {
             // the file may now have either value; the higher one only deletes what the request
             // asked to delete
-            let dir = self.dir.clone();
             return Err(LogError::Io {
-                dir,
+                dir: self.dir.clone(),
                 what: "writing its log start offset failed",
                 error,
             });
@@ -91,6 +89,7 @@ impl Log {
             at > self.active.end,
             "a log restarts only above its end offset, not at {at}"
         );
+
         self.cuts += 1;
         let points = self.writer.points().clone();
 
@@ -125,10 +124,9 @@ impl Log {
 
         if let Err(error) = removed {
             self.fence(format!("restarting the log failed: {error}"));
-            let what = "restarting it at another offset failed";
             return Err(LogError::Io {
                 dir: self.dir.clone(),
-                what,
+                what: "restarting it at another offset failed",
                 error,
             });
         }

@@ -18,12 +18,14 @@ impl Log {
         let topic_id = self.topic_id;
         let config = self.config;
         let cuts = self.cuts;
+
         self.delete(unique).await?;
         let mut created = Log::create_with(&disk, &points, &dir, topic_id, config).await;
 
         // the old log is already deleted, and the new one takes little space
-        let is_full = |error: &LogError| matches!(error, LogError::Io { error, .. } if crate::is_no_space(error));
-        if created.as_ref().is_err_and(is_full) && points.reserve().release().await {
+        let is_full =
+            matches!(&created, Err(LogError::Io { error, .. }) if crate::is_no_space(error));
+        if is_full && points.reserve().release().await {
             created = Log::create_with(&disk, &points, &dir, topic_id, config).await;
         }
 

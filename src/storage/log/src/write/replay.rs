@@ -19,7 +19,7 @@ use crate::segment::scan::{Scan, Step};
 use crate::segment::{Segment, SegmentIndex};
 
 /// How many positions are tried to find a batch after damage. Each costs a read.
-const PLACES_MAX: usize = 256;
+const CANDIDATES_MAX: usize = 256;
 
 /// The state of a log after a truncation.
 pub(crate) struct Replayed {
@@ -42,13 +42,18 @@ pub(crate) struct InDamage {
 }
 
 /// The data at the current position.
-enum Here {
-    /// A complete batch, with its producer fields.
-    Batch(u64, BatchHeader, Option<ProducerBatch>),
-    /// A batch with corrupted records.
-    Rotten(u64, BatchHeader),
+enum Found {
+    /// A complete batch.
+    Batch {
+        position: u64,
+        header: BatchHeader,
+        /// `None` for a message of format v0 or v1.
+        producer: Option<ProducerBatch>,
+    },
+    /// A batch with corrupted records, or with a wrong leader epoch.
+    Corrupted { position: u64, header: BatchHeader },
     /// Damage. The next batch that can be identified has this offset and position.
-    Gap(Offset, u32),
+    Gap { next: Offset, position: u32 },
     /// The end of the segment, or data that does not matter.
     End,
     /// Damage without an identifiable batch after it.
@@ -87,16 +92,12 @@ impl Log {
         .await?;
 
         if self.config.compacted {
-            let cleaned_to = self
-                .writer
-                .points()
-                .cleaned()
-                .get(&self.dir)
-                .unwrap_or(Offset::ZERO);
+            let cleaned = self.writer.points().cleaned();
+            let cleaned_to = cleaned.get(&self.dir).unwrap_or(Offset::ZERO);
             compacted_transactions::forget(&mut producers, known, &segments, cleaned_to).await?;
         }
 
-        let cut = last.base;
+        let last_base = last.base;
         let mut replay = Replay {
             log: self,
             offset,
@@ -105,11 +106,13 @@ impl Log {
             damaged: Vec::new(),
         };
 
-        for segment in segments
-            .iter()
-            .filter(|segment| segment.end > known || segment.base == cut)
-        {
-            match replay.segment(segment, segment.base == cut).await? {
+        for segment in &segments {
+            let is_last = segment.base == last_base;
+            if segment.end <= known && !is_last {
+                continue;
+            }
+
+            match replay.segment(segment, is_last).await? {
                 Ok(replayed) => last = replayed,
                 Err(lost) => return Ok(Err(lost)),
             }
@@ -125,7 +128,7 @@ impl Log {
         }
 
         producers.restore_age(&self.producers);
-        always!(last.base == cut && last.end <= offset);
+        always!(last.base == last_base && last.end <= offset);
         Ok(Ok(Replayed {
             last,
             keep,
@@ -137,6 +140,7 @@ impl Log {
 
 struct Replay<'a> {
     log: &'a Log,
+    /// The offset to which the log is truncated.
     offset: Offset,
     /// The offset up to which the producers are known.
     known: Offset,
@@ -145,23 +149,19 @@ struct Replay<'a> {
 }
 
 impl Replay<'_> {
-    /// Reads `segment` up to the offset, and returns it in its new state. `is_cut`: it is the last
+    /// Reads `segment` up to the offset, and returns it in its new state. `is_last`: it is the last
     /// remaining segment.
     async fn segment(
         &mut self,
         segment: &Segment,
-        is_cut: bool,
+        is_last: bool,
     ) -> io::Result<Result<Segment, InDamage>> {
         let index = IndexBuilder::new(segment.base, self.log.config.index_interval_bytes);
-        let index = SegmentIndex::Growing(index);
-        let size = 0;
-        let end = segment.base;
-        let has_holes = false;
         let mut last = Segment {
-            size,
-            end,
-            has_holes,
-            index,
+            size: 0,
+            end: segment.base,
+            has_holes: false,
+            index: SegmentIndex::Growing(index),
             ..segment.clone()
         };
 
@@ -175,37 +175,43 @@ impl Replay<'_> {
         let mut scan = self.scan(segment, 0, segment.base);
         loop {
             let from = scan.next_offset();
-            let (position, header) = match self.here(&mut scan, segment).await? {
-                Here::Batch(position, header, producer) => {
+            let (position, header) = match self.step(&mut scan, segment).await? {
+                Found::Batch {
+                    position,
+                    header,
+                    producer,
+                } => {
                     if header.next_offset() > self.offset {
                         break;
                     }
 
-                    if let Some(producer) = producer.filter(|_| header.base_offset >= self.known) {
+                    if let Some(producer) = producer
+                        && header.base_offset >= self.known
+                    {
                         self.producers
                             .learn(&producer, header.base_offset, Timestamp::NONE);
                     }
                     (position, header)
                 }
-                Here::Rotten(_, header) if header.next_offset() > self.offset => break,
-                Here::Rotten(position, header) => {
+                Found::Corrupted { header, .. } if header.next_offset() > self.offset => break,
+                Found::Corrupted { position, header } => {
                     self.damaged
                         .push((header.base_offset..header.next_offset(), None));
                     (position, header)
                 }
-                Here::Gap(to, place) => {
+                Found::Gap { next, position } => {
                     reachable!("log: a truncation continued after damage");
-                    self.damaged.push((from..to, Some(place)));
+                    self.damaged.push((from..next, Some(position)));
                     continue;
                 }
-                Here::End => break,
-                Here::Lost(reason) if is_cut && self.offset > self.log.start => {
+                Found::End => break,
+                Found::Lost(reason) if is_last && self.offset > self.log.start => {
                     return Ok(Err(InDamage {
                         offset: from.max(self.log.start),
                         reason,
                     }));
                 }
-                Here::Lost(reason) => {
+                Found::Lost(reason) => {
                     let log = &self.log.dir;
                     let segment = segment.base;
                     tracing::warn!(%log, %segment, reason, "the producers in the rest of this segment are not known");
@@ -213,12 +219,8 @@ impl Replay<'_> {
                 }
             };
 
-            last.growing_mut().batch(BatchShape {
-                position: position as u32,
-                len: header.total_len() as u32,
-                last_offset: header.last_offset(),
-                max_timestamp: header.max_timestamp,
-            });
+            last.growing_mut()
+                .batch(BatchShape::of(position as u32, &header));
             last.size = scan.position() as u32;
             last.end = scan.next_offset();
             last.has_holes |= header.base_offset > from;
@@ -240,32 +242,39 @@ impl Replay<'_> {
     }
 
     /// Reads the data at the position of `scan` in `segment`, and moves the scan after it.
-    async fn here(&self, scan: &mut Scan, segment: &Segment) -> io::Result<Here> {
+    async fn step(&self, scan: &mut Scan, segment: &Segment) -> io::Result<Found> {
         let position = scan.position();
         let from = scan.next_offset();
         let reason = match scan.step().await? {
             Step::Batch { position, batch } => {
                 let header = batch.header;
                 if self.has_right_epoch(&header) {
-                    return Ok(Here::Batch(
+                    let producer = Some(ProducerBatch::of(&batch));
+                    return Ok(Found::Batch {
                         position,
                         header,
-                        Some(ProducerBatch::of(&batch)),
-                    ));
+                        producer,
+                    });
                 }
 
                 // do not compare the next batches with this one
                 *scan = self.scan(segment, scan.position(), scan.next_offset());
-                return Ok(Here::Rotten(position, header));
+                return Ok(Found::Corrupted { position, header });
             }
             Step::Legacy {
                 position, header, ..
-            } => return Ok(Here::Batch(position, header, None)),
+            } => {
+                return Ok(Found::Batch {
+                    position,
+                    header,
+                    producer: None,
+                });
+            }
             Step::End if from < segment.end.min(self.offset) && !segment.has_holes => {
                 "the segment ends too early".to_owned()
             }
-            Step::End => return Ok(Here::End),
-            Step::Fault(_) if from >= self.offset => return Ok(Here::End),
+            Step::End => return Ok(Found::End),
+            Step::Fault(_) if from >= self.offset => return Ok(Found::End),
             Step::Fault(fault) => fault.reason().to_owned(),
         };
 
@@ -274,54 +283,55 @@ impl Replay<'_> {
         if !is_end
             && let Some((position, header)) = scan.step_over(segment.end, Some(segment.end)).await?
         {
-            return Ok(Here::Rotten(position, header));
+            return Ok(Found::Corrupted { position, header });
         }
 
-        match self.behind(segment, position, from).await? {
-            Some((place, next)) if next <= self.offset => {
-                *scan = self.scan(segment, u64::from(place), next);
-                Ok(Here::Gap(next, place))
+        match self
+            .first_batch_after_damage(segment, position, from)
+            .await?
+        {
+            Some((position, next)) if next <= self.offset => {
+                *scan = self.scan(segment, u64::from(position), next);
+                Ok(Found::Gap { next, position })
             }
-            _ => Ok(Here::Lost(reason)),
+            _ => Ok(Found::Lost(reason)),
         }
     }
 
     /// The first identifiable batch after damage at `position`, where the record at `from` was
     /// expected. It looks at the positions known from scrubbing and from the index.
-    async fn behind(
+    async fn first_batch_after_damage(
         &self,
         segment: &Segment,
         position: u64,
         from: Offset,
     ) -> io::Result<Option<(u32, Offset)>> {
-        let mut places: Vec<u32> = self.log.damaged.resumes(from..segment.end).collect();
-        places.extend(match &segment.index {
+        let mut candidates: Vec<u32> = self.log.damaged.resumes(from..segment.end).collect();
+        match &segment.index {
             SegmentIndex::Growing(index) => {
-                index.offsets().iter().map(|entry| entry.position).collect()
+                candidates.extend(index.offsets().iter().map(|entry| entry.position));
             }
-            // index entries are hints
-            SegmentIndex::Files(files) => files.offsets().all().await.map_or_else(
-                |_| Vec::new(),
-                |entries| entries.iter().map(|entry| entry.position).collect(),
-            ),
-        });
+            SegmentIndex::Files(files) => {
+                // Index entries are only hints, so an index that cannot be read is no error.
+                if let Ok(entries) = files.offsets().all().await {
+                    candidates.extend(entries.iter().map(|entry| entry.position));
+                }
+            }
+        }
 
-        places.retain(|place| u64::from(*place) > position && *place < segment.size);
-        places.sort_unstable();
-        places.dedup();
+        candidates
+            .retain(|candidate| u64::from(*candidate) > position && *candidate < segment.size);
+        candidates.sort_unstable();
+        candidates.dedup();
 
-        for place in places.into_iter().take(PLACES_MAX) {
-            let found = self
-                .scan(segment, u64::from(place), from)
-                .intact_here()
-                .await?;
-            let follows = |header: &BatchHeader| {
-                header.magic == MAGIC
-                    && header.base_offset > from
-                    && header.next_offset() <= segment.end
-            };
-            if let Some(header) = found.filter(follows) {
-                return Ok(Some((place, header.base_offset)));
+        for candidate in candidates.into_iter().take(CANDIDATES_MAX) {
+            let scan = self.scan(segment, u64::from(candidate), from);
+            if let Some(header) = scan.intact_here().await?
+                && header.magic == MAGIC
+                && header.base_offset > from
+                && header.next_offset() <= segment.end
+            {
+                return Ok(Some((candidate, header.base_offset)));
             }
         }
 

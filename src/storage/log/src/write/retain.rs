@@ -53,11 +53,9 @@ impl Log {
         let ages: Vec<SegmentAge> = self.segments().map(Segment::age).collect();
         let mut plan = plan(&ages, self.start, bound, self.config.retention, now);
         if plan.roll_active && !self.roll_to_delete(now).await? {
-            plan = Plan {
-                delete: plan.delete - 1,
-                roll_active: false,
-                ..plan
-            };
+            // The disk has no space for a new segment, so the active one stays.
+            plan.delete -= 1;
+            plan.roll_active = false;
         }
 
         if plan.delete > 0 {
@@ -74,8 +72,15 @@ impl Log {
             self.raise_start(first_kept, bound).await?;
 
             let gone = self.detach(plan.delete);
-            tracing::info!(log = %self.dir, start = %self.start, segments = gone.len(), below_start = plan.below_start,
-                by_size = plan.by_size, by_time = plan.by_time, "segments deleted");
+            tracing::info!(
+            log = %self.dir,
+            start = %self.start,
+            segments = gone.len(),
+            below_start = plan.below_start,
+            by_size = plan.by_size,
+            by_time = plan.by_time,
+            "segments deleted"
+                    );
             self.gone.extend(gone);
             self.queue_deletions().await;
         }
@@ -103,17 +108,13 @@ impl Log {
         }
 
         reachable!("log: the active segment was rolled to be deleted");
-        let disk = self.disk.clone();
-        let dir = self.dir.clone();
-
-        match disk.sync(&self.active.file).await {
-            Ok(()) => {}
-            Err(error) => return Err(self.fence_retention(error)),
+        if let Err(error) = self.disk.sync(&self.active.file).await {
+            return Err(self.fence_retention(error));
+        }
+        if let Err(error) = self.disk.sync_dir(&self.dir).await {
+            return Err(self.fence_retention(error));
         }
 
-        disk.sync_dir(&dir)
-            .await
-            .map_err(|error| self.fence_retention(error))?;
         Ok(true)
     }
 
@@ -138,6 +139,7 @@ impl Log {
             .map(|segment| segment.base)
             .collect();
         self.snapshots.retain(|offset| !gone.contains(offset));
+
         always!(
             self.segments()
                 .next()
@@ -175,8 +177,8 @@ impl Log {
             let path = join(&self.dir, &entry.name);
             let last_name = format!("{path}{DELETED_SUFFIX}");
             self.disk.rename(&path, &last_name).await?;
-            let trash = self.writer.points().deletion_queue();
-            trash.delete_later(Deletion::File(last_name), self.config.file_delete_delay_ms);
+            let queue = self.writer.points().deletion_queue();
+            queue.delete_later(Deletion::File(last_name), self.config.file_delete_delay_ms);
         }
 
         Ok(())

@@ -3,6 +3,7 @@
 use milena_types::{Offset, Timestamp};
 
 use crate::LogConfig;
+use crate::segment::index::{OFFSET_ENTRY_LEN, TIME_ENTRY_LEN};
 
 /// The facts about the active segment that the decision needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,15 +57,14 @@ pub fn jitter_ms(config: &LogConfig, dir: &str, base: Offset) -> i64 {
         return 0;
     }
 
-    let digits = base.get().to_be_bytes();
-
     // FNV-1a: the quality of the hash does not matter, but it must be the same on every machine
-    let hash = dir
-        .bytes()
-        .chain(digits)
-        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-        });
+    const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const FNV_PRIME: u64 = 0x0100_0000_01b3;
+    let mut hash = FNV_OFFSET_BASIS;
+    for byte in dir.bytes().chain(base.get().to_be_bytes()) {
+        hash = (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
+    }
+
     (hash >> 1) as i64 % bound
 }
 
@@ -92,8 +92,9 @@ pub fn roll_before(
     }
 
     // the last slot of the time index is reserved for the entry that rolling adds
-    let index_full = active.index_entries >= (config.segment_index_bytes / 8) as usize;
-    let time_full = active.time_entries + 1 >= (config.segment_index_bytes / 12) as usize;
+    let index_bytes = config.segment_index_bytes as usize;
+    let index_full = active.index_entries >= index_bytes / OFFSET_ENTRY_LEN;
+    let time_full = active.time_entries + 1 >= index_bytes / TIME_ENTRY_LEN;
     if index_full || time_full {
         return Some(Roll::IndexFull);
     }

@@ -35,39 +35,40 @@ pub(crate) async fn write(
     producers: &Producers,
 ) -> io::Result<Vec<Arc<dyn File>>> {
     let snapshot = producers.encode_snapshot();
-    let mut files = Vec::new();
     let retained = producers.encode_retained(&snapshot);
+
+    let mut files = Vec::new();
     for (kind, content) in [
         (SegmentFile::Batches, retained),
         (SegmentFile::Snapshot, Some(snapshot)),
     ] {
         let path = join(dir, &segment_file(offset, kind));
-        match content {
-            Some(content) => {
-                let file = disk.open(&path, Open::Write).await?;
-                let len = content.len() as u64;
-                file.write_at(0, &[content]).await?;
-                file.set_len(len).await?;
-                files.push(file);
-            }
-            None => remove(disk, &path).await?,
-        }
+        let Some(content) = content else {
+            remove(disk, &path).await?;
+            continue;
+        };
+
+        let file = disk.open(&path, Open::Write).await?;
+        let len = content.len() as u64;
+        file.write_at(0, &[content]).await?;
+        file.set_len(len).await?;
+        files.push(file);
     }
 
     Ok(files)
 }
 
-/// The newest usable snapshot at or below `at`, and its offset. If there is none, returns `start`
+/// The newest usable snapshot at or below `upto`, and its offset. If there is none, returns `start`
 /// and no producers. Broken snapshots are removed from the directory and from `snapshots`.
 pub(crate) async fn newest(
     disk: &Arc<dyn Disk>,
     dir: &str,
     snapshots: &mut BTreeSet<Offset>,
-    (start, at): (Offset, Offset),
+    (start, upto): (Offset, Offset),
     now: Timestamp,
 ) -> io::Result<(Offset, Producers)> {
-    always!(start <= at);
-    while let Some(offset) = snapshots.range(start..=at).next_back().copied() {
+    always!(start <= upto);
+    while let Some(offset) = snapshots.range(start..=upto).next_back().copied() {
         let path = join(dir, &segment_file(offset, SegmentFile::Snapshot));
         let bytes = match read_bytes_up_to(disk, &path, SNAPSHOT_MAX).await {
             Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
@@ -77,7 +78,7 @@ pub(crate) async fn newest(
         match Producers::decode_snapshot(&bytes, offset, now) {
             Ok(mut producers) => {
                 let retained = join(dir, &segment_file(offset, SegmentFile::Batches));
-                take_in_retained(disk, &retained, &bytes, &mut producers).await?;
+                add_retained(disk, &retained, &bytes, &mut producers).await?;
                 return Ok((offset, producers));
             }
             Err(reason) => {
@@ -94,17 +95,18 @@ pub(crate) async fn newest(
     Ok((start, Producers::default()))
 }
 
-async fn take_in_retained(
+/// Adds the older batches from the `.batches` file at `path` to the producers of `snapshot`.
+async fn add_retained(
     disk: &Arc<dyn Disk>,
     path: &str,
     snapshot: &Bytes,
     producers: &mut Producers,
 ) -> io::Result<()> {
     let bytes = match read_bytes_up_to(disk, path, SNAPSHOT_MAX).await {
+        Ok(Some(bytes)) => bytes,
         Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
-        bytes => bytes.ok().flatten(),
+        Ok(None) | Err(_) => return Ok(()),
     };
-    let Some(bytes) = bytes else { return Ok(()) };
 
     if let Err(reason) = producers.decode_retained(snapshot, &bytes) {
         tracing::warn!(
@@ -142,10 +144,8 @@ pub(crate) async fn secure(
         return Ok(false);
     };
 
-    for result in disk
-        .sync_many(&write(disk, dir, offset, &producers).await?)
-        .await
-    {
+    let files = write(disk, dir, offset, &producers).await?;
+    for result in disk.sync_many(&files).await {
         result?;
     }
 
@@ -156,11 +156,8 @@ pub(crate) async fn secure(
 /// Removes the snapshot at `offset`. A later opening of the log removes its `.batches`
 /// ([`remove_batches`]).
 pub(crate) async fn remove_at(disk: &Arc<dyn Disk>, dir: &str, offset: Offset) -> io::Result<()> {
-    remove(
-        disk,
-        &join(dir, &segment_file(offset, SegmentFile::Snapshot)),
-    )
-    .await
+    let path = join(dir, &segment_file(offset, SegmentFile::Snapshot));
+    remove(disk, &path).await
 }
 
 /// Removes the `.batches` at `offset`, whose snapshot was removed durably before.
@@ -169,11 +166,8 @@ pub(crate) async fn remove_batches(
     dir: &str,
     offset: Offset,
 ) -> io::Result<()> {
-    remove(
-        disk,
-        &join(dir, &segment_file(offset, SegmentFile::Batches)),
-    )
-    .await
+    let path = join(dir, &segment_file(offset, SegmentFile::Batches));
+    remove(disk, &path).await
 }
 
 async fn remove(disk: &Arc<dyn Disk>, path: &str) -> io::Result<()> {
@@ -192,9 +186,8 @@ pub(crate) fn strays(snapshots: &BTreeSet<Offset>, bases: &[Offset]) -> Vec<Offs
         .filter(|offset| bases.binary_search(offset).is_err())
         .collect();
 
-    if strays
-        .last()
-        .is_some_and(|newest| bases.last().is_none_or(|last| newest > last))
+    if let Some(newest) = strays.last()
+        && bases.last().is_none_or(|last| newest > last)
     {
         strays.pop();
     }
@@ -211,11 +204,8 @@ impl Log {
 
         let mut files = Vec::new();
         for kind in [SegmentFile::Snapshot, SegmentFile::Batches] {
-            match self
-                .disk
-                .open(&join(&self.dir, &segment_file(offset, kind)), Open::Read)
-                .await
-            {
+            let path = join(&self.dir, &segment_file(offset, kind));
+            match self.disk.open(&path, Open::Read).await {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 file => files.push(file?),
             }

@@ -43,10 +43,9 @@ impl Log {
                 }
                 Err(error) => {
                     self.fence(format!("writing its leader epochs failed: {error}"));
-                    let what = "writing its leader epochs failed";
                     return Err(LogError::Io {
                         dir: self.dir.clone(),
-                        what,
+                        what: "writing its leader epochs failed",
                         error,
                     });
                 }
@@ -75,12 +74,18 @@ impl Log {
 
         self.cuts += 1;
         let end = replayed.last.end;
-        let mut said = self.lower_checkpoints(end).await;
-        if self.writer.points().reserve().release_if_full(&said).await {
-            said = self.lower_checkpoints(end).await;
+        let mut lowered = self.lower_checkpoints(end).await;
+        if self
+            .writer
+            .points()
+            .reserve()
+            .release_if_full(&lowered)
+            .await
+        {
+            lowered = self.lower_checkpoints(end).await;
         }
 
-        let cut = match said {
+        let cut = match lowered {
             Err(error) if crate::is_no_space(&error) => {
                 return Err(LogError::NoSpace {
                     dir: self.dir.clone(),
@@ -130,6 +135,7 @@ impl Log {
         self.write_epochs(&epochs).await
     }
 
+    /// Truncates the files to the state `replayed`, durably, and then the state in memory.
     async fn cut_to(&mut self, replayed: Replayed) -> io::Result<()> {
         let Replayed {
             mut last,
@@ -137,6 +143,7 @@ impl Log {
             producers,
             damaged,
         } = replayed;
+
         for base in self.segment_bases()[keep..].iter().rev() {
             remove_segment(&self.disk, &self.dir, *base).await?;
         }
@@ -147,6 +154,7 @@ impl Log {
 
         self.disk.sync_dir(&self.dir).await?;
         last.file.set_len(u64::from(last.size)).await?;
+
         let mut files: Vec<_> = std::mem::take(&mut self.unsynced).into_values().collect();
         files.push(last.file.clone());
         files.append(&mut self.unsynced_others);

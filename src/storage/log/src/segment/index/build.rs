@@ -1,6 +1,7 @@
 //! Builds both indexes of a segment, batch by batch, by Kafka's rules. Appending and recovery use
 //! the same code, so a rebuilt index is identical to the original.
 
+use milena_batch::BatchHeader;
 use milena_probe::always;
 use milena_types::{Offset, Timestamp};
 
@@ -19,11 +20,24 @@ pub struct BatchShape {
     pub max_timestamp: Timestamp,
 }
 
+impl BatchShape {
+    /// The facts about the batch with this header at `position`.
+    pub(crate) fn of(position: u32, header: &BatchHeader) -> BatchShape {
+        BatchShape {
+            position,
+            len: header.total_len() as u32,
+            last_offset: header.last_offset(),
+            max_timestamp: header.max_timestamp,
+        }
+    }
+}
+
 /// The indexes of a segment that can be appended to.
 #[derive(Clone, Debug, PartialEq)]
 pub struct IndexBuilder {
     base: Offset,
     interval: u32,
+    /// Bytes of batches since the last entry of the offset index.
     since_entry: u64,
     offsets: Growing<OffsetEntry>,
     times: Growing<TimeEntry>,
@@ -56,23 +70,27 @@ impl IndexBuilder {
         first_timestamp: Option<Timestamp>,
     ) -> IndexBuilder {
         let mut index = IndexBuilder::new(base, interval);
-        offsets.iter().for_each(|entry| index.offsets.push(*entry));
+        for entry in offsets {
+            index.offsets.push(*entry);
+        }
         index.max = times
             .last()
             .map(|last| (last.timestamp, base.plus(i64::from(last.relative_offset))));
 
         // a time entry that was written with an offset entry has no later offset than it; any other
         // was added by `finish`
-        let is_finish = |time: &TimeEntry| {
-            offsets
-                .last()
-                .is_none_or(|last| time.relative_offset > last.relative_offset)
-        };
-        let kept = times.len() - usize::from(times.last().is_some_and(is_finish));
-        times[..kept]
-            .iter()
-            .for_each(|entry| index.times.push(*entry));
-        index.since_entry = u64::from(size - offsets.last().map_or(0, |last| last.position));
+        let last_indexed = offsets.last();
+        let mut times = times;
+        if let Some((last_time, earlier)) = times.split_last()
+            && last_indexed.is_none_or(|last| last_time.relative_offset > last.relative_offset)
+        {
+            times = earlier;
+        }
+        for entry in times {
+            index.times.push(*entry);
+        }
+
+        index.since_entry = u64::from(size - last_indexed.map_or(0, |last| last.position));
         index.first_timestamp = first_timestamp;
         index
     }
@@ -94,18 +112,13 @@ impl IndexBuilder {
                 relative_offset: relative(self.base, batch.last_offset),
                 position: batch.position,
             };
-            always!(
-                self.offsets
-                    .last()
-                    .is_none_or(|last| last.relative_offset < entry.relative_offset)
-            );
-            always!(
-                self.offsets
-                    .last()
-                    .is_none_or(|last| last.position < entry.position)
-            );
+            if let Some(last) = self.offsets.last() {
+                always!(last.relative_offset < entry.relative_offset);
+                always!(last.position < entry.position);
+            }
+
             self.offsets.push(entry);
-            self.time_entry();
+            self.push_time_entry();
             self.since_entry = 0;
         }
 
@@ -114,10 +127,11 @@ impl IndexBuilder {
 
     /// Adds the largest timestamp to the time index, because the segment is complete.
     pub fn finish(&mut self) {
-        self.time_entry();
+        self.push_time_entry();
     }
 
-    fn time_entry(&mut self) {
+    /// Adds the largest timestamp to the time index, unless that has it already.
+    fn push_time_entry(&mut self) {
         let Some((timestamp, offset)) = self.max else {
             return;
         };

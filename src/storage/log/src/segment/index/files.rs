@@ -61,8 +61,8 @@ impl Entry for TimeEntry {
     }
 }
 
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    u32::from_be_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
+fn u32_at(bytes: &[u8], start: usize) -> u32 {
+    u32::from_be_bytes(bytes[start..start + 4].try_into().expect("four bytes"))
 }
 
 /// The entries of one index file.
@@ -116,19 +116,21 @@ impl<T: Entry> Entries<T> {
         let mut low = 0;
         let mut high = self.len;
         let mut found = None;
+
+        // The entries that were read last, and the index of the first of them.
         let mut block = Vec::new();
-        let mut block_at = 0;
+        let mut block_start = 0;
         while low < high {
             let middle = low + (high - low) / 2;
-            let has = (block.len() / T::LEN) as u32;
-            if has == 0 || middle < block_at || middle >= block_at + has {
-                block_at = middle / BLOCK * BLOCK;
-                block.resize((self.len - block_at).min(BLOCK) as usize * T::LEN, 0);
-                let at = u64::from(block_at) * T::LEN as u64;
-                self.file.read_exact_at(at, &mut block).await?;
+            let loaded = (block.len() / T::LEN) as u32;
+            if !(block_start..block_start + loaded).contains(&middle) {
+                block_start = middle / BLOCK * BLOCK;
+                block.resize((self.len - block_start).min(BLOCK) as usize * T::LEN, 0);
+                let position = u64::from(block_start) * T::LEN as u64;
+                self.file.read_exact_at(position, &mut block).await?;
             }
 
-            let entry = T::decode(&block[(middle - block_at) as usize * T::LEN..]);
+            let entry = T::decode(&block[(middle - block_start) as usize * T::LEN..]);
             if holds(entry) {
                 found = Some(entry);
                 low = middle + 1;
@@ -166,6 +168,7 @@ impl IndexFiles {
             file.write_at(0, &[Bytes::from(content)]).await?;
             Ok::<_, io::Error>(file)
         };
+
         let offsets = write(SegmentFile::Index, encode_offsets(index.offsets())).await?;
         let times = write(SegmentFile::TimeIndex, encode_times(index.times())).await?;
         Ok(IndexFiles {

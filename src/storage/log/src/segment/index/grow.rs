@@ -71,6 +71,12 @@ impl<T: Copy> Growing<T> {
             .copied()
     }
 
+    /// The last entry for which `holds` is true. It must be true for a prefix of the entries only.
+    pub fn last_where(&self, holds: impl Fn(T) -> bool) -> Option<T> {
+        let last = self.partition_point(holds).checked_sub(1)?;
+        Some(self.get(last))
+    }
+
     /// The number of entries at the front for which `holds` is true. It must be true for a prefix
     /// of the entries only.
     pub fn partition_point(&self, holds: impl Fn(T) -> bool) -> usize {

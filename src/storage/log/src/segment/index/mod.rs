@@ -58,9 +58,7 @@ pub fn entry_for(
 ) -> Option<OffsetEntry> {
     // an entry has the last offset of its batch, so a batch with an entry up to `offset` starts no
     // later
-    let before =
-        entries.partition_point(|entry| base.plus(i64::from(entry.relative_offset)) <= offset);
-    before.checked_sub(1).map(|last| entries.get(last))
+    entries.last_where(|entry| base.plus(i64::from(entry.relative_offset)) <= offset)
 }
 
 /// The position where a scan for `offset` starts: that of the last indexed batch before it, or 0.
@@ -74,10 +72,10 @@ pub fn offset_for_timestamp(
     base: Offset,
     timestamp: Timestamp,
 ) -> Offset {
-    let before = entries.partition_point(|entry| entry.timestamp <= timestamp);
-    before.checked_sub(1).map_or(base, |last| {
-        base.plus(i64::from(entries.get(last).relative_offset))
-    })
+    match entries.last_where(|entry| entry.timestamp <= timestamp) {
+        Some(entry) => base.plus(i64::from(entry.relative_offset)),
+        None => base,
+    }
 }
 
 /// The content of an `.index` file.
