@@ -8,7 +8,7 @@ use milena_wire::messages::add_offsets_to_txn_response::AddOffsetsToTxnResponse;
 use milena_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction;
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
-use crate::messages::{self, code_for};
+use crate::messages::{self, BATCHED_VERSION, FENCED_SINCE, code_for};
 use crate::partitions::Partitions;
 use crate::request::{Reply, Request};
 use crate::rules::{self, Context, Decision, Producer};
@@ -17,6 +17,9 @@ use crate::transaction::{CLIENT_WITH_EPOCH_BUMP, NO_TIMEOUT_MS, Transaction};
 
 /// The name of the topic with the offsets of groups.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+/// The version of EndTxn from which the client expects a new epoch in the reply (KIP-890).
+const END_TXN_WITH_EPOCH_BUMP: i16 = 5;
 
 /// The transactional id of a producer's request. `None` for other requests.
 pub(crate) fn transactional_id(request: &Request) -> Option<Str> {
@@ -63,6 +66,7 @@ pub(crate) fn answer(
             let topic = TopicName::new(OFFSETS_TOPIC).expect("the name is valid");
             let mut added = Partitions::default();
             added.insert(&topic, *partition);
+
             let producer = (
                 ProducerId(request.producer_id),
                 ProducerEpoch(request.producer_epoch),
@@ -79,7 +83,8 @@ pub(crate) fn answer(
             );
 
             // records of version 0 lack the fields that version 2 of the protocol needs
-            let raises_epoch = *version >= 5 && context.transaction_version >= 1;
+            let raises_epoch =
+                *version >= END_TXN_WITH_EPOCH_BUMP && context.transaction_version >= 1;
             let client_version = if raises_epoch {
                 CLIENT_WITH_EPOCH_BUMP
             } else {
@@ -111,11 +116,12 @@ pub(crate) fn refused(request: &Request, error: ErrorCode) -> Reply {
             version,
             transaction,
         } => {
-            let error = ErrorCode::from_wire(code_for(error, *version, 2)).unwrap_or(error);
+            let error =
+                ErrorCode::from_wire(code_for(error, *version, FENCED_SINCE)).unwrap_or(error);
             Reply::AddPartitions(messages::partition_results(transaction, |_, _| error))
         }
         Request::AddOffsets { version, .. } => {
-            let error_code = code_for(error, *version, 2);
+            let error_code = code_for(error, *version, FENCED_SINCE);
             Reply::AddOffsets(AddOffsetsToTxnResponse {
                 error_code,
                 ..Default::default()
@@ -141,20 +147,16 @@ fn init_producer_id(
     settings: &Settings,
     context: &mut Context,
 ) -> Decision<Producer> {
-    let checked = messages::expected_producer(request).and_then(|expected| {
-        let timeout_ms = checked_timeout(request, settings)?;
-        Ok((expected, timeout_ms))
-    });
+    let expected = match messages::expected_producer(request) {
+        Ok(expected) => expected,
+        Err(error) => return Decision::refuse(error),
+    };
+    let timeout_ms = match checked_timeout(request, settings) {
+        Ok(timeout_ms) => timeout_ms,
+        Err(error) => return Decision::refuse(error),
+    };
 
-    match checked {
-        Ok((expected, timeout_ms)) => {
-            rules::init_producer_id(existing, expected, timeout_ms, context)
-        }
-        Err(error) => Decision {
-            next: None,
-            answer: Err(error),
-        },
-    }
+    rules::init_producer_id(existing, expected, timeout_ms, context)
 }
 
 /// The timeout of the producer's transactions, in milliseconds.
@@ -188,17 +190,17 @@ fn add_partitions(
         ProducerEpoch(transaction.producer_epoch),
     );
     if transaction.verify_only {
-        let verified = rules::verify_partitions(existing, producer);
-        let answer = verified
-            .map(|verdict| Reply::AddPartitions(messages::partition_results(transaction, verdict)));
-        return Decision { next: None, answer };
+        return match rules::verify_partitions(existing, producer) {
+            Ok(code_of) => {
+                let results = messages::partition_results(transaction, code_of);
+                Decision::keep(Reply::AddPartitions(results))
+            }
+            Err(error) => Decision::refuse(error),
+        };
     }
 
     if let Some(refused) = messages::refuse_invalid_partitions(transaction) {
-        return Decision {
-            next: None,
-            answer: Ok(Reply::AddPartitions(refused)),
-        };
+        return Decision::keep(Reply::AddPartitions(refused));
     }
 
     let mut added = Partitions::default();
@@ -212,15 +214,14 @@ fn add_partitions(
     }
 
     // only brokers send these versions, for clients of version 2
-    let client_version = if version >= 4 {
+    let client_version = if version >= BATCHED_VERSION {
         CLIENT_WITH_EPOCH_BUMP
     } else {
         0
     };
     let decision = rules::add_partitions(existing, producer, &added, client_version, context.now);
     reply(decision, |()| {
-        Reply::AddPartitions(messages::partition_results(transaction, |_, _| {
-            ErrorCode::None
-        }))
+        let results = messages::partition_results(transaction, |_, _| ErrorCode::None);
+        Reply::AddPartitions(results)
     })
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_machine::Now;
+use milena_probe::always;
 use milena_types::{Instant, Offset, Timestamp, TopicPartition};
 use milena_wire::Str;
 
@@ -35,13 +36,14 @@ impl Entry {
 
     /// Notes that these partitions have the marker. Returns whether all have it now.
     pub(crate) fn mark(&mut self, partitions: &[TopicPartition]) -> bool {
-        for partition in partitions {
-            if self
-                .state
-                .partitions
-                .contains(partition.topic.as_str(), partition.partition)
-            {
-                self.marked.insert(&partition.topic, partition.partition);
+        always!(
+            self.state.status.prepared().is_some(),
+            "only a decided transaction has markers"
+        );
+
+        for TopicPartition { topic, partition } in partitions {
+            if self.state.partitions.contains(topic.as_str(), *partition) {
+                self.marked.insert(topic, *partition);
             }
         }
 
@@ -79,8 +81,9 @@ impl Entries {
 
         for (id, entry) in &mut self.by_id {
             entry.deadline = deadline(&entry.state, self.id_expiration, now);
-            self.deadlines
-                .extend(entry.deadline.map(|deadline| (deadline, id.clone())));
+            if let Some(deadline) = entry.deadline {
+                self.deadlines.insert((deadline, id.clone()));
+            }
         }
     }
 
@@ -106,12 +109,13 @@ impl Entries {
             // the name must not keep a whole request in memory
             None => id.detached(),
         };
+
         let before = self.by_id.get(&id);
         let is_same_transaction = before.is_some_and(|before| {
-            let both = [before.state.status, state.status];
-            both == [Status::Ongoing; 2] && before.state.started == state.started
+            before.state.status == Status::Ongoing
+                && state.status == Status::Ongoing
+                && before.state.started == state.started
         });
-
         let deadline = match before {
             // a clock that jumped since must not end the transaction
             Some(before) if is_same_transaction => before.deadline,
@@ -122,8 +126,9 @@ impl Entries {
 
         let decision = before.map_or(offset, |before| before.offset);
         self.forget_deadline(&id);
-        self.deadlines
-            .extend(deadline.map(|deadline| (deadline, id.clone())));
+        if let Some(deadline) = deadline {
+            self.deadlines.insert((deadline, id.clone()));
+        }
 
         let entry = Entry {
             state,
@@ -165,12 +170,14 @@ impl Entries {
     }
 
     fn forget_deadline(&mut self, id: &Str) {
-        if let Some(deadline) = self
-            .by_id
-            .get_mut(id)
-            .and_then(|entry| entry.deadline.take())
+        if let Some(entry) = self.by_id.get_mut(id)
+            && let Some(deadline) = entry.deadline.take()
         {
-            self.deadlines.remove(&(deadline, id.clone()));
+            let was_listed = self.deadlines.remove(&(deadline, id.clone()));
+            always!(
+                was_listed,
+                "the deadline of an entry is in the set of deadlines"
+            );
         }
     }
 }
@@ -180,19 +187,17 @@ fn deadline(state: &Transaction, id_expiration: Duration, now: Now) -> Option<In
     let (since, span) = match state.status {
         Status::PrepareCommit | Status::PrepareAbort => return None,
         Status::Ongoing if state.timeout_ms == NO_TIMEOUT_MS => return None,
-        Status::Ongoing => (
-            state.started,
-            Duration::from_millis(u64::try_from(state.timeout_ms).unwrap_or_default()),
-        ),
+        Status::Ongoing => {
+            let timeout_ms = u64::try_from(state.timeout_ms).unwrap_or_default();
+            (state.started, Duration::from_millis(timeout_ms))
+        }
         Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
             (state.updated, id_expiration)
         }
     };
 
-    Some(
-        now.monotonic
-            .after(span.saturating_sub(age(since, now.wall))),
-    )
+    let remaining = span.saturating_sub(age(since, now.wall));
+    Some(now.monotonic.after(remaining))
 }
 
 /// How long ago `since` was. Zero if another node's clock was ahead.

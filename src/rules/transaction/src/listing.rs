@@ -33,7 +33,15 @@ pub(crate) fn describe(
         return error(ErrorCode::TransactionalIdNotFound, id);
     };
 
-    let topics = state.partitions.topics_without(marked).into_iter();
+    let mut topics = Vec::new();
+    for (topic, partitions) in state.partitions.topics_without(marked) {
+        topics.push(described::TopicData {
+            topic,
+            partitions,
+            ..Default::default()
+        });
+    }
+
     described::TransactionState {
         transactional_id: id,
         transaction_state: Str::from_static(state.status.name()),
@@ -41,13 +49,7 @@ pub(crate) fn describe(
         transaction_start_time_ms: state.started.0,
         producer_id: state.producer_id.0,
         producer_epoch: state.producer_epoch.0,
-        topics: topics
-            .map(|(topic, partitions)| described::TopicData {
-                topic,
-                partitions,
-                ..Default::default()
-            })
-            .collect(),
+        topics,
         ..Default::default()
     }
 }
@@ -58,45 +60,43 @@ pub(crate) fn list<'a>(
     request: &ListTransactionsRequest,
     now: Timestamp,
 ) -> ListTransactionsResponse {
-    let Ok(pattern) = pattern(
-        request
-            .transactional_id_pattern
-            .as_deref()
-            .unwrap_or_default(),
-    ) else {
-        let error_code = ErrorCode::InvalidRegularExpression.code();
+    let source = request
+        .transactional_id_pattern
+        .as_deref()
+        .unwrap_or_default();
+    let Ok(pattern) = pattern(source) else {
         return ListTransactionsResponse {
-            error_code,
+            error_code: ErrorCode::InvalidRegularExpression.code(),
             ..Default::default()
         };
     };
 
-    let is_selected = |(id, state): &(&Str, &Transaction)| {
-        let ids = &request.producer_id_filters;
-        let names = &request.state_filters;
+    let producer_ids = &request.producer_id_filters;
+    let names = &request.state_filters;
+    let mut listed = Vec::new();
+    for (id, state) in states {
         let age_ms = now.0.saturating_sub(state.started.0);
-        (ids.is_empty() || ids.contains(&state.producer_id.0))
-            && (names.is_empty() || names.iter().any(|name| **name == *state.status.name()))
-            && (request.duration_filter < 0 || age_ms > request.duration_filter)
-            && pattern.as_ref().is_none_or(|pattern| pattern.matches(id))
-    };
+        let has_producer = producer_ids.is_empty() || producer_ids.contains(&state.producer_id.0);
+        let has_status =
+            names.is_empty() || names.iter().any(|name| **name == *state.status.name());
+        let is_old_enough = request.duration_filter < 0 || age_ms > request.duration_filter;
+        if !has_producer || !has_status || !is_old_enough {
+            continue;
+        }
 
-    let listed = states
-        .filter(is_selected)
-        .map(|(id, state)| TransactionState {
-            transactional_id: id.clone(),
-            producer_id: state.producer_id.0,
-            transaction_state: Str::from_static(state.status.name()),
-            ..Default::default()
-        });
+        if pattern.as_ref().is_none_or(|pattern| pattern.matches(id)) {
+            listed.push(TransactionState {
+                transactional_id: id.clone(),
+                producer_id: state.producer_id.0,
+                transaction_state: Str::from_static(state.status.name()),
+                ..Default::default()
+            });
+        }
+    }
 
-    let unknown = request
-        .state_filters
-        .iter()
-        .filter(|name| !Status::is_name(name))
-        .cloned();
+    let unknown = names.iter().filter(|name| !Status::is_name(name)).cloned();
     ListTransactionsResponse {
-        transaction_states: listed.collect(),
+        transaction_states: listed,
         unknown_state_filters: unknown.collect(),
         ..Default::default()
     }

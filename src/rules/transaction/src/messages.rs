@@ -17,7 +17,14 @@ use crate::rules::Producer;
 
 /// The version of AddPartitionsToTxn from which it has several transactions, and only brokers send
 /// it.
-const BATCHED_VERSION: i16 = 4;
+pub(crate) const BATCHED_VERSION: i16 = 4;
+
+/// The version of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn from which clients know
+/// `PRODUCER_FENCED`.
+pub(crate) const FENCED_SINCE: i16 = 2;
+
+/// The version of InitProducerId from which clients know `PRODUCER_FENCED`.
+const INIT_FENCED_SINCE: i16 = 4;
 
 /// The transactions of a request, for one [`Request::AddPartitions`](crate::Request::AddPartitions)
 /// each.
@@ -66,23 +73,21 @@ pub fn refuse_partitions(
     transaction: &AddPartitionsToTxnTransaction,
     check: impl Fn(&str, i32) -> ErrorCode,
 ) -> Option<AddPartitionsToTxnResult> {
-    let is_error = |topic: &str, partition: &i32| check(topic, *partition).is_error();
-    let mut topics = transaction.topics.iter();
-    topics
-        .any(|topic| {
-            topic
-                .partitions
-                .iter()
-                .any(|partition| is_error(&topic.name, partition))
-        })
-        .then(|| {
-            partition_results(transaction, |topic, partition| {
-                match check(topic, partition) {
-                    ErrorCode::None => ErrorCode::OperationNotAttempted,
-                    error => error,
-                }
-            })
-        })
+    let has_error = transaction.topics.iter().any(|topic| {
+        let mut partitions = topic.partitions.iter();
+        partitions.any(|partition| check(&topic.name, *partition).is_error())
+    });
+    if !has_error {
+        return None;
+    }
+
+    let results = partition_results(transaction, |topic, partition| {
+        match check(topic, partition) {
+            ErrorCode::None => ErrorCode::OperationNotAttempted,
+            error => error,
+        }
+    });
+    Some(results)
 }
 
 /// Refuses topic names that no topic can have, and negative partition indexes.
@@ -102,28 +107,27 @@ pub(crate) fn partition_results(
     transaction: &AddPartitionsToTxnTransaction,
     code: impl Fn(&str, i32) -> ErrorCode,
 ) -> AddPartitionsToTxnResult {
-    let result = |topic: &str, partition: i32| AddPartitionsToTxnPartitionResult {
-        partition_index: partition,
-        partition_error_code: code(topic, partition).code(),
-        ..Default::default()
-    };
+    let mut topic_results = Vec::with_capacity(transaction.topics.len());
+    for topic in &transaction.topics {
+        let mut results_by_partition = Vec::with_capacity(topic.partitions.len());
+        for &partition in &topic.partitions {
+            results_by_partition.push(AddPartitionsToTxnPartitionResult {
+                partition_index: partition,
+                partition_error_code: code(&topic.name, partition).code(),
+                ..Default::default()
+            });
+        }
 
-    let topics = transaction
-        .topics
-        .iter()
-        .map(|topic| AddPartitionsToTxnTopicResult {
+        topic_results.push(AddPartitionsToTxnTopicResult {
             name: topic.name.clone(),
-            results_by_partition: topic
-                .partitions
-                .iter()
-                .map(|index| result(&topic.name, *index))
-                .collect(),
+            results_by_partition,
             ..Default::default()
         });
+    }
 
     AddPartitionsToTxnResult {
         transactional_id: transaction.transactional_id.clone(),
-        topic_results: topics.collect(),
+        topic_results,
         ..Default::default()
     }
 }
@@ -159,16 +163,11 @@ pub(crate) fn init_response(
     answer: Result<Producer, ErrorCode>,
     version: i16,
 ) -> InitProducerIdResponse {
-    let (error_code, (id, epoch)) = match answer {
-        Ok(producer) => (ErrorCode::None.code(), producer),
-        Err(error) => (
-            code_for(error, version, 4),
-            (ProducerId::NONE, ProducerEpoch::NONE),
-        ),
-    };
+    let error = answer.err().unwrap_or(ErrorCode::None);
+    let (id, epoch) = answer.unwrap_or((ProducerId::NONE, ProducerEpoch::NONE));
 
     InitProducerIdResponse {
-        error_code,
+        error_code: code_for(error, version, INIT_FENCED_SINCE),
         producer_id: id.0,
         producer_epoch: epoch.0,
         ..Default::default()
@@ -180,15 +179,14 @@ pub(crate) fn end_response(
     answer: Result<Option<Producer>, ErrorCode>,
     version: i16,
 ) -> EndTxnResponse {
-    let error_code = answer
-        .err()
-        .map_or(ErrorCode::None.code(), |error| code_for(error, version, 2));
-    let (id, epoch) = answer
-        .ok()
-        .flatten()
-        .unwrap_or((ProducerId::NONE, ProducerEpoch::NONE));
+    let error = answer.err().unwrap_or(ErrorCode::None);
+    let (id, epoch) = match answer {
+        Ok(Some(producer)) => producer,
+        Ok(None) | Err(_) => (ProducerId::NONE, ProducerEpoch::NONE),
+    };
+
     EndTxnResponse {
-        error_code,
+        error_code: code_for(error, version, FENCED_SINCE),
         producer_id: id.0,
         producer_epoch: epoch.0,
         ..Default::default()

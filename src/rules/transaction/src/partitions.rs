@@ -13,13 +13,12 @@ pub(crate) struct Partitions(BTreeMap<TopicName, BTreeSet<PartitionIndex>>);
 impl Partitions {
     /// Adds a partition. Returns whether it is new.
     pub(crate) fn insert(&mut self, topic: &TopicName, partition: PartitionIndex) -> bool {
-        match self.0.get_mut(topic) {
-            Some(partitions) => partitions.insert(partition),
-            None => self
-                .0
-                .insert(topic.clone(), BTreeSet::from([partition]))
-                .is_none(),
+        if let Some(partitions) = self.0.get_mut(topic) {
+            return partitions.insert(partition);
         }
+
+        self.0.insert(topic.clone(), BTreeSet::from([partition]));
+        true
     }
 
     /// Adds all partitions of `others`.
@@ -38,12 +37,11 @@ impl Partitions {
 
     /// Whether the set contains all partitions of `others`.
     pub(crate) fn contains_all(&self, others: &Partitions) -> bool {
-        let contains = |(topic, wanted): (&TopicName, &BTreeSet<PartitionIndex>)| {
+        others.0.iter().all(|(topic, wanted)| {
             self.0
                 .get(topic)
                 .is_some_and(|partitions| partitions.is_superset(wanted))
-        };
-        others.0.iter().all(contains)
+        })
     }
 
     /// Whether the set is empty.
@@ -53,17 +51,19 @@ impl Partitions {
 
     /// The topics with their partitions, without those in `excluded`. Both are in order.
     pub(crate) fn topics_without(&self, excluded: &Partitions) -> Vec<(Str, Vec<i32>)> {
-        let rest = |(topic, partitions): (&TopicName, &BTreeSet<PartitionIndex>)| {
-            let is_left =
-                |partition: &&PartitionIndex| !excluded.contains(topic.as_str(), **partition);
-            let left: Vec<i32> = partitions
+        let mut topics = Vec::new();
+        for (topic, partitions) in &self.0 {
+            let remaining: Vec<i32> = partitions
                 .iter()
-                .filter(is_left)
+                .filter(|partition| !excluded.contains(topic.as_str(), **partition))
                 .map(|partition| partition.0)
                 .collect();
-            (!left.is_empty()).then(|| (Str::from(topic), left))
-        };
-        self.0.iter().filter_map(rest).collect()
+            if !remaining.is_empty() {
+                topics.push((Str::from(topic), remaining));
+            }
+        }
+
+        topics
     }
 
     /// The topics with their partitions, in order.
@@ -73,10 +73,14 @@ impl Partitions {
 
     /// The size of the set in a record, at most.
     pub(crate) fn bytes(&self) -> usize {
-        self.0
-            .iter()
-            .map(|(topic, partitions)| topic.as_str().len() + 16 + 4 * partitions.len())
-            .sum()
+        const TOPIC_OVERHEAD_MAX: usize = 16;
+
+        let mut bytes = 0;
+        for (topic, partitions) in &self.0 {
+            bytes +=
+                topic.as_str().len() + TOPIC_OVERHEAD_MAX + partitions.len() * size_of::<i32>();
+        }
+        bytes
     }
 
     /// Reads the partitions of a record. A topic whose name is invalid cannot exist, so it is
@@ -97,12 +101,14 @@ impl Partitions {
 
     /// The partitions for a record.
     pub(crate) fn to_record(&self) -> Vec<PartitionsSchema> {
-        let schema = |(topic, partition_ids)| PartitionsSchema {
-            topic,
-            partition_ids,
-            ..Default::default()
-        };
-        self.topics().into_iter().map(schema).collect()
+        self.topics()
+            .into_iter()
+            .map(|(topic, partition_ids)| PartitionsSchema {
+                topic,
+                partition_ids,
+                ..Default::default()
+            })
+            .collect()
     }
 }
 

@@ -99,6 +99,11 @@ impl Transaction {
         timeout_ms: i32,
         now: Timestamp,
     ) -> Transaction {
+        always!(
+            self.status != Status::Ongoing && self.status.prepared().is_none(),
+            "a producer is initialized only between transactions"
+        );
+
         Transaction {
             status: Status::Empty,
             producer_id,
@@ -118,6 +123,11 @@ impl Transaction {
         client_version: i16,
         now: Timestamp,
     ) -> Transaction {
+        always!(
+            self.status.prepared().is_none(),
+            "no partition joins a decided transaction"
+        );
+
         let mut partitions = self.partitions.clone();
         partitions.extend(added);
         let started = if self.status == Status::Ongoing {
@@ -146,6 +156,11 @@ impl Transaction {
         next_producer_id: ProducerId,
         now: Timestamp,
     ) -> Transaction {
+        always!(
+            self.status.prepared().is_none(),
+            "a decision is never changed"
+        );
+
         let status = if is_committed {
             Status::PrepareCommit
         } else {
@@ -172,6 +187,11 @@ impl Transaction {
 
     /// Aborted by the coordinator under version 1, with the next epoch. The producer cannot go on.
     pub(crate) fn fenced(&self, now: Timestamp) -> Transaction {
+        always!(
+            self.status == Status::Ongoing,
+            "only an open transaction is fenced"
+        );
+
         let fenced = Transaction {
             status: Status::PrepareAbort,
             producer_epoch: epoch_after(self.producer_epoch),
@@ -196,12 +216,13 @@ impl Transaction {
             producer_id != self.producer_id
         );
 
+        let status = if is_committed == Some(true) {
+            Status::CompleteCommit
+        } else {
+            Status::CompleteAbort
+        };
         Transaction {
-            status: if is_committed == Some(true) {
-                Status::CompleteCommit
-            } else {
-                Status::CompleteAbort
-            },
+            status,
             producer_id,
             producer_epoch,
             next_producer_id: ProducerId::NONE,
@@ -210,6 +231,7 @@ impl Transaction {
         }
     }
 
+    /// Completes a decided transaction at once if it has no partition that needs a marker.
     fn completed_if_marked(self, now: Timestamp) -> Transaction {
         if self.partitions.is_empty() {
             self.completed(now)
@@ -284,13 +306,17 @@ pub(crate) fn epoch_after(epoch: ProducerEpoch) -> ProducerEpoch {
 }
 
 fn last_producer_epoch(tags: &[TaggedField]) -> ProducerEpoch {
-    let tag = tags
+    let Some(field) = tags
         .iter()
-        .find(|field| field.tag == LAST_PRODUCER_EPOCH_TAG);
-    let epoch = tag.and_then(|field| <[u8; 2]>::try_from(&field.data[..]).ok());
-    epoch.map_or(ProducerEpoch::NONE, |epoch| {
-        ProducerEpoch(i16::from_be_bytes(epoch))
-    })
+        .find(|field| field.tag == LAST_PRODUCER_EPOCH_TAG)
+    else {
+        return ProducerEpoch::NONE;
+    };
+
+    match field.data[..] {
+        [high, low] => ProducerEpoch(i16::from_be_bytes([high, low])),
+        _ => ProducerEpoch::NONE,
+    }
 }
 
 fn tags_with(last_producer_epoch: ProducerEpoch) -> UnknownTags {

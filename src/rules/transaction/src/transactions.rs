@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use milena_machine::{Decide, Note, Now, Outcome};
-use milena_probe::sometimes;
+use milena_probe::{always, reachable, sometimes};
 use milena_types::{ErrorCode, Instant, LeaderEpoch, Offset, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::transaction_log_key::TransactionLogKey;
@@ -69,13 +69,11 @@ impl Transactions {
 
             sometimes!("a coordinator completed the transaction of an earlier one");
             if entry.state.partitions.is_empty() {
-                outcome
-                    .records
-                    .push(self.record(id, &entry.state.completed(now.wall)))
+                let completed = entry.state.completed(now.wall);
+                outcome.records.push(self.record(id, &completed));
             } else {
-                outcome
-                    .jobs
-                    .push(self.markers(id, &entry.state, entry.decision))
+                let job = self.markers(id, &entry.state, entry.decision);
+                outcome.jobs.push(job);
             }
         }
 
@@ -104,6 +102,7 @@ impl Transactions {
                 .as_ref()
                 .or_else(|| self.entries.get(id).map(|entry| &entry.state));
             let is_prepared = existing.is_some_and(|state| state.status.prepared().is_some());
+
             let reply = match answer {
                 Ok(reply) => reply,
                 Err(ErrorCode::ConcurrentTransactions) if is_prepared && may_wait(&request) => {
@@ -122,6 +121,8 @@ impl Transactions {
         }
     }
 
+    /// Decides one request, and adds its records and its job to `outcome`. The new state goes to
+    /// `changed`, because the records are not applied yet.
     fn serve_one(
         &mut self,
         id: &Str,
@@ -165,6 +166,8 @@ impl Transactions {
         }
     }
 
+    /// Notes the partitions that have the marker. Once all have it, completes the transaction and
+    /// decides the requests that waited for that.
     fn markers_written(
         &mut self,
         id: &Str,
@@ -181,16 +184,20 @@ impl Transactions {
             return;
         }
 
-        if entry.mark(partitions) {
-            let completed = entry.state.completed(now.wall);
-            outcome.records.push(self.record(id, &completed));
-            let waiting = self.waiting.take(id);
-            sometimes!(
-                "a request waited for the end of a transaction",
-                !waiting.is_empty()
-            );
-            self.serve(id, Some(completed), waiting, now, outcome);
+        let has_all_markers = entry.mark(partitions);
+        if !has_all_markers {
+            return;
         }
+
+        let completed = entry.state.completed(now.wall);
+        outcome.records.push(self.record(id, &completed));
+
+        let waiting = self.waiting.take(id);
+        sometimes!(
+            "a request waited for the end of a transaction",
+            !waiting.is_empty()
+        );
+        self.serve(id, Some(completed), waiting, now, outcome);
     }
 
     /// Aborts a transaction that timed out, or removes an id that expired.
@@ -219,9 +226,8 @@ impl Transactions {
         outcome.jobs.push(Job::Log(timed_out(id, &entry.state)));
 
         if aborted.status.prepared().is_some() {
-            outcome
-                .jobs
-                .push(self.markers(id, &aborted, entry.next_decision()));
+            let job = self.markers(id, &aborted, entry.next_decision());
+            outcome.jobs.push(job);
         }
 
         outcome.records.push(self.record(id, &aborted));
@@ -240,17 +246,25 @@ impl Transactions {
     }
 
     fn markers(&self, id: &Str, state: &Transaction, decision: Offset) -> Job {
-        let topic = |(name, partition_indexes)| WritableTxnMarkerTopic {
-            name,
-            partition_indexes,
-            ..WritableTxnMarkerTopic::default()
-        };
+        always!(
+            state.status.prepared().is_some(),
+            "markers are written only for a decided transaction"
+        );
+
+        let mut topics = Vec::new();
+        for (name, partition_indexes) in state.partitions.topics() {
+            topics.push(WritableTxnMarkerTopic {
+                name,
+                partition_indexes,
+                ..WritableTxnMarkerTopic::default()
+            });
+        }
 
         let marker = WritableTxnMarker {
             producer_id: state.producer_id.0,
             producer_epoch: state.producer_epoch.0,
             transaction_result: state.status == Status::PrepareCommit,
-            topics: state.partitions.topics().into_iter().map(topic).collect(),
+            topics,
             coordinator_epoch: self.coordinator_epoch.0,
             transaction_version: i8::try_from(state.client_version).unwrap_or_default(),
             ..WritableTxnMarker::default()
@@ -329,7 +343,9 @@ impl Decide for Transactions {
                 Reply::Done
             }
             Request::ProducerIds(ids) => {
-                ids.into_iter().for_each(|id| self.producer_ids.add(id));
+                for id in ids {
+                    self.producer_ids.add(id);
+                }
                 Reply::Done
             }
             Request::TransactionVersion(level) => {
@@ -344,6 +360,7 @@ impl Decide for Transactions {
                 _ => refused(&request, ErrorCode::InvalidRequest),
             },
         };
+
         outcome.replies.push((token, reply));
         outcome
     }
@@ -352,14 +369,16 @@ impl Decide for Transactions {
     /// that have waited too long.
     fn expire(&mut self, now: Now) -> Changes {
         self.entries.set_time(now);
+
         let mut outcome = Outcome::nothing();
         for (token, request) in self.waiting.expired(now.monotonic) {
-            outcome
-                .replies
-                .push((token, refused(&request, ErrorCode::ConcurrentTransactions)));
+            reachable!("a request waited too long for the end of a transaction");
+            let reply = refused(&request, ErrorCode::ConcurrentTransactions);
+            outcome.replies.push((token, reply));
         }
 
-        // those that lack a producer id are postponed, and others may be due
+        // An id that lacks a new producer id is postponed without a record. If that happens to all
+        // of them, further ids may be due.
         while outcome.records.is_empty() {
             let due = self.entries.due(now.monotonic, EXPIRED_MAX);
             if due.is_empty() {
@@ -380,19 +399,19 @@ impl Decide for Transactions {
 
     fn apply(&mut self, record: &Record, offset: Offset) {
         let TransactionRecord::TransactionLog(key, value) = &record.record;
-        match value.as_ref().map(Transaction::from_record) {
-            None => self.entries.remove(&key.transactional_id),
-            Some(Some(state)) => self.entries.set(&key.transactional_id, state, offset),
-            // no version of Kafka writes such a status
-            Some(None) => {}
+        let Some(value) = value else {
+            self.entries.remove(&key.transactional_id);
+            return;
+        };
+
+        // A record with a status that no version of Kafka writes is ignored.
+        if let Some(state) = Transaction::from_record(value) {
+            self.entries.set(&key.transactional_id, state, offset);
         }
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        self.entries
-            .next_deadline()
-            .into_iter()
-            .chain(self.waiting.next_deadline())
-            .min()
+        let deadlines = [self.entries.next_deadline(), self.waiting.next_deadline()];
+        deadlines.into_iter().flatten().min()
     }
 }

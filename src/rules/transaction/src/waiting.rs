@@ -22,7 +22,15 @@ const WAITING_PER_ID_MAX: usize = 8;
 pub(crate) struct Waiting {
     by_id: BTreeMap<Str, Vec<(u64, Request)>>,
     /// The deadline of each request, also of those that are answered already.
-    until: VecDeque<(Instant, Str, u64)>,
+    deadlines: VecDeque<Deadline>,
+}
+
+/// When a request stops waiting.
+#[derive(Clone, Debug)]
+struct Deadline {
+    until: Instant,
+    id: Str,
+    token: u64,
 }
 
 impl Waiting {
@@ -40,7 +48,11 @@ impl Waiting {
         }
 
         requests.push((token, request));
-        self.until.push_back((now.after(WAIT), id.clone(), token));
+        self.deadlines.push_back(Deadline {
+            until: now.after(WAIT),
+            id: id.clone(),
+            token,
+        });
         Ok(())
     }
 
@@ -51,13 +63,15 @@ impl Waiting {
 
     /// When [`Waiting::expired`] has something to return, at the earliest.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        self.until.front().map(|(until, ..)| *until)
+        self.deadlines.front().map(|first| first.until)
     }
 
     /// Removes the requests that have waited too long.
     pub(crate) fn expired(&mut self, now: Instant) -> Vec<(u64, Request)> {
         let mut expired = Vec::new();
-        while let Some((_, id, token)) = self.until.pop_front_if(|(until, ..)| *until <= now) {
+        while let Some(Deadline { id, token, .. }) =
+            self.deadlines.pop_front_if(|first| first.until <= now)
+        {
             let Some(requests) = self.by_id.get_mut(&id) else {
                 continue;
             };

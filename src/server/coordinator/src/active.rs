@@ -9,7 +9,7 @@ use milena_probe::{always, sometimes};
 use milena_runtime::sync::oneshot;
 use milena_types::{ErrorCode, Instant, Offset};
 
-use crate::batches::{Batches, DECISION_BYTES_MAX, SHARED_BYTES_MAX, check_size, size_of_all};
+use crate::batches::{Batches, DECISION_BYTES_MAX, SHARED_BYTES_MAX, check_size, entry_size};
 use crate::inbox::Call;
 use crate::load::Loaded;
 use crate::log::{Log, LogError};
@@ -52,6 +52,8 @@ pub(crate) struct Active<R: Rules> {
     /// The requests that the core has not answered yet.
     waiting: BTreeMap<Token, Sender<R>>,
     replies: VecDeque<PendingReply<R>>,
+    /// The jobs that wait for a commit, each with the offset below which everything must be
+    /// committed.
     jobs: VecDeque<(Offset, Job<R>)>,
     /// Requests that must not get lost, until their records are committed.
     kept: VecDeque<(Offset, Request<R>)>,
@@ -84,7 +86,7 @@ impl<R: Rules> Active<R> {
     /// Lets the core begin to serve.
     pub(crate) fn activate(&mut self, now: Now) -> Result<(), LogError> {
         let outcome = self.rules.activate(&mut self.core, now);
-        self.take_own(outcome, now)
+        self.apply_own(outcome, now)
     }
 
     /// Whether another request can be decided now.
@@ -118,13 +120,15 @@ impl<R: Rules> Active<R> {
                 }
                 self.waiting.insert(token, answer);
             }
+            // Its position is set below, once its records are applied. After an error before that,
+            // it stays and is decided again.
             None => self.kept.push_back((Offset(i64::MAX), request.clone())),
         }
 
         let only_writes = self.rules.only_writes(&request);
         let outcome = self.core.decide(token, request, now);
         match self.encode(&outcome.records, is_atomic) {
-            Ok(entries) => self.take(outcome, &entries, is_atomic, now),
+            Ok(entries) => self.apply(outcome, &entries, is_atomic, now),
             Err(reason) => {
                 sometimes!("a request was refused because its records cannot be written");
                 tracing::warn!(%reason, "a request to a coordinator is refused: its records cannot be written");
@@ -132,6 +136,7 @@ impl<R: Rules> Active<R> {
                     let _ = answer.send(Err(ErrorCode::UnknownServerError));
                 }
 
+                // The core has changed in ways that only a new load can undo.
                 if !only_writes {
                     return Err(LogError::Unavailable(reason));
                 }
@@ -147,16 +152,14 @@ impl<R: Rules> Active<R> {
 
     /// Lets the core do what is due at `now`.
     pub(crate) fn expire(&mut self, now: Now) -> Result<(), LogError> {
-        while let Some(deadline) = self
-            .core
-            .next_deadline()
-            .filter(|deadline| *deadline <= now.monotonic)
+        while let Some(deadline) = self.core.next_deadline()
+            && deadline <= now.monotonic
         {
             let outcome = self.core.expire(now);
-            let is_done =
+            let made_progress =
                 !outcome.records.is_empty() || self.core.next_deadline() != Some(deadline);
-            always!(is_done, "nothing was due at a deadline");
-            self.take_own(outcome, now)?;
+            always!(made_progress, "nothing was due at a deadline");
+            self.apply_own(outcome, now)?;
         }
 
         Ok(())
@@ -167,6 +170,11 @@ impl<R: Rules> Active<R> {
         if self.position == self.unappended {
             return Ok(());
         }
+
+        always!(
+            self.unappended < self.position,
+            "the core is never behind the log"
+        );
 
         let batches = std::mem::replace(&mut self.batches, Batches::new(self.settings.compression));
         let base = log.append(batches.finish()).await?;
@@ -233,8 +241,10 @@ impl<R: Rules> Active<R> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         for record in records {
-            entries.push(self.rules.encode(record)?);
-            bytes += size_of_all(&entries[entries.len() - 1..]);
+            let entry = self.rules.encode(record)?;
+            bytes += entry_size(&entry);
+            entries.push(entry);
+
             // each record repeats its key, so the records can be thousands of times larger than the
             // request
             if is_atomic && bytes > DECISION_BYTES_MAX {
@@ -246,31 +256,34 @@ impl<R: Rules> Active<R> {
         Ok(entries)
     }
 
-    /// Takes a decision that no request asked for.
-    fn take_own(&mut self, outcome: Outcome<R>, now: Now) -> Result<(), LogError> {
+    /// Applies a decision that no request asked for.
+    fn apply_own(&mut self, outcome: Outcome<R>, now: Now) -> Result<(), LogError> {
         let entries = self
             .encode(&outcome.records, false)
             .map_err(LogError::Unavailable)?;
-        self.take(outcome, &entries, false, now);
+        self.apply(outcome, &entries, false, now);
         Ok(())
     }
 
     /// Applies the records of a decision, and keeps its replies until the commit.
-    fn take(&mut self, outcome: Outcome<R>, entries: &[Entry], is_atomic: bool, now: Now) {
+    fn apply(&mut self, outcome: Outcome<R>, entries: &[Entry], is_atomic: bool, now: Now) {
+        always!(
+            entries.len() == outcome.records.len(),
+            "each record takes one offset of the log"
+        );
+
         for record in &outcome.records {
             self.core.apply(record, self.position);
             self.position = self.position.next();
         }
-
         self.batches.add(entries, is_atomic, now.wall);
-        let deadline = now.monotonic.after(self.settings.commit_timeout);
 
+        let deadline = now.monotonic.after(self.settings.commit_timeout);
         for (token, reply) in outcome.replies {
             // requests that need no reply have no sender
             if let Some(answer) = self.waiting.remove(&token) {
-                let position = self.position;
                 self.replies.push_back(PendingReply {
-                    position,
+                    position: self.position,
                     deadline,
                     reply,
                     answer,
@@ -278,7 +291,8 @@ impl<R: Rules> Active<R> {
             }
         }
 
-        self.jobs
-            .extend(outcome.jobs.into_iter().map(|job| (self.position, job)));
+        for job in outcome.jobs {
+            self.jobs.push_back((self.position, job));
+        }
     }
 }

@@ -40,6 +40,7 @@ pub(crate) fn check_size(entries: &[Entry], is_atomic: bool) -> Result<(), TooLa
 pub(crate) struct Batches {
     compression: Compression,
     closed: Vec<Batch>,
+    /// The batch that records are added to, and the producer of their transaction.
     open: Option<(Option<Producer>, BatchBuilder)>,
     bytes: usize,
 }
@@ -87,10 +88,10 @@ impl Batches {
     }
 
     fn batch_with_space(&mut self, producer: Option<Producer>, bytes: usize) -> &mut BatchBuilder {
-        let is_usable = |open: &(Option<Producer>, BatchBuilder)| {
-            open.0 == producer && open.1.len() + bytes <= SHARED_BYTES_MAX
-        };
-        if !self.open.as_ref().is_some_and(is_usable) {
+        let has_space = self.open.as_ref().is_some_and(|(open_producer, batch)| {
+            *open_producer == producer && batch.len() + bytes <= SHARED_BYTES_MAX
+        });
+        if !has_space {
             self.close();
         }
 
@@ -132,8 +133,11 @@ fn built(batch: BatchBuilder) -> Batch {
 /// The groups of records that must be in the same batch.
 fn parts(entries: &[Entry], is_atomic: bool) -> impl Iterator<Item = &[Entry]> {
     let is_end = |entry: &Entry| matches!(entry, Entry::End(..));
-    entries.chunk_by(move |a, b| {
-        is_atomic && producer_of(a) == producer_of(b) && !is_end(a) && !is_end(b)
+    entries.chunk_by(move |previous, next| {
+        is_atomic
+            && producer_of(previous) == producer_of(next)
+            && !is_end(previous)
+            && !is_end(next)
     })
 }
 
@@ -144,8 +148,13 @@ fn producer_of(entry: &Entry) -> Option<Producer> {
     }
 }
 
-pub(crate) fn size_of_all(entries: &[Entry]) -> usize {
-    let size_of = |entry: &Entry| match entry {
+fn size_of_all(entries: &[Entry]) -> usize {
+    entries.iter().map(entry_size).sum()
+}
+
+/// The size of a record in a batch, at most.
+pub(crate) fn entry_size(entry: &Entry) -> usize {
+    match entry {
         Entry::Plain(record) | Entry::Transactional(_, record) => {
             record.key.len()
                 + record.value.as_ref().map_or(0, |value| value.len())
@@ -154,8 +163,7 @@ pub(crate) fn size_of_all(entries: &[Entry]) -> usize {
         Entry::End(_, marker) => {
             marker.kind().key().len() + marker.value().len() + RECORD_OVERHEAD_MAX
         }
-    };
-    entries.iter().map(size_of).sum()
+    }
 }
 
 /// The records of a stored batch with their offsets. Control records other than the ends of
@@ -164,39 +172,36 @@ pub(crate) fn read(batch: &StoredBatch) -> Result<Vec<(Offset, Entry)>, BatchErr
     let limits = Limits::default();
     batch.check_crc()?;
 
+    let mut entries = Vec::new();
     let batch = match batch {
         StoredBatch::Legacy(batch) => {
-            return batch
-                .records(&limits)?
-                .map(|record| Ok(plain(record?)))
-                .collect();
+            for record in batch.records(&limits)? {
+                let record = record?;
+                entries.push((record.offset, Entry::Plain(key_value(record))));
+            }
+            return Ok(entries);
         }
         StoredBatch::V2(batch) => batch,
     };
+
     let header = &batch.header;
-    let attributes = batch.header.attributes;
+    let attributes = header.attributes;
     let producer = Producer {
         id: header.producer_id,
         epoch: header.producer_epoch,
     };
-
-    let mut entries = Vec::new();
     for record in batch.records(&limits)? {
         let record = record?;
+        let offset = record.offset;
         if attributes.is_control() {
             if let Some(marker) = read_end_marker(&record)? {
-                entries.push((record.offset, Entry::End(producer, marker)));
+                entries.push((offset, Entry::End(producer, marker)));
             }
-            continue;
+        } else if attributes.is_transactional() {
+            entries.push((offset, Entry::Transactional(producer, key_value(record))));
+        } else {
+            entries.push((offset, Entry::Plain(key_value(record))));
         }
-
-        let (offset, entry) = plain(record);
-        entries.push(match entry {
-            Entry::Plain(record) if attributes.is_transactional() => {
-                (offset, Entry::Transactional(producer, record))
-            }
-            other => (offset, other),
-        });
     }
 
     Ok(entries)
@@ -204,17 +209,11 @@ pub(crate) fn read(batch: &StoredBatch) -> Result<Vec<(Offset, Entry)>, BatchErr
 
 /// A compacted topic has no records without a key; an empty key has no record type, and cannot be
 /// decoded.
-fn plain(record: Record) -> (Offset, Entry) {
-    let Record {
-        offset, key, value, ..
-    } = record;
-    (
-        offset,
-        Entry::Plain(KeyValue {
-            key: key.unwrap_or_default(),
-            value,
-        }),
-    )
+fn key_value(record: Record) -> KeyValue {
+    KeyValue {
+        key: record.key.unwrap_or_default(),
+        value: record.value,
+    }
 }
 
 #[cfg(test)]

@@ -47,10 +47,10 @@ impl<R: Rules> Inbox<R> {
     /// Adds a request, or refuses it.
     pub(crate) fn push(&self, call: Call<R>) {
         let refused = self.state.with_now(|state| {
-            let is_full = state.calls.len() >= CALLS_WAITING_MAX && call.answer.is_some();
             if state.is_stopped {
                 return Some((call, ErrorCode::NotCoordinator));
             }
+            let is_full = state.calls.len() >= CALLS_WAITING_MAX && call.answer.is_some();
             if is_full {
                 return Some((call, ErrorCode::CoordinatorNotAvailable));
             }
@@ -89,19 +89,21 @@ impl<R: Rules> Inbox<R> {
 
     /// Refuses all waiting requests, except those that must not get lost.
     pub(crate) fn refuse_all(&self, code: ErrorCode) {
-        let refused = self.state.with_now(|state| {
+        let refused: VecDeque<Call<R>> = self.state.with_now(|state| {
             let (refused, kept) = std::mem::take(&mut state.calls)
                 .into_iter()
                 .partition(|call| call.answer.is_some());
             state.calls = kept;
             refused
         });
-        let refused: VecDeque<Call<R>> = refused;
+
         sometimes!(
             "requests reached a coordinator that was loading",
             !refused.is_empty()
         );
-        refused.into_iter().for_each(|call| refuse(call, code));
+        for call in refused {
+            refuse(call, code);
+        }
     }
 
     /// Refuses all waiting and later requests.
@@ -110,9 +112,10 @@ impl<R: Rules> Inbox<R> {
             state.is_stopped = true;
             std::mem::take(&mut state.calls)
         });
-        calls
-            .into_iter()
-            .for_each(|call| refuse(call, ErrorCode::NotCoordinator));
+
+        for call in calls {
+            refuse(call, ErrorCode::NotCoordinator);
+        }
         self.changed.notify_one();
     }
 

@@ -71,11 +71,9 @@ impl<R: Rules> Coordinator<R> {
         settings: Settings,
     ) -> Coordinator<R> {
         let inbox = Arc::new(Inbox::new(runtime));
-        let runtime = runtime.clone();
-        let name = name.to_owned();
         let shell = Shell {
             runtime: runtime.clone(),
-            name,
+            name: name.to_owned(),
             rules,
             log,
             settings,

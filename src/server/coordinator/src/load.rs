@@ -81,6 +81,7 @@ impl<R: Rules> Loaded<R> {
         let last = batch.last_offset();
         let entries = batches::read(&batch)
             .map_err(|error| format!("the batch up to offset {last}: {error}"))?;
+
         for (offset, entry) in entries {
             if offset < start {
                 continue;

@@ -56,8 +56,8 @@ impl<R: Rules> Shell<R> {
                 }
             }
 
-            self.pause(exponential_backoff(PAUSE_MIN, PAUSE_MAX, failures), &error)
-                .await;
+            let pause = exponential_backoff(PAUSE_MIN, PAUSE_MAX, failures);
+            self.pause(pause, &error).await;
             failures = failures.saturating_add(1);
         }
 
@@ -71,6 +71,7 @@ impl<R: Rules> Shell<R> {
             () = self.refuse_until_stopped() => return Err(LogError::Fenced),
             loaded = load(&self.runtime, &*self.rules, &*self.log) => loaded?,
         };
+
         let records = loaded.records;
         let ms = self.runtime.clock.now().since(begun).as_millis();
         if records > 0 {
@@ -118,7 +119,9 @@ impl<R: Rules> Shell<R> {
             active.release(log, self.runtime.clock.now())?;
 
             if let Some(deadline) = active.next_deadline()
-                && timer.as_ref().is_none_or(|(at, _)| deadline < *at)
+                && timer
+                    .as_ref()
+                    .is_none_or(|(fires_at, _)| deadline < *fires_at)
             {
                 // a deadline that moved to a later time is checked when the old timer fires
                 timer = Some((deadline, self.runtime.sleep_until(deadline)));

@@ -22,21 +22,22 @@ pub(crate) fn add_partitions(
 ) -> Decision<()> {
     // first, because the producer may have the id that it gets when the transaction is complete
     if existing.is_some_and(|state| state.status.prepared().is_some()) {
-        return Decision::or_refuse(Err(ErrorCode::ConcurrentTransactions));
+        return Decision::refuse(ErrorCode::ConcurrentTransactions);
     }
 
-    let add = |state: &Transaction| {
-        if state.status == Status::Ongoing && state.partitions.contains_all(added) {
-            return Ok(Decision::keep(()));
-        }
-
-        let next = state.with_partitions(added, client_version, now);
-        if next.partitions.bytes() > PARTITIONS_BYTES_MAX {
-            return Err(ErrorCode::UnknownServerError);
-        }
-        Ok(Decision::change(next, ()))
+    let state = match state_of(existing, producer) {
+        Ok(state) => state,
+        Err(error) => return Decision::refuse(error),
     };
-    Decision::or_refuse(state_of(existing, producer).and_then(add))
+    if state.status == Status::Ongoing && state.partitions.contains_all(added) {
+        return Decision::keep(());
+    }
+
+    let next = state.with_partitions(added, client_version, now);
+    if next.partitions.bytes() > PARTITIONS_BYTES_MAX {
+        return Decision::refuse(ErrorCode::UnknownServerError);
+    }
+    Decision::change(next, ())
 }
 
 /// For each partition, whether it is in the producer's transaction.

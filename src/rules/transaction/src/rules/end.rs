@@ -1,5 +1,6 @@
 //! EndTxn: the producer commits or aborts its transaction.
 
+use milena_probe::reachable;
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::{Context, Decision, Producer, state_of};
@@ -15,10 +16,14 @@ pub(crate) fn end(
     client_version: i16,
     context: &mut Context,
 ) -> Decision<Option<Producer>> {
-    let decision = match (existing, client_version >= CLIENT_WITH_EPOCH_BUMP) {
-        (None, _) => Err(ErrorCode::InvalidProducerIdMapping),
-        (Some(_), false) => end_keeping_epoch(existing, producer, is_committed, context),
-        (Some(state), true) => end_raising_epoch(state, producer, is_committed, context),
+    let Some(state) = existing else {
+        return Decision::refuse(ErrorCode::InvalidProducerIdMapping);
+    };
+
+    let decision = if client_version >= CLIENT_WITH_EPOCH_BUMP {
+        end_raising_epoch(state, producer, is_committed, context)
+    } else {
+        end_keeping_epoch(state, producer, is_committed, context)
     };
     Decision::or_refuse(decision)
 }
@@ -28,17 +33,18 @@ type Ended = Result<Decision<Option<Producer>>, ErrorCode>;
 /// Version 1. A request that is sent again cannot be told from the end of the next transaction, so
 /// it gets the same answer as long as the outcome is the same.
 fn end_keeping_epoch(
-    existing: Option<&Transaction>,
+    state: &Transaction,
     producer: Producer,
     is_committed: bool,
     context: &Context,
 ) -> Ended {
-    let state = state_of(existing, producer)?;
+    state_of(Some(state), producer)?;
+
     match (state.status, is_committed) {
-        (Status::Ongoing, _) => Ok(Decision::change(
-            state.ended(is_committed, 0, ProducerId::NONE, context.now),
-            None,
-        )),
+        (Status::Ongoing, _) => {
+            let ended = state.ended(is_committed, 0, ProducerId::NONE, context.now);
+            Ok(Decision::change(ended, None))
+        }
         (Status::PrepareCommit | Status::PrepareAbort, _) => Err(ErrorCode::ConcurrentTransactions),
         (Status::CompleteCommit, true) | (Status::CompleteAbort, false) => Ok(Decision::keep(None)),
         (Status::Empty | Status::CompleteCommit | Status::CompleteAbort, _) => {
@@ -56,19 +62,20 @@ fn end_raising_epoch(
     context: &mut Context,
 ) -> Ended {
     if state.status.prepared().is_some() {
-        let is_current = [state.producer_id, state.next_producer_id].contains(&producer.0);
-        return Err(if is_current {
-            ErrorCode::ConcurrentTransactions
-        } else {
-            ErrorCode::InvalidProducerIdMapping
-        });
+        let (id, _) = producer;
+        if id != state.producer_id && id != state.next_producer_id {
+            return Err(ErrorCode::InvalidProducerIdMapping);
+        }
+        return Err(ErrorCode::ConcurrentTransactions);
     }
 
     if is_retry(state, producer) {
+        reachable!("an EndTxn had the epoch of a transaction that has ended");
+        let current = (state.producer_id, state.producer_epoch);
         return match (state.status, is_committed) {
-            (Status::CompleteCommit, true) | (Status::CompleteAbort, false) => Ok(Decision::keep(
-                Some((state.producer_id, state.producer_epoch)),
-            )),
+            (Status::CompleteCommit, true) | (Status::CompleteAbort, false) => {
+                Ok(Decision::keep(Some(current)))
+            }
             // the coordinator aborted the transaction before the commit arrived (KAFKA-20785)
             (_, true) => Err(ErrorCode::ProducerFenced),
             (_, false) => Err(ErrorCode::InvalidTxnState),
@@ -96,6 +103,7 @@ fn end_raising_epoch(
 fn is_retry(state: &Transaction, (id, epoch): Producer) -> bool {
     let is_last_epoch =
         id == state.producer_id && epoch.0.checked_add(1) == Some(state.producer_epoch.0);
+    // The last transaction exhausted the epochs of that id, and the producer got a new one.
     let is_last_id = id == state.previous_producer_id
         && epoch.0 == i16::MAX - 1
         && state.producer_epoch == ProducerEpoch(0);

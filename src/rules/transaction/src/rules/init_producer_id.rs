@@ -1,6 +1,6 @@
 //! InitProducerId with a transactional id: a producer starts, or goes on after an error (KIP-360).
 
-use milena_probe::sometimes;
+use milena_probe::{always, sometimes};
 use milena_types::{ErrorCode, ProducerEpoch};
 
 use super::{Context, Decision, Producer, abort};
@@ -29,8 +29,9 @@ pub(crate) fn init_producer_id(
 }
 
 fn first_use(timeout_ms: i32, context: &mut Context) -> Result<Decision<Producer>, ErrorCode> {
-    let producer = (context.producer_ids.take()?, ProducerEpoch(0));
-    let state = Transaction::new(producer.0, context.now);
+    let producer_id = context.producer_ids.take()?;
+    let producer = (producer_id, ProducerEpoch(0));
+    let state = Transaction::new(producer_id, context.now);
     let state = state.initialized(producer, ProducerEpoch::NONE, timeout_ms, context.now);
     Ok(Decision::change(state, producer))
 }
@@ -38,10 +39,12 @@ fn first_use(timeout_ms: i32, context: &mut Context) -> Result<Decision<Producer
 /// Checks that the producer has the current id. It may have the previous one if its epochs were
 /// exhausted, because it did not get the reply with the new id.
 fn check_id(state: &Transaction, expected: Option<Producer>) -> Result<(), ErrorCode> {
-    let is_current = |(id, epoch): Producer| {
-        id == state.producer_id || (id == state.previous_producer_id && is_exhausted(epoch))
+    let Some((id, epoch)) = expected else {
+        return Ok(());
     };
-    if expected.is_none_or(is_current) {
+
+    let missed_new_id = id == state.previous_producer_id && is_exhausted(epoch);
+    if id == state.producer_id || missed_new_id {
         Ok(())
     } else {
         Err(ErrorCode::ProducerFenced)
@@ -93,10 +96,12 @@ fn next_epoch(
     } else {
         (state.producer_id, epoch_after(state.producer_epoch))
     };
-    Ok(Decision::change(
-        state.initialized(producer, last_epoch, timeout_ms, context.now),
-        producer,
-    ))
+    let next = state.initialized(producer, last_epoch, timeout_ms, context.now);
+    always!(
+        !next.is_fenced_for_good(),
+        "no producer gets the highest epoch"
+    );
+    Ok(Decision::change(next, producer))
 }
 
 fn keep_epoch(state: &Transaction, timeout_ms: i32, context: &Context) -> Decision<Producer> {
@@ -106,12 +111,10 @@ fn keep_epoch(state: &Transaction, timeout_ms: i32, context: &Context) -> Decisi
     }
 
     // the status stays, so that EndTxn can still be sent again
-    Decision::change(
-        Transaction {
-            timeout_ms,
-            updated: context.now,
-            ..state.clone()
-        },
-        producer,
-    )
+    let next = Transaction {
+        timeout_ms,
+        updated: context.now,
+        ..state.clone()
+    };
+    Decision::change(next, producer)
 }

@@ -35,19 +35,24 @@ impl<T> Decision<T> {
     }
 
     /// Changes nothing.
-    fn keep(answer: T) -> Self {
+    pub(crate) fn keep(answer: T) -> Self {
         Decision {
             next: None,
             answer: Ok(answer),
         }
     }
 
-    /// Answers `Err` with an error.
-    fn or_refuse(decision: Result<Self, ErrorCode>) -> Self {
-        decision.unwrap_or_else(|error| Decision {
+    /// Changes nothing, and answers with an error.
+    pub(crate) fn refuse(error: ErrorCode) -> Self {
+        Decision {
             next: None,
             answer: Err(error),
-        })
+        }
+    }
+
+    /// Answers `Err` with an error.
+    fn or_refuse(decision: Result<Self, ErrorCode>) -> Self {
+        decision.unwrap_or_else(Decision::refuse)
     }
 }
 
@@ -61,13 +66,17 @@ pub(crate) struct Context<'a> {
 
 /// The state, if `producer` is the current one. No client has the epoch that fenced the last
 /// producer.
-fn state_of(existing: Option<&Transaction>, producer: Producer) -> Result<&Transaction, ErrorCode> {
+fn state_of(
+    existing: Option<&Transaction>,
+    (id, epoch): Producer,
+) -> Result<&Transaction, ErrorCode> {
     let state = existing.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-    if state.producer_id != producer.0 {
-        Err(ErrorCode::InvalidProducerIdMapping)
-    } else if state.producer_epoch != producer.1 || state.is_fenced_for_good() {
-        Err(ErrorCode::ProducerFenced)
-    } else {
-        Ok(state)
+    if state.producer_id != id {
+        return Err(ErrorCode::InvalidProducerIdMapping);
     }
+    if state.producer_epoch != epoch || state.is_fenced_for_good() {
+        return Err(ErrorCode::ProducerFenced);
+    }
+
+    Ok(state)
 }

@@ -32,7 +32,8 @@ pub(super) struct SwapDirectory<'a> {
 /// Iterates over the batch headers of one file.
 struct Headers {
     scan: Scan,
-    here: Option<BatchHeader>,
+    /// The header of the current batch; `None` at the end of the file, and after a fault.
+    current: Option<BatchHeader>,
     fault: Option<String>,
 }
 
@@ -43,7 +44,7 @@ impl Headers {
         let scan = Scan::new(file, len, base, None).over(true);
         let mut headers = Headers {
             scan,
-            here: None,
+            current: None,
             fault: None,
         };
         headers.advance().await?;
@@ -51,10 +52,10 @@ impl Headers {
     }
 
     async fn advance(&mut self) -> io::Result<()> {
-        self.here = None;
+        self.current = None;
         match self.scan.step().await? {
-            Step::Batch { batch, .. } => self.here = Some(batch.header),
-            Step::Legacy { header, .. } => self.here = Some(header),
+            Step::Batch { batch, .. } => self.current = Some(batch.header),
+            Step::Legacy { header, .. } => self.current = Some(header),
             Step::End => {}
             Step::Fault(fault) => self.fault = Some(fault.reason().to_owned()),
         }
@@ -68,7 +69,7 @@ impl SwapDirectory<'_> {
     pub async fn check(&self, base: Offset) -> io::Result<Result<Offset, String>> {
         let path = format!("{}{SWAP}", self.path(base));
         let mut swap = Headers::open(self.disk, &path, base).await?;
-        while swap.here.is_some() {
+        while swap.current.is_some() {
             swap.advance().await?;
         }
 
@@ -82,14 +83,12 @@ impl SwapDirectory<'_> {
             None => self.reject_by_batches(base, end, &path).await?,
             reason => reason,
         };
+        if let Some(reason) = reason {
+            reachable!("log: a swap file that no cleaning made was rejected");
+            return Ok(Err(reason));
+        }
 
-        Ok(match reason {
-            None => Ok(end),
-            Some(reason) => {
-                reachable!("log: a swap file that no cleaning made was rejected");
-                Err(reason)
-            }
-        })
+        Ok(Ok(end))
     }
 
     fn path(&self, base: Offset) -> String {
@@ -102,35 +101,36 @@ impl SwapDirectory<'_> {
             .filter_map(|name| base_of(name, SegmentFile::Log))
     }
 
+    /// The reason why no cleaning can have made a `.swap` file from `base` to `end`, if the file
+    /// names show one.
     fn reject_by_names(&self, base: Offset, end: Offset) -> Option<String> {
         if !self.compacted {
             return Some("this log was never compacted".to_owned());
         }
 
-        let exists = |base: &Offset| {
-            let name = segment_file(*base, SegmentFile::Log);
-            self.names
-                .iter()
-                .any(|known| known.strip_suffix(DELETED_SUFFIX).unwrap_or(known) == name)
-        };
+        let name = segment_file(base, SegmentFile::Log);
+        let has_source = self
+            .names
+            .iter()
+            .any(|known| known.strip_suffix(DELETED_SUFFIX).unwrap_or(known) == name);
 
         // Kafka splits a segment whose offsets overflow; then several `.swap` files replace one
         // segment
-        if !exists(&base) && self.swaps.first().is_none_or(|first| *first == base) {
+        let is_first_swap = self.swaps.first().is_none_or(|first| *first == base);
+        if !has_source && is_first_swap {
             return Some(format!(
                 "there is no segment at {base} that it could replace"
             ));
         }
 
-        let active = self
-            .segments()
-            .max()
-            .filter(|active| *active >= end && *active > base);
-        active.is_none().then(|| {
-            format!(
+        let is_followed = self.segments().any(|other| other >= end && other > base);
+        if !is_followed {
+            return Some(format!(
                 "it ends at {end}, but no segment follows, and the active segment is never cleaned"
-            )
-        })
+            ));
+        }
+
+        None
     }
 
     /// Compares the batches in the `.swap` file with those of the segments that still exist. A
@@ -144,43 +144,42 @@ impl SwapDirectory<'_> {
         let mut swap = Headers::open(self.disk, path, base).await?;
         let mut sources: Vec<Offset> = self
             .segments()
-            .filter(|source| *source == base || *source > base && *source < end)
+            .filter(|source| *source == base || (base..end).contains(source))
             .collect();
         sources.sort_unstable();
 
         for source in sources {
             // batches below this offset come from segments that are already deleted
             while swap
-                .here
-                .as_ref()
-                .is_some_and(|here| here.base_offset < source)
+                .current
+                .is_some_and(|header| header.base_offset < source)
             {
                 swap.advance().await?;
             }
 
             let mut old = Headers::open(self.disk, &self.path(source), source).await?;
-            if end == base && old.here.is_some() {
+            if end == base && old.current.is_some() {
                 return Ok(Some(format!(
                     "it has no batches, but the segment at {source} has some"
                 )));
             }
 
-            while let (Some(was), Some(is)) = (&old.here, &swap.here) {
+            while let (Some(original), Some(cleaned)) = (&old.current, &swap.current) {
                 // Kafka's cleaner rewrites the wrappers of formats v0 and v1
-                if is.magic < MAGIC {
+                if cleaned.magic < MAGIC {
                     break;
                 }
 
-                if is.base_offset < was.base_offset
-                    || is.base_offset == was.base_offset && !may_result_from(is, was)
-                {
+                let is_same_offset = cleaned.base_offset == original.base_offset;
+                let is_added = cleaned.base_offset < original.base_offset;
+                if is_added || (is_same_offset && !may_result_from(cleaned, original)) {
                     return Ok(Some(format!(
                         "its batch at {} is not in the segment at {source}",
-                        is.base_offset
+                        cleaned.base_offset
                     )));
                 }
 
-                if is.base_offset == was.base_offset {
+                if is_same_offset {
                     swap.advance().await?;
                 }
 
@@ -192,14 +191,9 @@ impl SwapDirectory<'_> {
     }
 }
 
-/// Whether cleaning the batch `was` can result in `is`.
-fn may_result_from(is: &BatchHeader, was: &BatchHeader) -> bool {
-    let same = |header: &BatchHeader| {
-        (
-            header.last_offset(),
-            header.producer_id,
-            header.partition_leader_epoch,
-        )
-    };
-    same(is) == same(was)
+/// Whether cleaning the batch `original` can result in `cleaned`.
+fn may_result_from(cleaned: &BatchHeader, original: &BatchHeader) -> bool {
+    cleaned.last_offset() == original.last_offset()
+        && cleaned.producer_id == original.producer_id
+        && cleaned.partition_leader_epoch == original.partition_leader_epoch
 }
