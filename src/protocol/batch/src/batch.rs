@@ -81,10 +81,12 @@ impl Batch {
     /// reference. The CRC stays valid.
     pub fn placed_at(&self, base: Offset, epoch: LeaderEpoch) -> [Bytes; 2] {
         always!(base >= Offset::ZERO, "{base:?}");
+
         let mut place = [0; PLACE_LEN];
         place[..8].copy_from_slice(&base.get().to_be_bytes());
         place[8..PREFIX].copy_from_slice(&self.header.batch_length.to_be_bytes());
         place[PREFIX..].copy_from_slice(&epoch.get().to_be_bytes());
+
         [
             Bytes::copy_from_slice(&place),
             self.bytes.slice(PLACE_LEN..),
@@ -113,6 +115,7 @@ impl Batch {
         let length = HEADER_LEN - PREFIX + payload.len();
         header.batch_length = i32::try_from(length).expect("a batch's length fits in 31 bits");
         header.crc = crc32c_of_two(&header.encode()[CRC_COVERS_FROM..], payload);
+
         let mut bytes = BytesMut::with_capacity(HEADER_LEN + payload.len());
         bytes.extend_from_slice(&header.encode());
         bytes.extend_from_slice(payload);

@@ -200,27 +200,29 @@ struct Fields<'a> {
 
 impl Fields<'_> {
     fn put(&self, out: &mut Vec<u8>) {
-        let headers = self.headers.iter();
-        let size = 1
+        const ATTRIBUTES_LEN: usize = 1;
+        const SIZE_LEN_MAX: usize = 5;
+
+        let mut size = ATTRIBUTES_LEN
             + varint::len_i64(self.timestamp_delta)
             + varint::len_i32(self.offset_delta)
             + len_of(self.key)
             + len_of(self.value)
-            + varint::len_i32(length(self.headers.len()))
-            + headers
-                .map(|h| len_of(Some(&h.key)) + len_of(h.value.as_deref()))
-                .sum::<usize>();
+            + varint::len_i32(length(self.headers.len()));
+        for header in self.headers {
+            size += len_of(Some(&header.key)) + len_of(header.value.as_deref());
+        }
 
         always!(
             out.len() + size <= RECORDS_LEN_MAX,
             "a batch of {} + {size} bytes",
             out.len()
         );
-        out.reserve(size + 5);
+        out.reserve(size + SIZE_LEN_MAX);
         varint::put_i32(out, length(size));
 
         let start = out.len();
-        out.push(0);
+        out.push(0); // the attributes, which are unused
         varint::put_i64(out, self.timestamp_delta);
         varint::put_i32(out, self.offset_delta);
         put_bytes(out, self.key);
@@ -247,16 +249,14 @@ pub(crate) fn put_record(
     offset_delta: i32,
     record: &Record,
 ) {
-    let key = record.key.as_deref();
-    let value = record.value.as_deref();
-    Fields {
+    let fields = Fields {
         timestamp_delta,
         offset_delta,
-        key,
-        value,
+        key: record.key.as_deref(),
+        value: record.value.as_deref(),
         headers: &record.headers,
-    }
-    .put(out);
+    };
+    fields.put(out);
 }
 
 fn length(count: usize) -> i32 {

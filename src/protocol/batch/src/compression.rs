@@ -201,20 +201,14 @@ impl Codecs {
 
     /// Drops zstd contexts that a batch made grow too large.
     pub(crate) fn settle(&mut self) {
-        if self
-            .reading
-            .zstd
-            .as_ref()
-            .is_some_and(|context| context.sizeof() > ZSTD_CONTEXT_KEPT_MAX)
+        if let Some(context) = &self.reading.zstd
+            && context.sizeof() > ZSTD_CONTEXT_KEPT_MAX
         {
             self.reading.zstd = None;
         }
 
-        if self
-            .writing
-            .zstd
-            .as_ref()
-            .is_some_and(|context| context.sizeof() > ZSTD_CONTEXT_KEPT_MAX)
+        if let Some(context) = &self.writing.zstd
+            && context.sizeof() > ZSTD_CONTEXT_KEPT_MAX
         {
             self.writing.zstd = None;
         }

@@ -102,13 +102,13 @@ impl EndMarker {
 
 /// Decodes the key of a control record. Newer versions may have more than the first four bytes.
 pub fn read_control(record: &Record) -> Result<ControlKey, BatchError> {
-    let key = record
-        .key
-        .as_deref()
-        .ok_or(BatchError::Control("it has no key"))?;
-    let key = key
-        .first_chunk::<4>()
-        .ok_or(BatchError::Control("its key is shorter than four bytes"))?;
+    let Some(key) = &record.key else {
+        return Err(BatchError::Control("it has no key"));
+    };
+    let Some(key) = key.first_chunk::<4>() else {
+        return Err(BatchError::Control("its key is shorter than four bytes"));
+    };
+
     let version = i16::from_be_bytes([key[0], key[1]]);
     if version < 0 {
         return Err(BatchError::Control("the version of its key is negative"));
@@ -127,14 +127,16 @@ pub fn read_end_marker(record: &Record) -> Result<Option<EndMarker>, BatchError>
         ControlRecordType::Commit => true,
         _ => return Ok(None),
     };
-    let value = record
-        .value
-        .as_deref()
-        .ok_or(BatchError::Control("the marker has no value"))?;
-    let value = value
-        .first_chunk::<6>()
-        .ok_or(BatchError::Control("the marker is shorter than six bytes"))?;
-    if i16::from_be_bytes([value[0], value[1]]) < 0 {
+
+    let Some(value) = &record.value else {
+        return Err(BatchError::Control("the marker has no value"));
+    };
+    let Some(value) = value.first_chunk::<6>() else {
+        return Err(BatchError::Control("the marker is shorter than six bytes"));
+    };
+
+    let version = i16::from_be_bytes([value[0], value[1]]);
+    if version < 0 {
         return Err(BatchError::Control("the version of the marker is negative"));
     }
 

@@ -90,8 +90,9 @@ impl<'a> Stream<'a> {
             Stream::Snappy(stream) => stream.oddity(),
             Stream::Lz4(stream) => stream.oddity(),
             Stream::Zstd { payload, .. } => {
-                let is_one = zstd_safe::find_frame_compressed_size(payload) == Ok(payload.len());
-                (!is_one).then_some("it is more than one frame")
+                let is_one_frame =
+                    zstd_safe::find_frame_compressed_size(payload) == Ok(payload.len());
+                (!is_one_frame).then_some("it is more than one frame")
             }
         }
     }
@@ -149,11 +150,10 @@ impl Codecs {
     ) -> Result<Bytes, BatchError> {
         let limit = limits.max_decompressed_bytes;
         if codec == Compression::None {
-            return if payload.len() > limit {
-                Err(BatchError::DecompressedTooLarge(limit))
-            } else {
-                Ok(payload)
-            };
+            if payload.len() > limit {
+                return Err(BatchError::DecompressedTooLarge(limit));
+            }
+            return Ok(payload);
         }
 
         let result = Stream::open(&mut self.reading, codec, &payload, limit)
@@ -185,6 +185,7 @@ fn read_all(
         out.resize(start + room, 0);
         let count = read_full(stream, &mut out[start..], codec, limit)?;
         out.truncate(start + count);
+
         if out.len() > limit {
             return Err(BatchError::DecompressedTooLarge(limit));
         }

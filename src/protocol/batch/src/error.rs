@@ -27,7 +27,8 @@ pub enum BatchError {
     OldMagic(i8),
     /// The CRC does not match.
     #[error(
-        "record batch is corrupt: the stored CRC-32C is {stored:#010x}, the computed one {computed:#010x}"
+        "record batch is corrupt: the stored CRC-32C is {stored:#010x}, the computed one \
+         {computed:#010x}"
     )]
     Crc {
         /// The CRC in the header.
@@ -265,11 +266,8 @@ impl RefusedRecords {
 impl std::fmt::Display for RefusedRecords {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let count = self.count;
-        write!(
-            f,
-            "{count} of the batch's records {} refused",
-            if count == 1 { "is" } else { "are" }
-        )?;
+        let verb = if count == 1 { "is" } else { "are" };
+        write!(f, "{count} of the batch's records {verb} refused")?;
 
         match self.faults.first() {
             Some(RecordFault { index, reason }) => write!(f, ", first record {index}: {reason}"),

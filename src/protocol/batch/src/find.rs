@@ -6,7 +6,7 @@ use milena_types::{Offset, Timestamp};
 
 use crate::decompress::{Stream, WINDOW};
 use crate::validate::timestamp_of;
-use crate::walk::{Closeness, InPlace, OUTSIDE, Source, Streamed, skim};
+use crate::walk::{InPlace, OUTSIDE, Source, Streamed, Strictness, skim};
 use crate::{Batch, BatchError, Codecs, Compression, HEADER_LEN, Limits, Record, StoredBatch};
 
 /// Timestamp and offset of the first record in `batch` that matches. A batch of an old format is
@@ -17,12 +17,12 @@ pub fn find_record(
     wanted: impl Fn(Timestamp, Offset) -> bool,
 ) -> Result<Option<(Timestamp, Offset)>, BatchError> {
     match batch {
-        StoredBatch::V2(batch) => find_in(batch, limits, wanted),
-        StoredBatch::Legacy(batch) => first_of(batch.records(limits)?, wanted),
+        StoredBatch::V2(batch) => find_in_batch(batch, limits, wanted),
+        StoredBatch::Legacy(batch) => find_in_records(batch.records(limits)?, wanted),
     }
 }
 
-fn find_in(
+fn find_in_batch(
     batch: &Batch,
     limits: &Limits,
     wanted: impl Fn(Timestamp, Offset) -> bool,
@@ -30,48 +30,37 @@ fn find_in(
     let payload = &batch.bytes[HEADER_LEN..];
     let codec = batch.header.attributes.compression()?;
     if codec == Compression::None {
-        return first(&mut InPlace::new(payload), batch, wanted);
+        return find_in_source(&mut InPlace::new(payload), batch, wanted);
     }
 
+    let limit = limits.max_decompressed_bytes;
     let mut codecs = Codecs::new();
-    let stream = Stream::open(
-        &mut codecs.reading,
-        codec,
-        payload,
-        limits.max_decompressed_bytes,
-    )?;
+    let stream = Stream::open(&mut codecs.reading, codec, payload, limit)?;
     let mut window = vec![0; WINDOW];
-    first(
-        &mut Streamed::new(stream, codec, &mut window, limits.max_decompressed_bytes),
-        batch,
-        wanted,
-    )
+    let mut source = Streamed::new(stream, codec, &mut window, limit);
+    find_in_source(&mut source, batch, wanted)
 }
 
-fn first<S: Source>(
+fn find_in_source<S: Source>(
     source: &mut S,
     batch: &Batch,
     wanted: impl Fn(Timestamp, Offset) -> bool,
 ) -> Result<Option<(Timestamp, Offset)>, BatchError> {
-    for index in 0..batch.header.records_count {
-        let record = skim(source, Closeness::Parts);
-        let record = record.map_err(|reason| {
-            source
-                .failure()
-                .unwrap_or(BatchError::Record { index, reason })
-        })?;
-        if !(0..=batch.header.last_offset_delta).contains(&record.offset_delta) {
+    let header = &batch.header;
+    for index in 0..header.records_count {
+        let record = match skim(source, Strictness::IgnoreSizes) {
+            Ok(record) => record,
+            Err(reason) => return Err(source.failure_or(BatchError::Record { index, reason })),
+        };
+        if !(0..=header.last_offset_delta).contains(&record.offset_delta) {
             return Err(BatchError::Record {
                 index,
                 reason: OUTSIDE,
             });
         }
 
-        let offset = batch
-            .header
-            .base_offset
-            .plus(i64::from(record.offset_delta));
-        let timestamp = timestamp_of(&record, &batch.header);
+        let offset = header.base_offset.plus(i64::from(record.offset_delta));
+        let timestamp = timestamp_of(&record, header);
         if wanted(timestamp, offset) {
             return Ok(Some((timestamp, offset)));
         }
@@ -80,7 +69,7 @@ fn first<S: Source>(
     Ok(None)
 }
 
-fn first_of(
+fn find_in_records(
     records: impl Iterator<Item = Result<Record, BatchError>>,
     wanted: impl Fn(Timestamp, Offset) -> bool,
 ) -> Result<Option<(Timestamp, Offset)>, BatchError> {

@@ -24,15 +24,15 @@ pub fn next_frame(bytes: &[u8]) -> Result<Option<Frame>, BatchError> {
         return Ok(None);
     };
 
-    let [.., a, b, c, d] = *prefix;
-    let length = i32::from_be_bytes([a, b, c, d]);
+    let [.., l0, l1, l2, l3] = *prefix;
+    let length = i32::from_be_bytes([l0, l1, l2, l3]);
     if length < MESSAGE_LEN_MIN || length > i32::MAX - PREFIX as i32 {
         return Err(BatchError::Length(length));
     }
+
     let Some(magic) = bytes.get(MAGIC_AT) else {
         return Ok(None);
     };
-
     let magic = *magic as i8;
     if !(0..=MAGIC).contains(&magic) {
         return Err(BatchError::UnknownMagic(magic));

@@ -52,14 +52,13 @@ impl<'a> Reader<'a> {
     /// Checks the trailer of the current member and starts the next one, if any.
     fn next_member(&mut self) -> io::Result<()> {
         let rest: &'a [u8] = self.member.get_ref();
-        let (trailer, rest) = rest
-            .split_first_chunk::<8>()
-            .ok_or_else(|| invalid("it is cut off"))?;
-        let [a, b, c, d, e, f, g, h] = *trailer;
-        if u32::from_le_bytes([a, b, c, d]) != self.crc.sum() {
+        let cut_off = || invalid("it is cut off");
+        let (checksum, rest) = rest.split_first_chunk::<4>().ok_or_else(cut_off)?;
+        let (size, rest) = rest.split_first_chunk::<4>().ok_or_else(cut_off)?;
+        if u32::from_le_bytes(*checksum) != self.crc.sum() {
             return Err(invalid("the checksum of its content is wrong"));
         }
-        if u32::from_le_bytes([e, f, g, h]) != self.crc.amount() {
+        if u32::from_le_bytes(*size) != self.crc.amount() {
             return Err(invalid("its content is not as long as it says"));
         }
 
@@ -111,9 +110,8 @@ fn skip_header(bytes: &[u8]) -> Result<&[u8], &'static str> {
 
     if flags & EXTRA != 0 {
         let (len, after) = rest.split_first_chunk::<2>().ok_or(CUT)?;
-        rest = after
-            .get(usize::from(u16::from_le_bytes(*len))..)
-            .ok_or(CUT)?;
+        let len = usize::from(u16::from_le_bytes(*len));
+        rest = after.get(len..).ok_or(CUT)?;
     }
 
     for text in [NAME, COMMENT] {

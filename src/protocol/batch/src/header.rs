@@ -161,12 +161,11 @@ impl BatchHeader {
 
         check_length_and_magic(head)?;
         let header = BatchHeader::fields(head);
+
         let base = header.base_offset.get();
         let delta = header.last_offset_delta;
-        let next = i64::from(delta)
-            .checked_add(1)
-            .and_then(|count| base.checked_add(count));
-        if base < 0 || delta < 0 || next.is_none() {
+        let next_offset = base.checked_add(i64::from(delta) + 1);
+        if base < 0 || delta < 0 || next_offset.is_none() {
             return Err(BatchError::OffsetRange { base, delta });
         }
 
@@ -176,19 +175,19 @@ impl BatchHeader {
     /// Decodes the fields without any check.
     pub(crate) fn fields(head: &[u8; HEADER_LEN]) -> BatchHeader {
         BatchHeader {
-            base_offset: Offset(i64::from_be_bytes(at(head, 0))),
-            batch_length: i32::from_be_bytes(at(head, 8)),
-            partition_leader_epoch: LeaderEpoch(i32::from_be_bytes(at(head, 12))),
-            magic: i8::from_be_bytes(at(head, 16)),
-            crc: u32::from_be_bytes(at(head, CRC_AT)),
-            attributes: Attributes(i16::from_be_bytes(at(head, 21))),
-            last_offset_delta: i32::from_be_bytes(at(head, 23)),
-            base_timestamp: Timestamp(i64::from_be_bytes(at(head, 27))),
-            max_timestamp: Timestamp(i64::from_be_bytes(at(head, 35))),
-            producer_id: ProducerId(i64::from_be_bytes(at(head, 43))),
-            producer_epoch: ProducerEpoch(i16::from_be_bytes(at(head, 51))),
-            base_sequence: Sequence(i32::from_be_bytes(at(head, 53))),
-            records_count: i32::from_be_bytes(at(head, 57)),
+            base_offset: Offset(i64::from_be_bytes(field(head, 0))),
+            batch_length: i32::from_be_bytes(field(head, 8)),
+            partition_leader_epoch: LeaderEpoch(i32::from_be_bytes(field(head, 12))),
+            magic: i8::from_be_bytes(field(head, 16)),
+            crc: u32::from_be_bytes(field(head, CRC_AT)),
+            attributes: Attributes(i16::from_be_bytes(field(head, 21))),
+            last_offset_delta: i32::from_be_bytes(field(head, 23)),
+            base_timestamp: Timestamp(i64::from_be_bytes(field(head, 27))),
+            max_timestamp: Timestamp(i64::from_be_bytes(field(head, 35))),
+            producer_id: ProducerId(i64::from_be_bytes(field(head, 43))),
+            producer_epoch: ProducerEpoch(i16::from_be_bytes(field(head, 51))),
+            base_sequence: Sequence(i32::from_be_bytes(field(head, 53))),
+            records_count: i32::from_be_bytes(field(head, 57)),
         }
     }
 
@@ -245,8 +244,8 @@ impl BatchHeader {
 
 /// Checks length and magic first, in the same order as Kafka.
 fn check_length_and_magic(head: &[u8; HEADER_LEN]) -> Result<(), BatchError> {
-    let length = i32::from_be_bytes(at(head, 8));
-    let magic = i8::from_be_bytes(at(head, 16));
+    let length = i32::from_be_bytes(field(head, 8));
+    let magic = i8::from_be_bytes(field(head, 16));
     match magic {
         MAGIC if length < LENGTH_MIN => Err(BatchError::Length(length)),
         MAGIC => Ok(()),
@@ -256,7 +255,7 @@ fn check_length_and_magic(head: &[u8; HEADER_LEN]) -> Result<(), BatchError> {
 }
 
 /// Copies `N` bytes of `head`, starting at `from`.
-fn at<const N: usize>(head: &[u8; HEADER_LEN], from: usize) -> [u8; N] {
+fn field<const N: usize>(head: &[u8; HEADER_LEN], from: usize) -> [u8; N] {
     head[from..from + N]
         .try_into()
         .expect("the field lies inside the header")

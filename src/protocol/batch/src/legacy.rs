@@ -19,6 +19,14 @@ const V0_OVERHEAD: usize = 6;
 /// The smallest message: these fields and two lengths.
 const SIZE_MIN: usize = V0_OVERHEAD + 8;
 
+/// The size of the timestamp, which only format v1 has.
+const TIMESTAMP_LEN: usize = 8;
+
+/// The attributes of format v0: the codec.
+const V0_ATTRIBUTES: i16 = 0x07;
+/// The attributes of format v1: the codec and the timestamp type.
+const V1_ATTRIBUTES: i16 = 0x0f;
+
 /// The smallest value of the length field in any format.
 pub(crate) const MESSAGE_LEN_MIN: i32 = SIZE_MIN as i32;
 
@@ -43,11 +51,9 @@ pub fn parse_stored_header(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     let crc = fields.get_u32();
     let magic = fields.get_i8();
     let attributes = fields.get_i8();
-    let size_min = SIZE_MIN + if magic == 1 { 8 } else { 0 };
-    if usize::try_from(batch_length)
-        .ok()
-        .is_none_or(|size| size < size_min)
-    {
+
+    let size_min = SIZE_MIN + timestamp_len(magic);
+    if batch_length < size_min as i32 {
         return Err(BatchError::Legacy("its size is smaller than its header"));
     }
 
@@ -63,6 +69,11 @@ pub fn parse_stored_header(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     } else {
         Timestamp::NONE
     };
+    let known_attributes = if magic == 0 {
+        V0_ATTRIBUTES
+    } else {
+        V1_ATTRIBUTES
+    };
 
     Ok(BatchHeader {
         base_offset: Offset(offset),
@@ -70,7 +81,7 @@ pub fn parse_stored_header(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         partition_leader_epoch: LeaderEpoch(-1),
         magic,
         crc,
-        attributes: Attributes(i16::from(attributes) & if magic == 0 { 0x07 } else { 0x0f }),
+        attributes: Attributes(i16::from(attributes) & known_attributes),
         last_offset_delta: 0,
         base_timestamp: timestamp,
         max_timestamp: timestamp,
@@ -79,6 +90,10 @@ pub fn parse_stored_header(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         base_sequence: Sequence::NONE,
         records_count: 1,
     })
+}
+
+fn timestamp_len(magic: i8) -> usize {
+    if magic == 1 { TIMESTAMP_LEN } else { 0 }
 }
 
 /// A batch of any format in a segment.
@@ -116,6 +131,7 @@ impl StoredBatch {
             StoredBatch::V2(batch) => return Ok(batch.header.base_offset),
             StoredBatch::Legacy(batch) => batch,
         };
+
         let mut first = None;
         for record in batch.records(limits)? {
             first.get_or_insert(record?.offset);
@@ -171,11 +187,9 @@ impl LegacyBatch {
             bytes.len()
         );
 
-        let offset = header.base_offset;
-        let magic = header.magic;
         Ok(Some(LegacyBatch {
-            offset,
-            magic,
+            offset: header.base_offset,
+            magic: header.magic,
             attributes: header.attributes,
             timestamp: header.max_timestamp,
             bytes,
@@ -197,11 +211,10 @@ impl LegacyBatch {
     pub fn records(&self, limits: &Limits) -> Result<LegacyRecords, BatchError> {
         let codec = self.attributes.compression()?;
         if codec == Compression::None {
-            let payload = self.bytes.clone();
             return Ok(LegacyRecords {
-                payload,
+                payload: self.bytes.clone(),
                 codec,
-                add: 0,
+                offset_shift: 0,
                 wrapper: self.clone(),
                 done: false,
             });
@@ -220,8 +233,9 @@ impl LegacyBatch {
             Compression::Lz4 if self.magic == 0 => decompress_lz4_of_v0(&value, limit)?,
             _ => Codecs::new().decompress(codec, value, limits)?,
         };
+
         let last = last_inner_offset(payload.clone())?;
-        let add = match self.magic {
+        let offset_shift = match self.magic {
             0 => 0,
             _ => self.offset.get() - last,
         };
@@ -229,7 +243,7 @@ impl LegacyBatch {
         Ok(LegacyRecords {
             payload,
             codec,
-            add,
+            offset_shift,
             wrapper: self.clone(),
             done: false,
         })
@@ -237,9 +251,8 @@ impl LegacyBatch {
 
     /// The key and the value, as slices of the message.
     fn key_and_value(&self) -> Result<(Option<Bytes>, Option<Bytes>), BatchError> {
-        let mut rest = self
-            .bytes
-            .slice(MAGIC_AT + 2 + if self.magic == 1 { 8 } else { 0 }..);
+        let key_start = PREFIX + V0_OVERHEAD + timestamp_len(self.magic);
+        let mut rest = self.bytes.slice(key_start..);
         let key = take_bytes(&mut rest)?;
         let value = take_bytes(&mut rest)?;
         if rest.is_empty() {
@@ -293,7 +306,7 @@ pub struct LegacyRecords {
     payload: Bytes,
     codec: Compression,
     /// Added to the inner offsets to get offsets of the partition.
-    add: i64,
+    offset_shift: i64,
     wrapper: LegacyBatch,
     done: bool,
 }
@@ -312,12 +325,9 @@ impl LegacyRecords {
             inner.check_crc()?;
         }
 
-        let offset = inner
-            .offset
-            .get()
-            .checked_add(self.add)
-            .filter(|offset| *offset >= 0);
-        let offset = offset.ok_or(BatchError::Legacy("an offset in a wrapper is out of range"))?;
+        let Some(offset @ 0..) = inner.offset.get().checked_add(self.offset_shift) else {
+            return Err(BatchError::Legacy("an offset in a wrapper is out of range"));
+        };
         let timestamp = match self.wrapper.attributes.timestamp_type() {
             TimestampType::LogAppendTime => self.wrapper.timestamp,
             TimestampType::CreateTime => inner.timestamp,

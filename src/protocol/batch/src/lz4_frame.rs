@@ -38,8 +38,9 @@ pub(crate) struct Reader<'a> {
     rest: &'a [u8],
     flags: u8,
     block_max: usize,
+    /// The current block, decompressed, and how much of it was read.
     block: Vec<u8>,
-    at: usize,
+    position: usize,
     /// An empty block was read: only the end mark may follow.
     had_empty_block: bool,
     is_over: bool,
@@ -58,7 +59,7 @@ impl<'a> Reader<'a> {
             return Err(invalid("this is not an LZ4 frame"));
         };
 
-        let described = rest;
+        let descriptor_start = rest;
         let [flags, sizes] = take(&mut rest)?;
         if flags & VERSION_MASK != VERSION {
             return Err(invalid("its version or its flags are unknown"));
@@ -68,6 +69,7 @@ impl<'a> Reader<'a> {
         }
 
         let block_max = match sizes {
+            // 64 KiB, 256 KiB, 1 MiB or 4 MiB.
             0x40 | 0x50 | 0x60 | 0x70 => 1 << (8 + 2 * (sizes >> 4)),
             _ => return Err(invalid("its block size is invalid")),
         };
@@ -75,12 +77,14 @@ impl<'a> Reader<'a> {
         let mut stated_size = None;
         if flags & CONTENT_SIZE != 0 {
             // as in the LZ4 library, 0 means unknown
-            stated_size = Some(u64::from_le_bytes(take(&mut rest)?)).filter(|size| *size != 0);
+            let size = u64::from_le_bytes(take(&mut rest)?);
+            stated_size = (size != 0).then_some(size);
         }
 
-        let described = &described[..described.len() - rest.len()];
+        // The checksum of the header is the second byte of the descriptor's hash.
+        let descriptor = &descriptor_start[..descriptor_start.len() - rest.len()];
         let [sum] = take(&mut rest)?;
-        let is_right = (XxHash32::oneshot(0, described) >> 8) as u8 == sum;
+        let is_right = (XxHash32::oneshot(0, descriptor) >> 8) as u8 == sum;
         if checksum == HeaderChecksum::Checked && !is_right {
             return Err(invalid("the checksum of its header is wrong"));
         }
@@ -91,7 +95,7 @@ impl<'a> Reader<'a> {
             flags,
             block_max,
             block: Vec::new(),
-            at: 0,
+            position: 0,
             had_empty_block: false,
             is_over: false,
             stated_size,
@@ -154,7 +158,7 @@ impl<'a> Reader<'a> {
             }
         }
 
-        self.at = 0;
+        self.position = 0;
         if size & STORED == 0 {
             self.resize_block(self.block_max.min(len * MAX_EXPANSION));
             // The same decoder as in Kafka's readers. It requires that a block ends with literals.
@@ -192,15 +196,15 @@ impl<'a> Reader<'a> {
 
 impl io::Read for Reader<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        while self.at == self.block.len() {
+        while self.position == self.block.len() {
             if self.is_over || !self.next_block()? {
                 return Ok(0);
             }
         }
 
-        let count = out.len().min(self.block.len() - self.at);
-        out[..count].copy_from_slice(&self.block[self.at..self.at + count]);
-        self.at += count;
+        let count = out.len().min(self.block.len() - self.position);
+        out[..count].copy_from_slice(&self.block[self.position..self.position + count]);
+        self.position += count;
         Ok(count)
     }
 }

@@ -44,6 +44,7 @@ impl<W: Write> Writer<W> {
             let mode = Some(CompressionMode::HIGHCOMPRESSION(self.level));
             let written = compress_to_buffer(raw, mode, false, &mut self.block).expect(INTO_MEMORY);
             always!(written <= self.block.len());
+
             let packed = &self.block[..written];
             let (mark, block) = if packed.len() < raw.len() {
                 (0, packed)

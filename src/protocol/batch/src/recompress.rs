@@ -79,10 +79,10 @@ impl<'a> Sink<'a> {
             }
             Compression::Lz4 => match lz4_high_level(target.level) {
                 Some(level) => Sink::Lz4High(lz4_high::Writer::new(out, level)?),
-                None => Sink::Lz4(Box::new(FrameEncoder::with_frame_info(
-                    java_lz4_frame(),
-                    out,
-                ))),
+                None => {
+                    let encoder = FrameEncoder::with_frame_info(java_lz4_frame(), out);
+                    Sink::Lz4(Box::new(encoder))
+                }
             },
             Compression::Zstd => {
                 let context = writing.zstd(zstd_level(target.level));
@@ -148,12 +148,12 @@ pub(crate) fn recompress(
     };
     let Codecs { reading, writing } = codecs;
     let mut sink = Sink::open(writing, target, size, out).map_err(|_| too_large())?;
-    let limit = usize::try_from(size).expect("the size was measured in memory");
-    let mut written = 0;
-    let payload = &batch.bytes[HEADER_LEN..];
-    window.resize(WINDOW, 0);
 
+    let limit = usize::try_from(size).expect("the size was measured in memory");
+    let payload = &batch.bytes[HEADER_LEN..];
     let mut stream = Stream::open(reading, source, payload, limit)?;
+    let mut written = 0;
+    window.resize(WINDOW, 0);
     loop {
         let filled = read_full(&mut stream, window, source, limit)?;
         sink.write(&window[..filled]).map_err(|_| too_large())?;
@@ -177,13 +177,11 @@ pub(crate) fn recompress(
         .with_delete_horizon(false)
         .with_compression(target.codec);
 
-    Ok(Batch::sealed(
-        BatchHeader {
-            attributes,
-            ..batch.header
-        },
-        &payload,
-    ))
+    let header = BatchHeader {
+        attributes,
+        ..batch.header
+    };
+    Ok(Batch::sealed(header, &payload))
 }
 
 /// Compresses `input` as defined by `target`, and appends the result to `out`.

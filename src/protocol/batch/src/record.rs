@@ -41,7 +41,8 @@ pub struct Record {
 #[derive(Debug)]
 pub struct Records {
     payload: Bytes,
-    at: usize,
+    /// The position and the index of the next record.
+    position: usize,
     index: i32,
     batch: crate::BatchHeader,
     /// The maximum number of headers in a record, because two bytes of payload become a whole
@@ -64,16 +65,16 @@ impl Records {
     }
 
     fn read(&mut self) -> Result<Record, Fault> {
-        let mut source = InPlace::new(&self.payload[self.at..]);
+        let mut source = InPlace::new(&self.payload[self.position..]);
         let size = number(&mut source)?;
         let size = usize::try_from(size).map_err(|_| "its size is negative")?;
-        let start = self.at + source.position() as usize;
+        let start = self.position + source.position() as usize;
         if size > self.payload.len() - start {
             return Err(ENDS);
         }
 
         let body = self.payload.slice(start..start + size);
-        self.at = start + size;
+        self.position = start + size;
         decode(&body, &self.batch, self.headers_max)
     }
 }
@@ -92,7 +93,7 @@ impl Codecs {
         let headers_max = limits.max_decompressed_bytes / size_of::<Header>();
         Ok(Records {
             payload,
-            at: 0,
+            position: 0,
             index: 0,
             batch: batch.header,
             headers_max,
@@ -110,7 +111,7 @@ impl Iterator for Records {
         }
         if self.index >= self.batch.records_count {
             self.done = true;
-            let trailing = self.at < self.payload.len();
+            let trailing = self.position < self.payload.len();
             return trailing.then_some(Err(BatchError::TrailingBytes(self.batch.records_count)));
         }
 
@@ -130,12 +131,14 @@ fn decode(body: &Bytes, batch: &crate::BatchHeader, headers_max: usize) -> Resul
         body,
         source: InPlace::new(body),
     };
+
     let _attributes = fields.source.byte().ok_or(ENDS)?;
     let timestamp_delta =
         varint::get_i64(|| fields.source.byte().ok_or(ENDS), &mut 0)?.ok_or(LONG_NUMBER)?;
     let offset_delta = number(&mut fields.source)?;
     let key = fields.bytes()?;
     let value = fields.bytes()?;
+
     let count = usize::try_from(number(&mut fields.source)?)
         .map_err(|_| "its number of headers is negative")?;
     if count > headers_max {

@@ -26,6 +26,7 @@ impl Batch {
         codecs: &mut Codecs,
     ) -> Batch {
         always!(!kept.is_empty(), "use `emptied` if no record is kept");
+
         let mut horizon = self.header.delete_horizon().or(horizon);
         let mut base_timestamp = horizon.unwrap_or(kept[0].timestamp);
         let mut records = self.encode(kept, base_timestamp);
@@ -40,11 +41,8 @@ impl Batch {
             records = self.encode(kept, base_timestamp);
         }
 
-        let codec = self
-            .header
-            .attributes
-            .compression()
-            .unwrap_or(Compression::None);
+        let attributes = self.header.attributes;
+        let codec = attributes.compression().unwrap_or(Compression::None);
         let mut payload = Vec::new();
         codecs.compress(codec, &records, &mut payload);
 
@@ -53,16 +51,13 @@ impl Batch {
             .map(|record| record.timestamp)
             .max()
             .expect("at least one record");
-        let max_timestamp = match self.header.attributes.timestamp_type() {
+        let max_timestamp = match attributes.timestamp_type() {
             TimestampType::LogAppendTime => self.header.max_timestamp,
             TimestampType::CreateTime => newest,
         };
 
         let header = BatchHeader {
-            attributes: self
-                .header
-                .attributes
-                .with_delete_horizon(horizon.is_some()),
+            attributes: attributes.with_delete_horizon(horizon.is_some()),
             base_timestamp,
             max_timestamp,
             records_count: i32::try_from(kept.len()).expect("the number of records does not grow"),
@@ -74,15 +69,16 @@ impl Batch {
     /// Encodes `kept` with timestamps relative to `base_timestamp`.
     fn encode(&self, kept: &[Record], base_timestamp: Timestamp) -> Vec<u8> {
         let mut records = Vec::with_capacity(self.bytes.len());
-        let mut before = None;
+        let mut previous_delta = None;
         for record in kept {
             let delta = record.offset.since(self.header.base_offset);
             always!((0..=i64::from(self.header.last_offset_delta)).contains(&delta));
             always!(
-                before.is_none_or(|before| before < delta),
+                previous_delta.is_none_or(|previous| previous < delta),
                 "records stay in order"
             );
-            before = Some(delta);
+            previous_delta = Some(delta);
+
             let timestamp_delta = record.timestamp.get().wrapping_sub(base_timestamp.get());
             builder::put_record(&mut records, timestamp_delta, delta as i32, record);
         }

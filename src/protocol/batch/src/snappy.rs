@@ -42,12 +42,14 @@ pub(crate) fn compress_chunks(encoder: &mut snap::raw::Encoder, input: &[u8], ou
 /// Decompresses one chunk at a time.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
+    /// Whether the input has xerial's framing.
     framed: bool,
     /// Whether the first header was read.
     had_header: bool,
     limit: usize,
+    /// The current chunk, decompressed, and how much of it was read.
     chunk: Vec<u8>,
-    at: usize,
+    position: usize,
     /// What is unusual about a framed stream.
     oddity: Option<&'static str>,
 }
@@ -62,7 +64,7 @@ impl<'a> Reader<'a> {
             had_header: false,
             limit,
             chunk: Vec::new(),
-            at: 0,
+            position: 0,
             oddity: None,
         }
     }
@@ -77,7 +79,7 @@ impl<'a> Reader<'a> {
     fn next_chunk(&mut self) -> io::Result<Option<&'a [u8]>> {
         if !self.framed {
             let whole = std::mem::take(&mut self.rest);
-            return Ok(Some(whole).filter(|whole| !whole.is_empty()));
+            return Ok((!whole.is_empty()).then_some(whole));
         }
 
         let (length, rest) = loop {
@@ -103,18 +105,19 @@ impl<'a> Reader<'a> {
                 return Ok(None);
             }
 
-            let [.., a, b, c, d, _, _, _, _] = *header;
-            if self.had_header && i32::from_be_bytes([a, b, c, d]) < VERSION_MIN {
-                return Err(invalid("a concatenated stream has an unsupported version"));
-            }
-
             if self.had_header {
+                let [.., v0, v1, v2, v3, _, _, _, _] = *header;
+                let version = i32::from_be_bytes([v0, v1, v2, v3]);
+                if version < VERSION_MIN {
+                    return Err(invalid("a concatenated stream has an unsupported version"));
+                }
                 self.oddity.get_or_insert("it is more than one stream");
             }
 
             self.had_header = true;
             self.rest = rest;
         };
+
         let length = usize::try_from(u32::from_be_bytes(*length)).expect("32 bits fit");
         let (chunk, rest) = rest
             .split_at_checked(length)
@@ -125,7 +128,7 @@ impl<'a> Reader<'a> {
 
     /// Decompresses the next non-empty chunk. Returns false at the end.
     fn fill(&mut self) -> io::Result<bool> {
-        while self.at == self.chunk.len() {
+        while self.position == self.chunk.len() {
             let Some(compressed) = self.next_chunk()? else {
                 return Ok(false);
             };
@@ -143,7 +146,7 @@ impl<'a> Reader<'a> {
                 .decompress(compressed, &mut self.chunk)
                 .map_err(invalid)?;
             self.chunk.truncate(written);
-            self.at = 0;
+            self.position = 0;
         }
 
         Ok(true)
@@ -156,9 +159,9 @@ impl io::Read for Reader<'_> {
             return Ok(0);
         }
 
-        let count = out.len().min(self.chunk.len() - self.at);
-        out[..count].copy_from_slice(&self.chunk[self.at..self.at + count]);
-        self.at += count;
+        let count = out.len().min(self.chunk.len() - self.position);
+        out[..count].copy_from_slice(&self.chunk[self.position..self.position + count]);
+        self.position += count;
         Ok(count)
     }
 }

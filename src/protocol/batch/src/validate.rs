@@ -23,7 +23,7 @@ use crate::compression::Codecs;
 use crate::decompress::{DECOMPRESSED_MAX, Stream, WINDOW};
 use crate::header::CRC_COVERS_FROM;
 use crate::recompress::{StoredAs, recompress};
-use crate::walk::{Closeness, InPlace, Skimmed, Source, Streamed, skim};
+use crate::walk::{InPlace, Skimmed, Source, Streamed, Strictness, skim};
 use crate::{
     Attributes, Batch, BatchError, BatchHeader, Compression, HEADER_LEN, MAGIC, PREFIX,
     RecordReason, RefusedRecords, TimestampType, next_frame,
@@ -107,7 +107,10 @@ impl Validator {
         let bytes = single_batch(records, rules)?;
         let (batch, compression) = check_size_and_crc(bytes, rules)?;
         check_header(&batch.header)?;
-        let (max_timestamp, oddity) = self.check_records(&batch, compression, rules)?;
+        let Checked {
+            max_timestamp,
+            oddity,
+        } = self.check_records(&batch, compression, rules)?;
         check_producer_and_time(&batch.header)?;
         if let Some(oddity) = oddity {
             return Err(oddity);
@@ -147,45 +150,41 @@ impl Validator {
         rules: &ProduceRules,
     ) -> Result<Checked, BatchError> {
         let payload = &batch.bytes[HEADER_LEN..];
-        if compression == Compression::None {
-            let (max, oddity) = check_each(
-                &mut InPlace::new(payload),
-                Closeness::Whole,
-                &batch.header,
-                rules,
-            )?;
-            let is_recompressed = rules
-                .stored_as
-                .is_some_and(|target| target.codec != compression);
-            if is_recompressed && payload.len() > rules.max_decompressed_bytes {
-                return Err(BatchError::DecompressedTooLarge(
-                    rules.max_decompressed_bytes,
-                ));
-            }
+        let limit = rules.max_decompressed_bytes;
+        let is_recompressed = rules
+            .stored_as
+            .is_some_and(|target| target.codec != compression);
 
-            return Ok((max, oddity));
+        if compression == Compression::None {
+            let mut source = InPlace::new(payload);
+            let checked = check_each(&mut source, Strictness::ExactSizes, &batch.header, rules)?;
+            if is_recompressed && payload.len() > limit {
+                return Err(BatchError::DecompressedTooLarge(limit));
+            }
+            return Ok(checked);
         }
 
-        let stays = rules
-            .stored_as
-            .is_none_or(|target| target.codec == compression);
-        let closeness = if stays {
-            Closeness::Parts
+        let strictness = if is_recompressed {
+            Strictness::ExactSizes
         } else {
-            Closeness::Whole
+            Strictness::IgnoreSizes
         };
         sometimes!("a compressed batch is validated");
 
-        let limit = rules.max_decompressed_bytes;
         let stream = Stream::open(&mut self.codecs.reading, compression, payload, limit)?;
         self.window.resize(WINDOW, 0);
         let mut source = Streamed::new(stream, compression, &mut self.window, limit);
-        let verdict = check_each(&mut source, closeness, &batch.header, rules);
-        let verdict = verdict.map(|(max, oddity)| (max, oddity.or_else(|| source.oddity())));
+        let mut checked = check_each(&mut source, strictness, &batch.header, rules);
+        if let Ok(checked) = &mut checked
+            && checked.oddity.is_none()
+        {
+            checked.oddity = source.oddity();
+        }
+
         self.inflated = source.inflated();
         drop(source);
         self.codecs.settle();
-        verdict
+        checked
     }
 
     /// How many bytes the last validation decompressed, in steps of 64 KiB if it failed. This
@@ -215,10 +214,10 @@ fn single_batch(mut records: Bytes, rules: &ProduceRules) -> Result<Bytes, Batch
     }
 
     let batch = records.split_to(frame.len);
-    let attributes = batch
-        .get(CRC_COVERS_FROM..)
-        .and_then(|rest| rest.first_chunk::<2>());
-    let attributes = Attributes(attributes.map_or(0, |bytes| i16::from_be_bytes(*bytes)));
+    let attributes = match batch.get(CRC_COVERS_FROM..) {
+        Some(&[high, low, ..]) => Attributes(i16::from_be_bytes([high, low])),
+        _ => Attributes::default(),
+    };
     if !rules.allow_zstd && attributes.compression() == Ok(Compression::Zstd) {
         return Err(BatchError::ZstdTooEarly);
     }
@@ -288,18 +287,16 @@ fn check_header(header: &BatchHeader) -> Result<(), BatchError> {
 
 /// Rejects contradictory headers that Kafka accepts.
 fn check_producer_and_time(header: &BatchHeader) -> Result<(), BatchError> {
-    match header.producer_id.is_idempotent() {
-        true if header.producer_epoch.get() < 0 => {
-            return Err(producer_fault(header, "an idempotent batch needs an epoch"));
-        }
-        false if header.attributes.is_transactional() => {
-            return Err(producer_fault(
-                header,
-                "a transactional batch needs a producer id",
-            ));
-        }
-        // without a producer id the sequence is ignored, and some clients send 0
-        _ => {}
+    // Without a producer id the sequence is not checked, because some clients send 0.
+    let is_idempotent = header.producer_id.is_idempotent();
+    if is_idempotent && header.producer_epoch.get() < 0 {
+        return Err(producer_fault(header, "an idempotent batch needs an epoch"));
+    }
+    if !is_idempotent && header.attributes.is_transactional() {
+        return Err(producer_fault(
+            header,
+            "a transactional batch needs a producer id",
+        ));
     }
 
     match header.attributes.timestamp_type() {
@@ -317,16 +314,19 @@ fn producer_fault(header: &BatchHeader, reason: &'static str) -> BatchError {
     }
 }
 
-/// The largest timestamp of a batch's records, and the first deviation that Kafka accepts but other
-/// readers do not.
-type Checked = (Timestamp, Option<BatchError>);
+/// The result of checking the records of a batch.
+struct Checked {
+    max_timestamp: Timestamp,
+    /// The first deviation that Kafka accepts but other readers do not.
+    oddity: Option<BatchError>,
+}
 
 /// Checks as many records as the header claims. A malformed record fails at once. Records that the
 /// topic rejects are collected, because a single invalid timestamp decides the error code for all
 /// of them.
 fn check_each<S: Source>(
     source: &mut S,
-    closeness: Closeness,
+    strictness: Strictness,
     header: &BatchHeader,
     rules: &ProduceRules,
 ) -> Result<Checked, BatchError> {
@@ -334,20 +334,17 @@ fn check_each<S: Source>(
     let mut refused = RefusedRecords::default();
     let mut oddity = None;
     for index in 0..header.records_count {
-        let record = match skim(source, closeness) {
+        let record = match skim(source, strictness) {
             Ok(record) => record,
-            Err(reason) => {
-                return Err(source
-                    .failure()
-                    .unwrap_or(BatchError::Record { index, reason }));
-            }
+            Err(reason) => return Err(source.failure_or(BatchError::Record { index, reason })),
         };
 
-        let strays = record.offset_delta != index;
-        if let Some(reason) = strays
-            .then_some("its offset delta is not its index")
-            .or(record.oddity)
-        {
+        let record_oddity = if record.offset_delta == index {
+            record.oddity
+        } else {
+            Some("its offset delta is not its index")
+        };
+        if let Some(reason) = record_oddity {
             oddity.get_or_insert(BatchError::Record { index, reason });
         }
 
@@ -359,27 +356,26 @@ fn check_each<S: Source>(
     }
 
     if !source.at_end() {
-        return Err(source
-            .failure()
-            .unwrap_or(BatchError::TrailingBytes(header.records_count)));
+        return Err(source.failure_or(BatchError::TrailingBytes(header.records_count)));
     }
     if refused.count > 0 {
         return Err(BatchError::Records(refused));
     }
 
-    Ok((max_timestamp, oddity))
+    Ok(Checked {
+        max_timestamp,
+        oddity,
+    })
 }
 
 /// The timestamp as readers compute it, wrapping like Kafka.
 #[inline]
 pub(crate) fn timestamp_of(record: &Skimmed, header: &BatchHeader) -> Timestamp {
     match header.attributes.timestamp_type() {
-        TimestampType::CreateTime => Timestamp(
-            header
-                .base_timestamp
-                .get()
-                .wrapping_add(record.timestamp_delta),
-        ),
+        TimestampType::CreateTime => {
+            let base = header.base_timestamp.get();
+            Timestamp(base.wrapping_add(record.timestamp_delta))
+        }
         TimestampType::LogAppendTime => header.max_timestamp,
     }
 }
@@ -401,7 +397,8 @@ fn rejection(
         let before = rules.timestamp_before_max_ms;
         let after = rules.timestamp_after_max_ms;
         let age = rules.now.get().wrapping_sub(timestamp.get());
-        return (age > before || age.wrapping_neg() > after).then(|| RecordReason::Timestamp {
+        let is_out_of_range = age > before || age.wrapping_neg() > after;
+        return is_out_of_range.then(|| RecordReason::Timestamp {
             timestamp: timestamp.get(),
             min: rules.now.get().saturating_sub(before),
             max: rules.now.get().saturating_add(after),

@@ -38,6 +38,7 @@ pub(crate) fn get_i32<E>(
         let byte = next()?;
         raw |= u32::from(byte & 0x7f) << shift;
         if byte < 0x80 {
+            // Only four bits of the fifth byte fit.
             if shift == 28 {
                 *spare |= byte & 0x70;
             }
@@ -59,10 +60,11 @@ pub(crate) fn get_i64<E>(
         let byte = next()?;
         raw |= u64::from(byte & 0x7f) << shift;
         if byte < 0x80 {
+            // Only one bit of the tenth byte fits.
             if shift == 63 {
                 *spare |= byte & 0x7e;
             }
-            return Ok(Some((raw >> 1) as i64 ^ -((raw & 1) as i64)));
+            return Ok(Some(unzigzag_i64(raw)));
         }
     }
 
@@ -93,6 +95,11 @@ fn zigzag_i64(value: i64) -> u64 {
 #[inline]
 fn unzigzag_i32(raw: u32) -> i32 {
     (raw >> 1) as i32 ^ -((raw & 1) as i32)
+}
+
+#[inline]
+fn unzigzag_i64(raw: u64) -> i64 {
+    (raw >> 1) as i64 ^ -((raw & 1) as i64)
 }
 
 #[cfg(test)]

@@ -19,6 +19,10 @@ pub(crate) trait Source {
     fn failure(&mut self) -> Option<BatchError> {
         None
     }
+    /// The error of the source if it failed, because that is the cause; otherwise `error`.
+    fn failure_or(&mut self, error: BatchError) -> BatchError {
+        self.failure().unwrap_or(error)
+    }
 }
 
 /// What is wrong with a record.
@@ -36,13 +40,13 @@ pub(crate) struct Skimmed {
 
 /// How strictly Kafka reads the records of a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Closeness {
+pub(crate) enum Strictness {
     /// Each record must match its size. Applies to uncompressed batches and those that are
     /// compressed again.
-    Whole,
+    ExactSizes,
     /// The fields are read one after the other, and wrong sizes are ignored. Applies to compressed
     /// batches that keep their codec.
-    Parts,
+    IgnoreSizes,
 }
 
 pub(crate) const ENDS: Fault = "it is truncated";
@@ -57,45 +61,48 @@ const NULL: i32 = -1;
 
 /// Reads one record and checks that its fields match its size. Fails as soon as Kafka would.
 #[inline]
-pub(crate) fn skim<S: Source>(source: &mut S, closeness: Closeness) -> Result<Skimmed, Fault> {
-    let mut odd = Oddities {
-        closeness,
+pub(crate) fn skim<S: Source>(source: &mut S, strictness: Strictness) -> Result<Skimmed, Fault> {
+    let mut oddities = Oddities {
+        strictness,
         first: None,
         spare: 0,
     };
-    let size = u64::try_from(read_number(source, &mut odd)?).map_err(|_| "its size is negative")?;
+
+    let size =
+        u64::try_from(read_number(source, &mut oddities)?).map_err(|_| "its size is negative")?;
     let end = source.position() + size;
+
     let _attributes = source.byte().ok_or(ENDS)?;
     let timestamp_delta =
-        varint::get_i64(|| source.byte().ok_or(ENDS), &mut odd.spare)?.ok_or(LONG_NUMBER)?;
-    let offset_delta = read_number(source, &mut odd)?;
-    let has_key = skip_part(source, end, &mut odd)?;
-    skip_part(source, end, &mut odd)?;
+        varint::get_i64(|| source.byte().ok_or(ENDS), &mut oddities.spare)?.ok_or(LONG_NUMBER)?;
+    let offset_delta = read_number(source, &mut oddities)?;
+    let has_key = skip_field(source, end, &mut oddities)?;
+    skip_field(source, end, &mut oddities)?;
 
-    let headers = read_number(source, &mut odd)?;
+    let headers = read_number(source, &mut oddities)?;
     if headers < 0 {
         return Err("its number of headers is negative");
     }
 
     for _ in 0..headers {
-        if !skip_part(source, end, &mut odd)? {
+        if !skip_field(source, end, &mut oddities)? {
             return Err("a header has no key");
         }
-        skip_part(source, end, &mut odd)?;
+        skip_field(source, end, &mut oddities)?;
     }
 
     if source.position() != end {
-        odd.note_or_fail("its fields do not match its size")?;
+        oddities.note_or_fail("its fields do not match its size")?;
     }
 
-    if odd.spare != 0 {
-        odd.note(SPARE_BITS);
+    if oddities.spare != 0 {
+        oddities.note(SPARE_BITS);
     }
 
     let oddity = if headers as usize > HEADERS_MAX {
         Some(TOO_MANY_HEADERS)
     } else {
-        odd.first
+        oddities.first
     };
     Ok(Skimmed {
         timestamp_delta,
@@ -107,7 +114,7 @@ pub(crate) fn skim<S: Source>(source: &mut S, closeness: Closeness) -> Result<Sk
 
 /// The deviations of a record so far.
 struct Oddities {
-    closeness: Closeness,
+    strictness: Strictness,
     first: Option<Fault>,
     /// Not 0 if a number had too many bits.
     spare: u8,
@@ -120,12 +127,12 @@ impl Oddities {
         self.first.get_or_insert(fault);
     }
 
-    /// Records a deviation that Kafka accepts only with [`Closeness::Parts`].
+    /// Records a deviation that Kafka accepts only with [`Strictness::IgnoreSizes`].
     #[inline]
     fn note_or_fail(&mut self, fault: Fault) -> Result<(), Fault> {
-        match self.closeness {
-            Closeness::Whole => Err(fault),
-            Closeness::Parts => {
+        match self.strictness {
+            Strictness::ExactSizes => Err(fault),
+            Strictness::IgnoreSizes => {
                 self.note(fault);
                 Ok(())
             }
@@ -136,17 +143,17 @@ impl Oddities {
 /// Skips a length and its field, which should end before `end`. Returns whether the field is not
 /// null.
 #[inline]
-fn skip_part<S: Source>(source: &mut S, end: u64, odd: &mut Oddities) -> Result<bool, Fault> {
-    let length = read_number(source, odd)?;
+fn skip_field<S: Source>(source: &mut S, end: u64, oddities: &mut Oddities) -> Result<bool, Fault> {
+    let length = read_number(source, oddities)?;
     let Ok(length) = u64::try_from(length) else {
         if length != NULL {
-            odd.note(NEGATIVE);
+            oddities.note(NEGATIVE);
         }
         return Ok(false);
     };
 
     if source.position() + length > end {
-        odd.note_or_fail("a field is longer than the record")?;
+        oddities.note_or_fail("a field is longer than the record")?;
     }
 
     source.skip(length).ok_or(ENDS)?;
@@ -155,8 +162,8 @@ fn skip_part<S: Source>(source: &mut S, end: u64, odd: &mut Oddities) -> Result<
 
 /// Reads a 32-bit number and records whether it had too many bits.
 #[inline]
-fn read_number<S: Source>(source: &mut S, odd: &mut Oddities) -> Result<i32, Fault> {
-    varint::get_i32(|| source.byte().ok_or(ENDS), &mut odd.spare)?.ok_or(LONG_NUMBER)
+fn read_number<S: Source>(source: &mut S, oddities: &mut Oddities) -> Result<i32, Fault> {
+    varint::get_i32(|| source.byte().ok_or(ENDS), &mut oddities.spare)?.ok_or(LONG_NUMBER)
 }
 
 /// Reads a 32-bit number as readers do, ignoring further bits.
@@ -168,40 +175,40 @@ pub(crate) fn number<S: Source>(source: &mut S) -> Result<i32, Fault> {
 /// Reads uncompressed records in place.
 pub(crate) struct InPlace<'a> {
     bytes: &'a [u8],
-    at: usize,
+    position: usize,
 }
 
 impl<'a> InPlace<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> InPlace<'a> {
-        InPlace { bytes, at: 0 }
+        InPlace { bytes, position: 0 }
     }
 }
 
 impl Source for InPlace<'_> {
     #[inline]
     fn byte(&mut self) -> Option<u8> {
-        let byte = *self.bytes.get(self.at)?;
-        self.at += 1;
+        let byte = *self.bytes.get(self.position)?;
+        self.position += 1;
         Some(byte)
     }
 
     #[inline]
     fn skip(&mut self, count: u64) -> Option<()> {
-        let left = (self.bytes.len() - self.at) as u64;
+        let left = (self.bytes.len() - self.position) as u64;
         if count > left {
             return None;
         }
-        self.at += count as usize;
+        self.position += count as usize;
         Some(())
     }
 
     #[inline]
     fn position(&self) -> u64 {
-        self.at as u64
+        self.position as u64
     }
 
     fn at_end(&mut self) -> bool {
-        self.at == self.bytes.len()
+        self.position == self.bytes.len()
     }
 }
 
@@ -210,8 +217,10 @@ pub(crate) struct Streamed<'a> {
     stream: Stream<'a>,
     codec: Compression,
     window: &'a mut [u8],
-    at: usize,
+    /// The position in the window, and the number of bytes in it.
+    position: usize,
     filled: usize,
+    /// The number of bytes before the window.
     passed: u64,
     inflated: u64,
     limit: usize,
@@ -230,7 +239,7 @@ impl<'a> Streamed<'a> {
             stream,
             codec,
             window,
-            at: 0,
+            position: 0,
             filled: 0,
             passed: 0,
             inflated: 0,
@@ -257,8 +266,9 @@ impl<'a> Streamed<'a> {
     /// Reads the next window. Returns false at the end of the stream or after a failure.
     fn refill(&mut self) -> bool {
         self.passed += self.filled as u64;
-        self.at = 0;
+        self.position = 0;
         self.filled = 0;
+
         let read = read_full(&mut self.stream, self.window, self.codec, self.limit);
         self.inflated += read.as_ref().map_or(self.window.len(), |filled| *filled) as u64;
 
@@ -277,24 +287,24 @@ impl<'a> Streamed<'a> {
 impl Source for Streamed<'_> {
     #[inline]
     fn byte(&mut self) -> Option<u8> {
-        if self.at == self.filled && !self.refill() {
+        if self.position == self.filled && !self.refill() {
             return None;
         }
-        self.at += 1;
-        Some(self.window[self.at - 1])
+        self.position += 1;
+        Some(self.window[self.position - 1])
     }
 
     #[inline]
     fn skip(&mut self, mut count: u64) -> Option<()> {
         loop {
-            let held = (self.filled - self.at) as u64;
+            let held = (self.filled - self.position) as u64;
             if count <= held {
-                self.at += count as usize;
+                self.position += count as usize;
                 return Some(());
             }
 
             count -= held;
-            self.at = self.filled;
+            self.position = self.filled;
             if !self.refill() {
                 return None;
             }
@@ -303,11 +313,11 @@ impl Source for Streamed<'_> {
 
     #[inline]
     fn position(&self) -> u64 {
-        self.passed + self.at as u64
+        self.passed + self.position as u64
     }
 
     fn at_end(&mut self) -> bool {
-        self.at == self.filled && !self.refill() && self.failure.is_none()
+        self.position == self.filled && !self.refill() && self.failure.is_none()
     }
 
     fn failure(&mut self) -> Option<BatchError> {

@@ -427,7 +427,8 @@ fn line(row: &str, case: &Case, way: Way) -> String {
         ..
     } = case;
     format!(
-        "{row} {version} {compacted} {append_time} {max_message_bytes} {largest_record} {target} {hex}\n"
+        "{row} {version} {compacted} {append_time} {max_message_bytes} {largest_record} {target} \
+         {hex}\n"
     )
 }
 

@@ -131,7 +131,10 @@ impl<R: Rules> Active<R> {
             Ok(entries) => self.apply(outcome, &entries, is_atomic, now),
             Err(reason) => {
                 sometimes!("a request was refused because its records cannot be written");
-                tracing::warn!(%reason, "a request to a coordinator is refused: its records cannot be written");
+                tracing::warn!(
+                    %reason,
+                    "a request to a coordinator is refused: its records cannot be written"
+                );
                 if let Some(answer) = self.waiting.remove(&token) {
                     let _ = answer.send(Err(ErrorCode::UnknownServerError));
                 }

@@ -257,8 +257,10 @@ mod tests {
         };
         let entry = prop_oneof![
             6 => record().prop_map(Entry::Plain),
-            3 => (0..3i64, record()).prop_map(|(id, record)| Entry::Transactional(producer(id), record)),
-            1 => (0..3i64, any::<bool>()).prop_map(move |(id, committed)| Entry::End(producer(id), marker(committed))),
+            3 => (0..3i64, record())
+                .prop_map(|(id, record)| Entry::Transactional(producer(id), record)),
+            1 => (0..3i64, any::<bool>())
+                .prop_map(move |(id, committed)| Entry::End(producer(id), marker(committed))),
         ];
         prop::collection::vec(entry, 1..12)
     }

@@ -52,7 +52,11 @@ impl<R: Rules> Shell<R> {
                 }
                 LogError::Unavailable(_) => {
                     sometimes!("a coordinator started over after an error");
-                    tracing::warn!(partition = %self.name, %error, "the state of the coordinator is loaded again");
+                    tracing::warn!(
+                        partition = %self.name,
+                        %error,
+                        "the state of the coordinator is loaded again"
+                    );
                 }
             }
 
@@ -75,7 +79,10 @@ impl<R: Rules> Shell<R> {
         let records = loaded.records;
         let ms = self.runtime.clock.now().since(begun).as_millis();
         if records > 0 {
-            tracing::info!(partition = %self.name, "the coordinator has loaded {records} records in {ms} ms");
+            tracing::info!(
+                partition = %self.name,
+                "the coordinator has loaded {records} records in {ms} ms"
+            );
         }
         Ok(loaded)
     }

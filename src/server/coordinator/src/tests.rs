@@ -60,7 +60,10 @@ fn requests_that_wait_together_share_an_append() {
         .collect();
     world.settle();
     world.commit();
-    assert!(sent.into_iter().all(|one| done(one) == Ok(Said::Done)));
+    assert!(
+        sent.into_iter()
+            .all(|answer| done(answer) == Ok(Said::Done))
+    );
     assert_eq!(
         world.with(|state| (state.appends, state.log.len(), state.end)),
         (1, 1, Offset(20))

@@ -99,7 +99,11 @@ async fn run(disk: Arc<dyn Disk>, mut queue: mpsc::UnboundedReceiver<Work>) {
             && let Err(error) = sync_all(&disk, files, dirs).await
         {
             reachable!("log: a sync failed");
-            tracing::error!(directory = disk.path(), %error, "a sync failed: the log directory is fenced");
+            tracing::error!(
+                directory = disk.path(),
+                %error,
+                "a sync failed: the log directory is fenced"
+            );
             failed = Some(SyncFailed {
                 directory: disk.path().to_owned(),
                 cause: error.to_string(),

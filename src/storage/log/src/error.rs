@@ -30,7 +30,8 @@ pub enum LogError {
     /// A truncation to an offset in a damaged section, or after damage that hides its position.
     /// Nothing was changed.
     #[error(
-        "log `{dir}` is damaged at offset {offset}: {reason}; nothing was changed; the log can be truncated to that offset"
+        "log `{dir}` is damaged at offset {offset}: {reason}; nothing was changed; the log can be \
+         truncated to that offset"
     )]
     TruncateInDamage {
         /// The log's directory.
@@ -49,10 +50,12 @@ pub enum LogError {
     /// Damage that no crash explains: synced data is missing or corrupted, or offsets are missing
     /// between complete batches. Nothing was changed.
     #[error(
-        "log `{dir}` is damaged at offset {offset}: {reason}. The log was synced up to offset {recovery_point}, so a \
-         crash does not explain this. Nothing was changed. Restore the directory, or delete it to fetch the partition \
-         from another replica. If there is no other replica, stop the node and remove the line of this log from \
-         `recovery-point-offset-checkpoint`: the log then starts with its intact part, and the rest is set aside"
+        "log `{dir}` is damaged at offset {offset}: {reason}. The log was synced up to offset \
+         {recovery_point}, so a crash does not explain this. Nothing was changed. Restore the \
+         directory, or delete it to fetch the partition from another replica. If there is no other \
+         replica, stop the node and remove the line of this log from \
+         `recovery-point-offset-checkpoint`: the log then starts with its intact part, and the \
+         rest is set aside"
     )]
     Damaged {
         /// The log's directory.
@@ -74,7 +77,8 @@ pub enum LogError {
     },
     /// The log's creation did not finish, and it has no records.
     #[error(
-        "log `{dir}` was never fully created (it has no partition.metadata and no record); create it again"
+        "log `{dir}` was never fully created (it has no partition.metadata and no record); create \
+         it again"
     )]
     Incomplete {
         /// The log's directory.
@@ -114,7 +118,8 @@ pub enum LogError {
     },
     /// An earlier error fenced the log.
     #[error(
-        "log `{dir}` is fenced because of an earlier error: {cause}; start the broker again to recover it"
+        "log `{dir}` is fenced because of an earlier error: {cause}; start the broker again to \
+         recover it"
     )]
     Fenced {
         /// The log's directory.
@@ -166,8 +171,8 @@ pub enum AppendError {
     },
     /// A transaction marker from a transaction coordinator that was replaced.
     #[error(
-        "the marker for producer {producer_id} has transaction coordinator epoch {epoch}, but epoch {current} has \
-         already written one"
+        "the marker for producer {producer_id} has transaction coordinator epoch {epoch}, but \
+         epoch {current} has already written one"
     )]
     CoordinatorFenced {
         /// The producer of the transaction.
@@ -179,7 +184,8 @@ pub enum AppendError {
     },
     /// The append is larger than a segment.
     #[error(
-        "the append of {bytes} bytes is larger than a segment ({limit} bytes); raise segment.bytes or send less at once"
+        "the append of {bytes} bytes is larger than a segment ({limit} bytes); raise segment.bytes \
+         or send less at once"
     )]
     TooLarge {
         /// The size of the append.
@@ -223,7 +229,8 @@ pub enum AppendError {
     /// The disk is full. The append has no effect, not even after a crash. Appends succeed again
     /// when there is space.
     #[error(
-        "no space left for log `{dir}`: free space on its disk, or shorten the retention of its topics"
+        "no space left for log `{dir}`: free space on its disk, or shorten the retention of its \
+         topics"
     )]
     NoSpace {
         /// The log's directory.

@@ -207,7 +207,11 @@ mod tests {
         #[test]
         fn a_plan_respects_the_bound_and_is_complete(
             sizes in prop::collection::vec((1i64..20, 0u64..200, 0i64..1500), 1..8),
-            start in 0i64..40, bound in 0i64..120, delete: bool, ms in -1i64..1200, bytes in -1i64..900,
+            start in 0i64..40,
+            bound in 0i64..120,
+            delete: bool,
+            ms in -1i64..1200,
+            bytes in -1i64..900,
         ) {
             let mut end = 0;
             let shapes: Vec<(i64, u64, i64)> = sizes.iter().map(|(len, size, newest)| {
@@ -223,12 +227,19 @@ mod tests {
                 let by_start = gone.end.get() <= start;
                 let by_time = delete && ms >= 0 && 1000 - gone.newest.get() > ms;
                 prop_assert!(gone.end.get() <= bound);
-                prop_assert!(by_start || by_time || (delete && bytes >= 0), "each segment is deleted for a reason");
+                prop_assert!(
+                    by_start || by_time || (delete && bytes >= 0),
+                    "each segment is deleted for a reason"
+                );
             }
             let left: u64 = all[first.delete..].iter().map(|segment| segment.size).sum();
             if first.by_size > 0 {
-                let before: u64 = all[first.below_start + first.by_size..].iter().map(|s| s.size).sum();
-                prop_assert!(before >= bytes.unsigned_abs(), "the size limit keeps at least that many bytes");
+                let kept = &all[first.below_start + first.by_size..];
+                let before: u64 = kept.iter().map(|segment| segment.size).sum();
+                prop_assert!(
+                    before >= bytes.unsigned_abs(),
+                    "the size limit keeps at least that many bytes"
+                );
                 prop_assert!(left <= before);
             }
             if first.delete < all.len() {

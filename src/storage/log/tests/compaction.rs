@@ -143,7 +143,9 @@ impl Test {
         )
         .unwrap();
         let is_open = producer.is_some_and(|id| id > 0);
-        if let Some(id) = producer.filter(|_| is_open) {
+        if let Some(id) = producer
+            && is_open
+        {
             self.open.entry(id).or_insert(placed.base_offset);
         }
 
@@ -592,7 +594,8 @@ proptest! {
         }
         sync(&mut test);
         test.clean(ROOMY).unwrap();
-        let (before, cleaned_to) = (test.visible(false), test.cleaned_to);
+        let before = test.visible(false);
+        let cleaned_to = test.cleaned_to;
         test.now += 200;
         test.disk.fail_in(at);
         // reset the cleaner checkpoint, so that there is something to clean

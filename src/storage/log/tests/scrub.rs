@@ -264,7 +264,11 @@ proptest! {
         prop_assert!(other.damage.is_empty());
         let scrubbed = scrub(&log, base);
         let struck = base + 4 * number as i64..base + 4 * number as i64 + 4;
-        let found: Vec<_> = scrubbed.damage.iter().map(|one| one.offsets.start.get()..one.offsets.end.get()).collect();
+        let found: Vec<_> = scrubbed
+            .damage
+            .iter()
+            .map(|damage| damage.offsets.start.get()..damage.offsets.end.get())
+            .collect();
         prop_assert_eq!(found, [struck.clone()]);
         prop_assert_eq!(log.apply_scrub(scrubbed), 1);
         for offset in 0..32 {

@@ -76,7 +76,8 @@ fn an_unknown_partition_refuses_the_whole_transaction() {
     let refused = refuse_partitions(&request, exists).unwrap();
     assert_eq!(
         text(&Reply::AddPartitions(refused)),
-        "t-0 OPERATION_NOT_ATTEMPTED, t-1 OPERATION_NOT_ATTEMPTED, nowhere-0 UNKNOWN_TOPIC_OR_PARTITION"
+        "t-0 OPERATION_NOT_ATTEMPTED, t-1 OPERATION_NOT_ATTEMPTED, nowhere-0 \
+         UNKNOWN_TOPIC_OR_PARTITION"
     );
     assert_eq!(refuse_partitions(&request, |_, _| ErrorCode::None), None);
 

@@ -24,8 +24,8 @@ pub enum CleanError {
     },
     /// A batch has a format that compaction does not rewrite.
     #[error(
-        "the log cannot be compacted: the message at offset {0} is of format v0 or v1, which was written before \
-         Kafka 0.11; copy the topic, or let retention remove its old segments"
+        "the log cannot be compacted: the message at offset {0} is of format v0 or v1, which was \
+         written before Kafka 0.11; copy the topic, or let retention remove its old segments"
     )]
     OldFormat(Offset),
     /// The log could not be read. A retry may succeed.

@@ -128,9 +128,12 @@ mod tests {
                 let sum = |to: usize| SegmentSize {
                     base: segments[from].base,
                     end: segments[to - 1].end,
-                    bytes: segments[from..to].iter().map(|one| one.bytes).sum(),
-                    index_bytes: segments[from..to].iter().map(|one| one.index_bytes).sum(),
-                    time_index_bytes: segments[from..to].iter().map(|one| one.time_index_bytes).sum(),
+                    bytes: segments[from..to].iter().map(|size| size.bytes).sum(),
+                    index_bytes: segments[from..to].iter().map(|size| size.index_bytes).sum(),
+                    time_index_bytes: segments[from..to]
+                        .iter()
+                        .map(|size| size.time_index_bytes)
+                        .sum(),
                 };
                 let to = from + count;
                 prop_assert!(count == 1 || fits(&sum(to), LIMITS));

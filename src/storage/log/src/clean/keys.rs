@@ -133,7 +133,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_behaves_like_a_map_until_it_is_full(keys in prop::collection::vec(0u16..300, 1..400), room in 1usize..200) {
+        fn it_behaves_like_a_map_until_it_is_full(
+            keys in prop::collection::vec(0u16..300, 1..400),
+            room in 1usize..200,
+        ) {
             let mut map = KeyOffsets::new(room * ENTRY_LEN, 0.9, usize::MAX, KeySecret([3, 4]));
             let mut model = BTreeMap::new();
             for (offset, key) in keys.iter().enumerate() {
@@ -147,7 +150,8 @@ mod tests {
             }
             prop_assert_eq!(map.len(), model.len());
             for key in 0u16..300 {
-                prop_assert_eq!(map.get(&key.to_be_bytes()), model.get(&key.to_be_bytes()).copied());
+                let key = key.to_be_bytes();
+                prop_assert_eq!(map.get(&key), model.get(&key).copied());
             }
         }
     }

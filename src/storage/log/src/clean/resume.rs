@@ -100,7 +100,8 @@ pub(crate) async fn resume(
                 return Err(LogError::BadFile {
                     path: format!("{path}{SWAP}"),
                     reason: format!(
-                        "{reason}. Nothing was changed. To open the log without this file, move it away"
+                        "{reason}. Nothing was changed. To open the log without this file, move it \
+                         away"
                     ),
                 });
             }

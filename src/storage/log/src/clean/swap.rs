@@ -96,7 +96,11 @@ impl NewSegment {
             if let Err(error) = self.disk.remove(&self.path(kind, CLEANED)).await
                 && error.kind() != io::ErrorKind::NotFound
             {
-                tracing::warn!(log = %self.dir, %error, "a file of a stopped cleaning could not be removed; the next start removes it");
+                tracing::warn!(
+                    log = %self.dir,
+                    %error,
+                    "a file of a stopped cleaning could not be removed; the next start removes it"
+                );
             }
         }
     }

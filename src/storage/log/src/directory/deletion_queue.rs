@@ -111,7 +111,12 @@ impl DeletionQueue {
                 Ok(()) => removed += 1,
                 Err(error) => {
                     let directory = self.disk.path();
-                    tracing::warn!(directory, ?what, %error, "a deleted file could not be removed; the next start tries again");
+                    tracing::warn!(
+                        directory,
+                        ?what,
+                        %error,
+                        "a deleted file could not be removed; the next start tries again"
+                    );
                 }
             }
         }

@@ -106,8 +106,9 @@ impl RecoveryPoints {
                 tracing::warn!(
                     directory,
                     reason,
-                    "`{RECOVERY_POINTS}` cannot be read and was renamed to `{aside}`: every log is recovered from its start, and \
-                     damage may be taken for the incomplete end that a crash leaves"
+                    "`{RECOVERY_POINTS}` cannot be read and was renamed to `{aside}`: every log is \
+                     recovered from its start, and damage may be taken for the incomplete end that \
+                     a crash leaves"
                 );
 
                 let what = "setting the unreadable recovery points aside failed";

@@ -105,14 +105,19 @@ impl Reserve {
         reachable!("log: the reserve was released");
         tracing::warn!(
             directory = self.disk.path(),
-            "the disk is full: topics are read-only until there is space; free some, or shorten the retention of topics"
+            "the disk is full: topics are read-only until there is space; free some, or shorten \
+             the retention of topics"
         );
         self.state.with_now(|state| *state = State::Released);
 
         match self.disk.remove(RESERVE).await {
             Ok(()) => true,
             Err(error) => {
-                tracing::warn!(directory = self.disk.path(), %error, "the reserve could not be released");
+                tracing::warn!(
+                    directory = self.disk.path(),
+                    %error,
+                    "the reserve could not be released"
+                );
                 false
             }
         }

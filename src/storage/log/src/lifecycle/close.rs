@@ -18,11 +18,11 @@ impl Log {
         self.check_no_pending_syncs()?;
         if let Err(error) = self.sync_all().await {
             self.fence(format!("closing failed: {error}"));
-            Err(LogError::Io {
+            return Err(LogError::Io {
                 dir: self.dir.clone(),
                 what: "closing it failed",
                 error,
-            })
+            });
         }
 
         // another log's sync may have failed in the meantime and fenced the directory

@@ -94,7 +94,11 @@ impl Log {
 async fn forget(points: &RecoveryPoints, dir: &str) -> Result<(), LogError> {
     let recovery_point = points.get(dir);
     if recovery_point > Offset::ZERO {
-        tracing::warn!(log = dir, %recovery_point, "the log had a recovery point but no directory; it is created again");
+        tracing::warn!(
+            log = dir,
+            %recovery_point,
+            "the log had a recovery point but no directory; it is created again"
+        );
     }
     points.forget(dir).await
 }

@@ -130,7 +130,8 @@ async fn rename_and_forget(
         Err(LogError::Io { error, .. }) if crate::is_no_space(&error) => {
             tracing::warn!(
                 log = dir,
-                "no space to remove the log from the checkpoints; creating a log with this name will do it"
+                "no space to remove the log from the checkpoints; creating a log with this name \
+                 will do it"
             );
             Ok(last_name)
         }

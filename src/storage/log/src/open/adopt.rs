@@ -73,7 +73,8 @@ impl Opener<'_> {
             let offset = base.plus(i64::from(last.relative_offset));
             let position = last.position;
             let reason = format!(
-                "the last index entry has offset {offset} and position {position}, but the segment ends at offset {next} and has {len} bytes"
+                "the last index entry has offset {offset} and position {position}, but the segment \
+                 ends at offset {next} and has {len} bytes"
             );
             return Ok(Err(reason));
         }
@@ -232,7 +233,8 @@ async fn check_times(times: &Entries<TimeEntry>, span: i64) -> Adopted<()> {
         let end = last.timestamp;
         let past = last.relative_offset;
         let reason = format!(
-            "the time index goes from {begin} to {end} and has relative offset {past}, but the segment has only {span} offsets"
+            "the time index goes from {begin} to {end} and has relative offset {past}, but the \
+             segment has only {span} offsets"
         );
         return Ok(Err(reason));
     }

@@ -44,7 +44,12 @@ impl Opener<'_> {
             }
 
             reachable!("log: segments below the log start were damaged");
-            tracing::warn!(log = self.dir, %start, "the producers of records below the log start are not known, because the segments there are damaged");
+            tracing::warn!(
+                log = self.dir,
+                %start,
+                "the producers of records below the log start are not known, because the segments \
+                 there are damaged"
+            );
         }
 
         let found = self.find(served, is_clean).await?;
@@ -67,7 +72,12 @@ impl Opener<'_> {
         // only this snapshot still has the producers of the removed records, so sync it again
         // whatever happened before
         snapshots::secure(self.disk, self.dir, first, self.now).await?;
-        tracing::info!(log = self.dir, segments = gone.len(), %first, "removing segments below the log start offset");
+        tracing::info!(
+            log = self.dir,
+            segments = gone.len(),
+            %first,
+            "removing segments below the log start offset"
+        );
         remove_segments(self.disk, self.dir, gone).await
     }
 }

@@ -22,7 +22,6 @@ use milena_probe::{always, reachable, sometimes};
 use milena_runtime::{Disk, Entry, EntryKind, Open, io};
 use milena_types::{LogEndOffset, LogStartOffset, Offset, Timestamp, Uuid};
 
-use crate::damage::Damaged;
 use crate::directory::submission::Writer;
 use crate::epochs::LeaderEpochs;
 use crate::error::failed;
@@ -365,7 +364,8 @@ impl Opener<'_> {
 
         if is_clean && start > plan.end {
             let reason = format!(
-                "it was closed cleanly and ends there, but `{LOG_STARTS}` has the start offset {start} (correct that line)"
+                "it was closed cleanly and ends there, but `{LOG_STARTS}` has the start offset \
+                 {start} (correct that line)"
             );
             return Err(damaged(Damage {
                 offset: plan.end,

@@ -252,7 +252,12 @@ impl Opener<'_> {
 
     fn warn_not_adopted(&self, base: Offset, reason: &str) {
         reachable!("log: a synced segment could not be adopted");
-        tracing::warn!(log = self.dir, segment = %base, reason, "the segment cannot be adopted; the log is read from there on");
+        tracing::warn!(
+            log = self.dir,
+            segment = %base,
+            reason,
+            "the segment cannot be adopted; the log is read from there on"
+        );
     }
 
     /// The leader epochs from the checkpoint; `None` if the file is missing or invalid.
@@ -301,7 +306,12 @@ impl Opener<'_> {
                         let Some((_, header)) = skipped else {
                             let segment = segment.base;
                             let reason = fault.reason();
-                            tracing::warn!(log = self.dir, %segment, reason, "the producers in the rest of this segment are not known");
+                            tracing::warn!(
+                                log = self.dir,
+                                %segment,
+                                reason,
+                                "the producers in the rest of this segment are not known"
+                            );
                             break;
                         };
                         found
@@ -608,7 +618,12 @@ impl Opener<'_> {
                 Step::Fault(fault) => {
                     reachable!("log: data disappeared during recovery");
                     let reason = fault.reason();
-                    tracing::warn!(log = self.dir, segment = %segment.base, reason, "data that was just read has disappeared");
+                    tracing::warn!(
+                        log = self.dir,
+                        segment = %segment.base,
+                        reason,
+                        "data that was just read has disappeared"
+                    );
                     return Ok(None);
                 }
             }

@@ -166,13 +166,16 @@ fn unexplained(fault: &Fault) -> Option<String> {
     match fault {
         Fault::Torn(_) => None,
         Fault::Gap(reason) => Some(format!(
-            "{reason}, in a complete batch: the log was assembled by hand, or it was compacted (then set cleanup.policy=compact)"
+            "{reason}, in a complete batch: the log was assembled by hand, or it was compacted \
+             (then set cleanup.policy=compact)"
         )),
         Fault::Unknown(reason) => Some(format!(
-            "{reason}: a newer version wrote it (then start that version), or it is corrupted; data of an unknown format is not deleted"
+            "{reason}: a newer version wrote it (then start that version), or it is corrupted; \
+             data of an unknown format is not deleted"
         )),
         Fault::Misnamed(reason) => Some(format!(
-            "{reason}: the file was renamed, or copied from another log, or its first bytes are corrupted"
+            "{reason}: the file was renamed, or copied from another log, or its first bytes are \
+             corrupted"
         )),
     }
 }

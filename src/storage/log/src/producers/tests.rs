@@ -283,7 +283,8 @@ proptest! {
         bit in 0..8u32,
     ) {
         let sink = any_sink(&steps);
-        let (end, now) = (Offset(sink.end), Timestamp(1000));
+        let end = Offset(sink.end);
+        let now = Timestamp(1000);
         let snapshot = sink.producers.encode_snapshot();
         let mut read = Producers::decode_snapshot(&snapshot, end, now).unwrap();
         let retained = sink.producers.encode_retained(&snapshot);

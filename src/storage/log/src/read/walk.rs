@@ -113,7 +113,7 @@ impl Walk {
         let header = match self.header(offset).await {
             Ok(header) => header,
             Err(ReadError::Corrupt { .. }) => return Ok(None),
-            Err(error) => Err(error),
+            Err(error) => return Err(error),
         };
 
         // The walk has not passed the batch yet, so a copy of the chain follows it.

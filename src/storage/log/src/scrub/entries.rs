@@ -114,12 +114,18 @@ mod tests {
             bit in 0u32..31,
             kind in 0..3,
         ) {
-            let (mut position, mut next) = (0, 0);
+            let mut position = 0;
+            let mut next = 0;
             let mut shapes = Vec::new();
             let mut index = IndexBuilder::new(Offset::ZERO, 300);
             for (len, count, at) in batches {
                 next += count;
-                let shape = BatchShape { position, len, last_offset: Offset(next - 1), max_timestamp: Timestamp(at) };
+                let shape = BatchShape {
+                    position,
+                    len,
+                    last_offset: Offset(next - 1),
+                    max_timestamp: Timestamp(at),
+                };
                 index.batch(shape);
                 shapes.push(shape);
                 position += len;

@@ -68,7 +68,12 @@ impl Log {
                 self.damaged.covers(&offsets) || offsets.end <= self.log_start_offset().offset();
             if !is_known {
                 reachable!("log: the scrubber found damage");
-                tracing::error!(log = %self.dir, segment = %scrubbed.base, reason, "the scrubber found damage");
+                tracing::error!(
+                    log = %self.dir,
+                    segment = %scrubbed.base,
+                    reason,
+                    "the scrubber found damage"
+                );
                 self.mark_damaged(offsets, resume);
                 newly_damaged += 1;
             }

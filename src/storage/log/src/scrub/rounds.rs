@@ -118,7 +118,8 @@ mod tests {
             while let Next::Scrub(target) = rounds.next(now) {
                 met.push(target);
             }
-            let mut expected: Vec<Target> = there.iter().map(|(partition, base)| target(*partition, *base)).collect();
+            let mut expected: Vec<Target> =
+                there.iter().map(|(partition, base)| target(*partition, *base)).collect();
             expected.sort();
             expected.dedup();
             prop_assert_eq!(met, expected);

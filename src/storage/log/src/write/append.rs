@@ -371,7 +371,12 @@ impl Log {
     /// rejected, otherwise the log is fenced.
     pub(crate) fn append_failed(&mut self, what: &'static str, error: &io::Error) -> AppendError {
         if is_no_space(error) {
-            tracing::warn!(log = %self.dir, end = %self.active.end, what, "no space left: an append was rejected");
+            tracing::warn!(
+                log = %self.dir,
+                end = %self.active.end,
+                what,
+                "no space left: an append was rejected"
+            );
             AppendError::NoSpace {
                 dir: self.dir.clone(),
             }
@@ -383,7 +388,11 @@ impl Log {
     /// Handles a disk that filled up during a write: truncates the file to its old length, durably.
     async fn undo_write(&mut self) -> AppendError {
         reachable!("log: an append met a full disk");
-        tracing::warn!(log = %self.dir, end = %self.active.end, "no space left: an append was rejected");
+        tracing::warn!(
+            log = %self.dir,
+            end = %self.active.end,
+            "no space left: an append was rejected"
+        );
         let cut = match self.active.file.set_len(u64::from(self.active.size)).await {
             // without this sync, a crash could undo the truncation but keep the next append's bytes
             Ok(()) => self.disk.sync(&self.active.file).await,

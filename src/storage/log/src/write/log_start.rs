@@ -160,7 +160,12 @@ impl Log {
             self.active.end < start,
             "the log has no records above its start offset"
         );
-        tracing::warn!(log = %self.dir, end = %self.active.end, %start, "the log ends below its log start offset and restarts there");
+        tracing::warn!(
+            log = %self.dir,
+            end = %self.active.end,
+            %start,
+            "the log ends below its log start offset and restarts there"
+        );
 
         let path = join(&self.dir, &segment_file(start, SegmentFile::Log));
         let file = self.disk.open(&path, Open::Write).await?;
@@ -221,9 +226,15 @@ mod tests {
         ) {
             let bases: Vec<Offset> = bases.into_iter().map(Offset).collect();
             let gone = below_start(&bases, Offset(start));
-            prop_assert!(gone == 0 || bases[gone] <= Offset(start), "a segment ends where the next begins");
+            prop_assert!(
+                gone == 0 || bases[gone] <= Offset(start),
+                "a segment ends where the next begins"
+            );
             prop_assert!(bases.is_empty() || gone < bases.len(), "the newest stays");
-            prop_assert!(bases.get(gone + 1).is_none_or(|next| *next > Offset(start)), "no further segment could be removed");
+            prop_assert!(
+                bases.get(gone + 1).is_none_or(|next| *next > Offset(start)),
+                "no further segment could be removed"
+            );
         }
     }
 }

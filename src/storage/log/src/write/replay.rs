@@ -214,7 +214,12 @@ impl Replay<'_> {
                 Found::Lost(reason) => {
                     let log = &self.log.dir;
                     let segment = segment.base;
-                    tracing::warn!(%log, %segment, reason, "the producers in the rest of this segment are not known");
+                    tracing::warn!(
+                        %log,
+                        %segment,
+                        reason,
+                        "the producers in the rest of this segment are not known"
+                    );
                     break;
                 }
             };

@@ -159,7 +159,11 @@ impl Log {
         match self.rename_gone().await {
             Ok(()) => self.gone.clear(),
             Err(error) => {
-                tracing::warn!(log = %self.dir, %error, "the files of deleted segments could not be renamed yet");
+                tracing::warn!(
+                    log = %self.dir,
+                    %error,
+                    "the files of deleted segments could not be renamed yet"
+                );
             }
         }
         self.gone.is_empty()

@@ -83,7 +83,11 @@ pub(crate) async fn newest(
             }
             Err(reason) => {
                 reachable!("log: a producer snapshot was not usable");
-                tracing::warn!(path, %reason, "a producer snapshot cannot be used, so more of the log is read");
+                tracing::warn!(
+                    path,
+                    %reason,
+                    "a producer snapshot cannot be used, so more of the log is read"
+                );
                 snapshots.remove(&offset);
                 if matches!(reason, BadSnapshot::Short(_) | BadSnapshot::Crc { .. }) {
                     remove_at(disk, dir, offset).await?;
