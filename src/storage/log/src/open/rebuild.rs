@@ -331,7 +331,6 @@ impl Opener<'_> {
             self.extend_over_hole(&mut found, *base);
 
             // The end of the previous segment, if it was read without a fault.
-            let is_first = found.scanned.is_empty();
             let previous_end = match found.scanned.last() {
                 Some(last) if last.fault.is_none() => Some(last.end),
                 _ => None,
@@ -345,6 +344,7 @@ impl Opener<'_> {
 
             // the first segment is always read, because after adopted segments it may contain
             // synced data
+            let is_first = found.scanned.is_empty();
             let follows = previous_end == Some(*base);
             if !is_first && (!follows || self.is_misnamed(*base).await?) {
                 self.examine_rest(&bases[number..], &mut found).await?;
