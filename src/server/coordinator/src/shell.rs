@@ -52,12 +52,16 @@ impl<R: Rules> Shell<R> {
                 }
                 LogError::Unavailable(_) => {
                     sometimes!("a coordinator started over after an error");
-                    tracing::warn!(partition = %self.name, %error, "the state of the coordinator is loaded again");
+                    tracing::warn!(
+                        partition = %self.name,
+                        %error,
+                        "the state of the coordinator is loaded again"
+                    );
                 }
             }
 
-            self.pause(exponential_backoff(PAUSE_MIN, PAUSE_MAX, failures), &error)
-                .await;
+            let pause = exponential_backoff(PAUSE_MIN, PAUSE_MAX, failures);
+            self.pause(pause, &error).await;
             failures = failures.saturating_add(1);
         }
 
@@ -71,10 +75,14 @@ impl<R: Rules> Shell<R> {
             () = self.refuse_until_stopped() => return Err(LogError::Fenced),
             loaded = load(&self.runtime, &*self.rules, &*self.log) => loaded?,
         };
+
         let records = loaded.records;
         let ms = self.runtime.clock.now().since(begun).as_millis();
         if records > 0 {
-            tracing::info!(partition = %self.name, "the coordinator has loaded {records} records in {ms} ms");
+            tracing::info!(
+                partition = %self.name,
+                "the coordinator has loaded {records} records in {ms} ms"
+            );
         }
         Ok(loaded)
     }
@@ -118,7 +126,9 @@ impl<R: Rules> Shell<R> {
             active.release(log, self.runtime.clock.now())?;
 
             if let Some(deadline) = active.next_deadline()
-                && timer.as_ref().is_none_or(|(at, _)| deadline < *at)
+                && timer
+                    .as_ref()
+                    .is_none_or(|(fires_at, _)| deadline < *fires_at)
             {
                 // a deadline that moved to a later time is checked when the old timer fires
                 timer = Some((deadline, self.runtime.sleep_until(deadline)));

@@ -94,7 +94,11 @@ impl Log {
 async fn forget(points: &RecoveryPoints, dir: &str) -> Result<(), LogError> {
     let recovery_point = points.get(dir);
     if recovery_point > Offset::ZERO {
-        tracing::warn!(log = dir, %recovery_point, "the log had a recovery point but no directory; it is created again");
+        tracing::warn!(
+            log = dir,
+            %recovery_point,
+            "the log had a recovery point but no directory; it is created again"
+        );
     }
     points.forget(dir).await
 }
@@ -106,9 +110,8 @@ async fn check_unfinished(
     dir: &str,
     entries: &[Entry],
 ) -> Result<(), LogError> {
-    if entries.iter().any(|entry| entry.name == PARTITION_METADATA)
-        || holds_bytes(disk, dir, entries).await?
-    {
+    let is_complete = entries.iter().any(|entry| entry.name == PARTITION_METADATA);
+    if is_complete || holds_bytes(disk, dir, entries).await? {
         return Err(LogError::Exists {
             dir: dir.to_owned(),
         });

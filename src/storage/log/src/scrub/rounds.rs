@@ -61,14 +61,14 @@ impl Rounds {
         }
     }
 
-    /// Begins a round with the segments `there`.
-    pub fn begin(&mut self, now: Instant, there: impl IntoIterator<Item = Target>) {
+    /// Begins a round with `segments`.
+    pub fn begin(&mut self, now: Instant, segments: impl IntoIterator<Item = Target>) {
         always!(
             self.left.is_empty() && now >= self.due,
             "a round begins after the previous one has ended"
         );
 
-        let mut targets: Vec<Target> = there.into_iter().collect();
+        let mut targets: Vec<Target> = segments.into_iter().collect();
         targets.sort_unstable();
         targets.dedup();
         self.left = targets.into();
@@ -118,7 +118,8 @@ mod tests {
             while let Next::Scrub(target) = rounds.next(now) {
                 met.push(target);
             }
-            let mut expected: Vec<Target> = there.iter().map(|(partition, base)| target(*partition, *base)).collect();
+            let mut expected: Vec<Target> =
+                there.iter().map(|(partition, base)| target(*partition, *base)).collect();
             expected.sort();
             expected.dedup();
             prop_assert_eq!(met, expected);

@@ -40,9 +40,8 @@ impl Log {
     ) -> Result<LogStartOffset, LogError> {
         self.check_not_fenced()?;
         if to > high_watermark {
-            let dir = self.dir.clone();
             return Err(LogError::StartAboveHighWatermark {
-                dir,
+                dir: self.dir.clone(),
                 high_watermark,
                 offset: to,
             });
@@ -68,9 +67,8 @@ impl Log {
         if let Err(error) = written {
             // the file may now have either value; the higher one only deletes what the request
             // asked to delete
-            let dir = self.dir.clone();
             return Err(LogError::Io {
-                dir,
+                dir: self.dir.clone(),
                 what: "writing its log start offset failed",
                 error,
             });
@@ -91,6 +89,7 @@ impl Log {
             at > self.active.end,
             "a log restarts only above its end offset, not at {at}"
         );
+
         self.cuts += 1;
         let points = self.writer.points().clone();
 
@@ -125,10 +124,9 @@ impl Log {
 
         if let Err(error) = removed {
             self.fence(format!("restarting the log failed: {error}"));
-            let what = "restarting it at another offset failed";
             return Err(LogError::Io {
                 dir: self.dir.clone(),
-                what,
+                what: "restarting it at another offset failed",
                 error,
             });
         }
@@ -162,7 +160,12 @@ impl Log {
             self.active.end < start,
             "the log has no records above its start offset"
         );
-        tracing::warn!(log = %self.dir, end = %self.active.end, %start, "the log ends below its log start offset and restarts there");
+        tracing::warn!(
+            log = %self.dir,
+            end = %self.active.end,
+            %start,
+            "the log ends below its log start offset and restarts there"
+        );
 
         let path = join(&self.dir, &segment_file(start, SegmentFile::Log));
         let file = self.disk.open(&path, Open::Write).await?;
@@ -223,9 +226,15 @@ mod tests {
         ) {
             let bases: Vec<Offset> = bases.into_iter().map(Offset).collect();
             let gone = below_start(&bases, Offset(start));
-            prop_assert!(gone == 0 || bases[gone] <= Offset(start), "a segment ends where the next begins");
+            prop_assert!(
+                gone == 0 || bases[gone] <= Offset(start),
+                "a segment ends where the next begins"
+            );
             prop_assert!(bases.is_empty() || gone < bases.len(), "the newest stays");
-            prop_assert!(bases.get(gone + 1).is_none_or(|next| *next > Offset(start)), "no further segment could be removed");
+            prop_assert!(
+                bases.get(gone + 1).is_none_or(|next| *next > Offset(start)),
+                "no further segment could be removed"
+            );
         }
     }
 }
