@@ -15,10 +15,10 @@ use crate::work_budget::WorkBudget;
 /// `max.message.bytes`.
 const UNCOMPRESSED_ON_LANE_MAX: usize = 1_048_588;
 
-/// The largest compressed batch that is validated on the lane,
+/// The largest compressed batch that is validated on the lane.
 const COMPRESSED_ON_LANE_MAX: usize = 1024;
 
-/// and the largest size to which it is decompressed there: a kilobyte can expand to tens of
+/// The largest size to which a batch is decompressed on the lane: a kilobyte can expand to tens of
 /// mebibytes.
 const DECOMPRESSED_ON_LANE_MAX: usize = 64 * 1024;
 
@@ -76,7 +76,7 @@ impl Validators {
         sometimes!("a batch is checked off the lane");
         let slot = self.off_lane.slot().await;
 
-        // after the wait for a slot, so that waiting requests do not hold validators
+        // The validator is taken after the wait for a slot, so that waiting requests hold none.
         let mut validator = self.take().await;
         let job = move || {
             let verdict = validator.validate(records, &rules);
@@ -107,10 +107,10 @@ impl Validators {
 /// request has some budget left.
 fn place_of(records: &Bytes, rules: &ProduceRules, budget: &WorkBudget) -> Place {
     let codec = BatchHeader::parse(records).and_then(|header| header.attributes.compression());
-    if rules
+    let is_recompressed = rules
         .stored_as
-        .is_some_and(|stored_as| codec != Ok(stored_as.codec))
-    {
+        .is_some_and(|stored_as| codec != Ok(stored_as.codec));
+    if is_recompressed {
         return Place::BlockingJob;
     }
 
@@ -127,12 +127,8 @@ fn place_of(records: &Bytes, rules: &ProduceRules, budget: &WorkBudget) -> Place
         return Place::BlockingJob;
     }
 
-    Place::LaneUpTo(
-        rules
-            .max_decompressed_bytes
-            .min(DECOMPRESSED_ON_LANE_MAX)
-            .min(left),
-    )
+    let limit = rules.max_decompressed_bytes.min(DECOMPRESSED_ON_LANE_MAX);
+    Place::LaneUpTo(limit.min(left))
 }
 
 /// The result for a batch; `None` if it expands to more than `max` bytes and the topic allows that.
@@ -143,13 +139,13 @@ fn validate_on_lane(
     max: usize,
 ) -> Option<Result<Vec<Batch>, BatchError>> {
     always!(max <= rules.max_decompressed_bytes, "{max} {rules:?}");
-    let verdict = validator.validate(
-        records.clone(),
-        &ProduceRules {
-            max_decompressed_bytes: max,
-            ..*rules
-        },
-    );
+
+    let lane_rules = ProduceRules {
+        max_decompressed_bytes: max,
+        ..*rules
+    };
+    let verdict = validator.validate(records.clone(), &lane_rules);
+
     let expands = verdict == Err(BatchError::DecompressedTooLarge(max));
     let is_undecided = expands && max < rules.max_decompressed_bytes;
     (!is_undecided).then_some(verdict)

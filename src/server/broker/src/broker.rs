@@ -90,10 +90,13 @@ impl Broker {
 
         // the first client must find this broker in the metadata
         let id = broker.registration.node_id;
-        let is_listed = broker.metadata.until(|now| now.image.is_active(id));
+        let is_listed = broker
+            .metadata
+            .until(|snapshot| snapshot.image.is_active(id));
         let _ = runtime
             .timeout(broker.config.server.broker_session_timeout, is_listed)
             .await;
+
         Ok(Arc::new(broker))
     }
 
@@ -213,6 +216,7 @@ impl Broker {
             initial_delay: server.initial_task_delay,
             interval: server.retention_check_interval,
         };
+
         self.lifecycle.start_heartbeats();
         checkpoints::start(
             runtime,
@@ -228,7 +232,6 @@ impl Broker {
         retention::start_retention(runtime, directories, metadata, retention);
         retention::start_trash(runtime, directories);
         cleaner::start(runtime, directories, metadata, registration, server.cleaner);
-
         scrubber::start(
             runtime,
             directories,
@@ -237,7 +240,6 @@ impl Broker {
             reports,
             server.scrubber,
         );
-
         replica_repair::start_checks(runtime, metadata, registration, reports);
         retention::start_reserves(runtime, directories);
     }
@@ -278,11 +280,8 @@ impl Broker {
 
         // a log that was never opened was not synced by this process, so the next start must read
         // it (KAFKA-15375)
-        if !self
-            .snapshot()
-            .await
-            .holds_all_of(self.config.server.node_id)
-        {
+        let node_id = self.config.server.node_id;
+        if !self.snapshot().await.holds_all_of(node_id) {
             tracing::warn!("a partition is out of service, so the next start will check all logs");
             return Ok(());
         }
@@ -292,7 +291,7 @@ impl Broker {
 
     /// Closes all partitions, several at the same time, and returns the first error.
     async fn close_all(&self) -> Result<(), String> {
-        let places = Arc::new(Semaphore::new(LOGS_AT_ONCE));
+        let permits = Arc::new(Semaphore::new(LOGS_AT_ONCE));
         let (sender, mut closed) = mpsc::channel(LOGS_AT_ONCE);
         for hosted in self.snapshot().await.hosted.values() {
             let Hosted::Online(partition) = hosted.clone() else {
@@ -304,28 +303,27 @@ impl Broker {
                 continue;
             }
 
-            let places = places.clone();
+            let permits = permits.clone();
             let sender = sender.clone();
             self.runtime.spawn(Lane::Data, "close-log", async move {
-                let place = places
+                let permit = permits
                     .acquire()
                     .await
                     .expect("the semaphore is never closed");
                 let result = partition.close().await;
-                drop(place);
+                drop(permit);
 
                 // this fails only if the node is being dropped
                 let _ = sender.send(result).await;
             });
         }
-
         drop(sender);
-        let mut first = Ok(());
-        while let Some(result) = closed.recv().await {
-            first = first.and(result);
-        }
 
-        first
+        let mut outcome = Ok(());
+        while let Some(result) = closed.recv().await {
+            outcome = outcome.and(result);
+        }
+        outcome
     }
 
     /// Whether no replica on this node is moving to another log directory.
@@ -354,11 +352,9 @@ impl Broker {
             return Access::OPEN;
         };
 
-        let principal = request.connection.identity.principal.clone();
-        let address = request.connection.peer.ip();
         let caller = Caller {
-            principal,
-            address,
+            principal: request.connection.identity.principal.clone(),
+            address: request.connection.peer.ip(),
             api: request.key,
         };
         Access::new(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_metadata::{CommittedReply, Reply, Request, SYNCS_BEFORE_ACK, supported_features};
+use milena_metadata::{Reply, Request, SYNCS_BEFORE_ACK, supported_features};
 use milena_probe::{always, buggify, sometimes};
 use milena_runtime::{Lane, Runtime, select};
 use milena_types::{BrokerEpoch, DirectoryId, ErrorCode, Uuid};
@@ -68,15 +68,11 @@ impl Lifecycle {
         let mut failures = 0;
         loop {
             self.check_directories().await?;
-            match self
-                .controller
-                .send(Request::RegisterBroker(request.clone()))
-                .await
-            {
-                Ok(CommittedReply {
-                    reply: Reply::RegisterBroker(reply),
-                    ..
-                }) => {
+
+            let register = Request::RegisterBroker(request.clone());
+            let result = self.controller.send(register).await;
+            match result.map(|committed| committed.reply) {
+                Ok(Reply::RegisterBroker(reply)) => {
                     match ErrorCode::from_wire(reply.error_code) {
                         Some(ErrorCode::None) => {
                             always!(reply.broker_epoch >= 0, "a registered broker has an epoch");
@@ -104,9 +100,8 @@ impl Lifecycle {
                 Err(_) => sometimes!("a registration found no controller"),
             }
 
-            self.runtime
-                .sleep(exponential_backoff(RETRY, RETRY_MAX, failures))
-                .await;
+            let backoff = exponential_backoff(RETRY, RETRY_MAX, failures);
+            self.runtime.sleep(backoff).await;
             failures = failures.saturating_add(1);
         }
     }
@@ -153,33 +148,37 @@ impl Lifecycle {
 
     fn registration_request(&self) -> BrokerRegistrationRequest {
         let config = &self.config;
+        let listeners = config
+            .advertised
+            .iter()
+            .map(|listener| Listener {
+                name: Str::copy_from(&listener.name),
+                host: Str::copy_from(&listener.endpoint.host),
+                port: listener.endpoint.port,
+                security_protocol: listener.security.wire(),
+                ..Default::default()
+            })
+            .collect();
+
         let syncs_before_ack =
             (config.server.topic_defaults.flush_messages == 1).then_some((SYNCS_BEFORE_ACK, 0..=1));
+        let features = supported_features()
+            .iter()
+            .chain(&syncs_before_ack)
+            .map(|(name, levels)| Feature {
+                name: Str::from(*name),
+                min_supported_version: *levels.start(),
+                max_supported_version: *levels.end(),
+                ..Default::default()
+            })
+            .collect();
+
         BrokerRegistrationRequest {
             broker_id: config.server.node_id.get(),
             cluster_id: Str::from(config.cluster_id.to_string()),
             incarnation_id: self.incarnation,
-            listeners: config
-                .advertised
-                .iter()
-                .map(|listener| Listener {
-                    name: Str::copy_from(&listener.name),
-                    host: Str::copy_from(&listener.endpoint.host),
-                    port: listener.endpoint.port,
-                    security_protocol: listener.security.wire(),
-                    ..Default::default()
-                })
-                .collect(),
-            features: supported_features()
-                .iter()
-                .chain(&syncs_before_ack)
-                .map(|(name, levels)| Feature {
-                    name: Str::from(*name),
-                    min_supported_version: *levels.start(),
-                    max_supported_version: *levels.end(),
-                    ..Default::default()
-                })
-                .collect(),
+            listeners,
+            features,
             rack: config.server.rack.as_deref().map(Str::copy_from),
             log_dirs: self.directories.online_ids(),
             previous_broker_epoch: self.previous_epoch.map_or(-1, BrokerEpoch::get),
@@ -206,11 +205,13 @@ impl Lifecycle {
             ..Default::default()
         };
 
-        match self.controller.send(Request::Heartbeat(request)).await {
-            Ok(CommittedReply {
-                reply: Reply::Heartbeat(reply),
-                ..
-            }) => Some(reply),
+        let committed = self
+            .controller
+            .send(Request::Heartbeat(request))
+            .await
+            .ok()?;
+        match committed.reply {
+            Reply::Heartbeat(reply) => Some(reply),
             _ => None,
         }
     }
@@ -229,8 +230,8 @@ impl Lifecycle {
         loop {
             self.check_directories().await?;
 
-            // otherwise it might become leader with an empty log, and the other replicas would
-            // truncate theirs
+            // The broker stays fenced until the controller knows of its lost logs. Otherwise it
+            // might become leader with an empty log, and the other replicas would truncate theirs.
             if wanted == WantedState::Fenced && self.reports.report_lost_logs().await {
                 self.directories.mark_used().await;
                 wanted = WantedState::Active;
@@ -301,10 +302,8 @@ impl Lifecycle {
     /// longer than `timeout`.
     pub(crate) async fn shut_down(&self, timeout: Duration) {
         let released = async {
-            while !self
-                .heartbeat(WantedState::Stopped)
-                .await
-                .is_none_or(|reply| reply.should_shut_down)
+            while let Some(reply) = self.heartbeat(WantedState::Stopped).await
+                && !reply.should_shut_down
             {
                 self.runtime.sleep(RETRY).await;
             }

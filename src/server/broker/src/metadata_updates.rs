@@ -20,7 +20,7 @@ use milena_probe::{always, sometimes};
 use milena_replica::{ActiveBrokers, Event, Leadership};
 use milena_runtime::sync::{Mutex, Semaphore, mpsc};
 use milena_runtime::{Lane, Runtime, select};
-use milena_types::{HighWatermark, Offset, TopicId, TopicIdPartition, TopicPartition};
+use milena_types::{HighWatermark, Offset, Timestamp, TopicId, TopicIdPartition, TopicPartition};
 use milena_wire::metadata_record::MetadataRecord;
 
 use crate::broker_config::BrokerConfig;
@@ -78,65 +78,87 @@ impl MetadataUpdates {
     pub(crate) fn start(self: &Arc<MetadataUpdates>, metalog: &MetaLog) {
         let updates = self.clone();
         let metalog = metalog.clone();
+        self.runtime
+            .spawn(Lane::Data, "metadata-updates", async move {
+                updates.follow(&metalog).await
+            });
+    }
 
-        // a controller offers its own state for snapshots
-        let offers_snapshots = !self.config.server.roles.controller;
-        self.runtime.spawn(Lane::Data, "metadata-updates", async move {
-            let mut subscription = metalog.subscribe(Offset::ZERO);
-            let mut new = Unpublished::default();
-            let mut history_end = None;
-            let mut is_cleaned_up = false;
-            let mut reopening = ReopenSchedule::new(updates.runtime.now().monotonic);
-            loop {
-                select! {
-                    event = subscription.next() => match event {
-                        Some(MetaEvent::Committed { base_offset, last_offset, records, append_time, .. }) => {
-                            new.apply(base_offset, &records);
-                            new.image.skip_to(last_offset.next());
-                            let can_offer = offers_snapshots && !records.is_empty() && !new.image.in_transaction();
-                            if can_offer && metalog.is_snapshot_due() {
-                                let state = new.image.clone();
-                                metalog.offer_snapshot(state.next_offset(), append_time, move || state.to_records());
-                            }
+    async fn follow(&self, metalog: &MetaLog) {
+        let mut subscription = metalog.subscribe(Offset::ZERO);
+        let mut new = Unpublished::default();
+        // The offset up to which the log must be read before anything is published.
+        let mut history_end = None;
+        let mut is_cleaned_up = false;
+        let mut reopening = ReopenSchedule::new(self.runtime.now().monotonic);
+
+        loop {
+            select! {
+                event = subscription.next() => match event {
+                    Some(MetaEvent::Committed {
+                        base_offset, last_offset, records, append_time, ..
+                    }) => {
+                        new.apply(base_offset, &records);
+                        new.image.skip_to(last_offset.next());
+                        if !records.is_empty() {
+                            self.offer_snapshot(metalog, &new.image, append_time);
                         }
-                        Some(MetaEvent::Snapshot { id, records, .. }) => new.restore(&records, id.end),
-                        Some(MetaEvent::Leadership(_)) => continue,
-                        // the metadata log has stopped, and reports the reason itself
-                        None => return,
-                    },
-                    () = updates.runtime.sleep_until(reopening.next()), if history_end.is_some() => {
-                        let topics = updates.remove_offline().await;
-                        reopening.reached(updates.runtime.now().monotonic, !topics.is_empty());
-                        if topics.is_empty() {
-                            continue;
-                        }
-                        new.changed.extend(topics);
                     }
-                }
-
-                // the high watermark that the leader reported, not the end of the local log: the
-                // whole history must be known before a log is taken for a stray one
-                let known = metalog.known_high_watermark().map(HighWatermark::offset);
-
-                // the history includes this registration, and so all partitions that moved to other
-                // brokers before it
-                let registered = Offset(updates.registration.epoch().get()).next();
-                let known = known.map(|known| known.max(registered));
-                let end = *history_end
-                    .get_or_insert(known.expect("committed records are below the high watermark"));
-                if new.image.next_offset() >= end && !new.image.in_transaction() {
-                    if !std::mem::replace(&mut is_cleaned_up, true) {
-                        updates.clean_up(&new).await;
+                    Some(MetaEvent::Snapshot { id, records, .. }) => new.restore(&records, id.end),
+                    Some(MetaEvent::Leadership(_)) => continue,
+                    // The metadata log has stopped, and reports the reason itself.
+                    None => return,
+                },
+                () = self.runtime.sleep_until(reopening.next()), if history_end.is_some() => {
+                    let topics = self.remove_offline().await;
+                    reopening.reached(self.runtime.now().monotonic, !topics.is_empty());
+                    if topics.is_empty() {
+                        continue;
                     }
-
-                    let changed = std::mem::take(&mut new.changed);
-                    updates.publish(&new.image, metalog.kraft_version(), changed.clone()).await;
-                    if updates.has_logs_to_retry(&changed).await {
-                        reopening.failed(updates.runtime.now().monotonic);
-                    }
+                    new.changed.extend(topics);
                 }
             }
-        });
+
+            // The history ends at the high watermark that the leader reported, not at the end of
+            // the local log: all of it must be known before a log is taken for a stray one.
+            let known = metalog
+                .known_high_watermark()
+                .map(HighWatermark::offset)
+                .expect("committed records are below the high watermark");
+
+            // the history includes this registration, and so all partitions that moved to other
+            // brokers before it
+            let registered = Offset(self.registration.epoch().get()).next();
+            let end = *history_end.get_or_insert(known.max(registered));
+            if new.image.next_offset() < end || new.image.in_transaction() {
+                continue;
+            }
+
+            if !is_cleaned_up {
+                is_cleaned_up = true;
+                self.clean_up(&new).await;
+            }
+
+            let changed = std::mem::take(&mut new.changed);
+            self.publish(&new.image, metalog.kraft_version(), changed.clone())
+                .await;
+            if self.has_logs_to_retry(&changed).await {
+                reopening.failed(self.runtime.now().monotonic);
+            }
+        }
+    }
+
+    /// Offers `image` to the metadata log if a snapshot is due.
+    fn offer_snapshot(&self, metalog: &MetaLog, image: &Image, append_time: Timestamp) {
+        // A controller offers its own state.
+        if self.config.server.roles.controller || image.in_transaction() {
+            return;
+        }
+
+        if metalog.is_snapshot_due() {
+            let state = image.clone();
+            metalog.offer_snapshot(state.next_offset(), append_time, move || state.to_records());
+        }
     }
 
     /// Waits for an update that is under way, and prevents further ones.
@@ -149,12 +171,14 @@ impl MetadataUpdates {
         let deleted = new
             .changed
             .iter()
-            .filter(|id| new.image.topic_by_id(**id).is_none());
+            .filter(|id| new.image.topic_by_id(**id).is_none())
+            .copied()
+            .collect();
         let stray_logs = StrayLogs {
             removal: &self.removal.logs,
             node_id: self.registration.node_id,
             image: &new.image,
-            deleted: &deleted.copied().collect(),
+            deleted: &deleted,
         };
         stray_logs.clean_up().await;
     }
@@ -166,17 +190,21 @@ impl MetadataUpdates {
         }
 
         let snapshot = self.metadata.snapshot().await;
-        topics
+        for topic in topics
             .iter()
             .filter_map(|id| snapshot.image.topic_by_id(*id))
-            .any(|topic| {
-                let ids = topic.partitions.keys().map(|index| TopicIdPartition {
+        {
+            for index in topic.partitions.keys() {
+                let id = TopicIdPartition {
                     topic_id: topic.id,
                     partition: *index,
-                });
-                ids.filter_map(|id| snapshot.hosted.get(&id))
-                    .any(|hosted| matches!(hosted, Hosted::Offline { can_retry: true }))
-            })
+                };
+                if let Some(Hosted::Offline { can_retry: true }) = snapshot.hosted.get(&id) {
+                    return true;
+                }
+            }
+        }
+        false
     }
 
     /// Removes the partitions that had an error of the disk from the snapshot, so that they are
@@ -201,6 +229,7 @@ impl MetadataUpdates {
         topics
     }
 
+    /// Makes this node behave as `image` says, and then shows it to clients.
     async fn publish(&self, image: &Image, kraft_version: i16, changed: BTreeSet<TopicId>) {
         let is_closed = self.is_closed.lock().await;
         if *is_closed {
@@ -240,36 +269,39 @@ impl MetadataUpdates {
         }
 
         self.open_missing(&changed, &mut next).await;
+
         let mut busy = Vec::new();
         for topic in changed.iter().filter_map(|id| image.topic_by_id(*id)) {
             busy.extend(self.apply_to_partitions(topic, &next).await);
         }
-
         until_applied(&self.runtime, &busy).await;
-        let deleted = changed
-            .iter()
-            .filter(|id| image.topic_by_id(**id).is_none());
-        let deleted =
-            deleted.filter_map(|id| Some((before.image.topic_by_id(*id)?.name.clone(), *id)));
-        self.coordinators
-            .apply(&next, &deleted.collect::<Vec<_>>())
-            .await;
+
+        let mut deleted = Vec::new();
+        for id in &changed {
+            if image.topic_by_id(*id).is_none()
+                && let Some(topic) = before.image.topic_by_id(*id)
+            {
+                deleted.push((topic.name.clone(), *id));
+            }
+        }
+        self.coordinators.apply(&next, &deleted).await;
+
         always!(
             next.settings.len() == image.topic_count(),
             "every topic of the image has settings"
         );
         self.metadata.publish(next).await;
 
-        let now = self.metadata.snapshot().await;
+        let published = self.metadata.snapshot().await;
         for topic in changed.iter().filter_map(|id| image.topic_by_id(*id)) {
-            self.reports.check(topic, &now);
+            self.reports.check(topic, &published);
         }
     }
 
     /// Opens the logs of new partitions on this node, several at the same time.
     async fn open_missing(&self, changed: &BTreeSet<TopicId>, next: &mut Snapshot) {
         let node = self.registration.node_id;
-        let places = Arc::new(Semaphore::new(LOGS_AT_ONCE));
+        let permits = Arc::new(Semaphore::new(LOGS_AT_ONCE));
         let (sender, mut opened) = mpsc::channel(LOGS_AT_ONCE);
         let before = self.metadata.snapshot().await;
 
@@ -294,29 +326,27 @@ impl MetadataUpdates {
                     .and_then(|earlier| earlier.partition(*index));
                 let was_here = earlier.is_some_and(|earlier| earlier.replicas.contains(&node));
                 let is_new = before.image.next_offset() > Offset::ZERO && !was_here;
-                let name = TopicPartition {
-                    topic: topic.name.clone(),
-                    partition: *index,
-                };
                 let resolve = |id| self.directories.resolve(id);
-                let replica = ReplicaMetadata::of(registered, node, is_new, resolve);
                 let wanted = WantedLog {
-                    name,
+                    name: TopicPartition {
+                        topic: topic.name.clone(),
+                        partition: *index,
+                    },
                     id,
                     settings: settings.clone(),
-                    replica,
+                    replica: ReplicaMetadata::of(registered, node, is_new, resolve),
                 };
 
                 let opening = self.opening.clone();
-                let places = places.clone();
+                let permits = permits.clone();
                 let sender = sender.clone();
                 self.runtime.spawn(Lane::Data, "open-log", async move {
-                    let place = places
+                    let permit = permits
                         .acquire()
                         .await
                         .expect("the semaphore is never closed");
                     let hosted = opening.open(wanted).await;
-                    drop(place);
+                    drop(permit);
 
                     // this fails only if the node is being dropped
                     let _ = sender.send((id, hosted)).await;
@@ -352,24 +382,26 @@ impl MetadataUpdates {
                 partition: *index,
             };
 
-            if let Some(Hosted::Online(partition)) = next.hosted.get(&id) {
-                let event = self.leadership_event(registered);
-                let leader_to_follow = match &event {
-                    Event::Follow { leader, .. } => *leader,
-                    _ => None,
-                };
-                self.fetchers().assign(partition, leader_to_follow).await;
-                if matches!(event, Event::Follow { .. }) {
-                    partition.state.with(|state| state.repair.follows()).await;
-                }
+            let Some(Hosted::Online(partition)) = next.hosted.get(&id) else {
+                continue;
+            };
 
-                let change = MetadataChange {
-                    settings: self.opening.settings.with(settings, *index),
-                    event,
-                };
-                if partition.change(change).await {
-                    busy.push(partition.clone());
-                }
+            let event = self.leadership_event(registered);
+            let leader_to_follow = match &event {
+                Event::Follow { leader, .. } => *leader,
+                _ => None,
+            };
+            self.fetchers().assign(partition, leader_to_follow).await;
+            if matches!(event, Event::Follow { .. }) {
+                partition.state.with(|state| state.repair.follows()).await;
+            }
+
+            let change = MetadataChange {
+                settings: self.opening.settings.with(settings, *index),
+                event,
+            };
+            if partition.change(change).await {
+                busy.push(partition.clone());
             }
         }
 
@@ -408,9 +440,14 @@ impl MetadataUpdates {
         let name = topic.name.as_str();
         let own = image.topic_overrides(name);
         let stored = TopicConfig::stored(settings, dynamic(image, self.registration.node_id), own);
+
         let is_known =
             before.topic_by_id(topic.id).is_some() && before.topic_overrides(name) == own;
-        for problem in stored.problems.iter().filter(|_| !is_known) {
+        if is_known {
+            return stored.config;
+        }
+
+        for problem in &stored.problems {
             match problem {
                 InvalidConfig::UnknownKey(key) => {
                     tracing::info!(topic = %name, %key, "an unknown topic setting is ignored");
@@ -421,7 +458,7 @@ impl MetadataUpdates {
             }
         }
 
-        if stored.config.deletes_nothing && !is_known {
+        if stored.config.deletes_nothing {
             tracing::warn!(topic = %name, "no records are deleted or compacted, because a setting for that cannot be read");
         }
 
@@ -475,14 +512,18 @@ impl Unpublished {
         for (position, record) in (0..).zip(records) {
             self.image.apply(record, base_offset.plus(position));
             match record {
-                MetadataRecord::Topic(topic) => drop(self.changed.insert(topic.topic_id)),
+                MetadataRecord::Topic(topic) => {
+                    self.changed.insert(topic.topic_id);
+                }
                 MetadataRecord::Partition(partition) => {
                     self.changed.insert(partition.topic_id);
                 }
                 MetadataRecord::PartitionChange(change) => {
                     self.changed.insert(change.topic_id);
                 }
-                MetadataRecord::RemoveTopic(topic) => drop(self.changed.insert(topic.topic_id)),
+                MetadataRecord::RemoveTopic(topic) => {
+                    self.changed.insert(topic.topic_id);
+                }
                 // a setting of brokers can apply to all topics, and the record has no topic ids
                 MetadataRecord::Config(_) => self.all_changed(),
                 // it changes partition epochs, which leaders must know
@@ -498,6 +539,8 @@ impl Unpublished {
             "a broker that was behind went on from a snapshot",
             was_behind
         );
+
+        // Both the topics that are gone and those that are new have changed.
         self.all_changed();
         self.image = Image::restore(records, end);
         self.all_changed();

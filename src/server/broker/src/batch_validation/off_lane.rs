@@ -20,14 +20,14 @@ fn a_hundred_batches_use_no_more_jobs_than_there_are_cores() {
     builder.append(NOW, None, Some(&[0; 100_000]), &[]);
 
     let batch = builder.build(Offset::ZERO);
-    let one = async || {
+    let validate = async || {
         let mut budget = WorkBudget::new();
         validators
             .validate(batch.clone(), ProduceRules::defaults(NOW), &mut budget)
             .await
     };
 
-    let mut waiting: Vec<_> = (0..100).map(|_| Box::pin(one())).collect();
+    let mut waiting: Vec<_> = (0..100).map(|_| Box::pin(validate())).collect();
     let mut cx = Context::from_waker(Waker::noop());
     let mut rounds = 0;
     while !waiting.is_empty() {
@@ -38,7 +38,7 @@ fn a_hundred_batches_use_no_more_jobs_than_there_are_cores() {
         rounds += 1;
         assert!(rounds < 1000, "{} never end", waiting.len());
 
-        waiting.retain_mut(|one| match pin!(one).poll(&mut cx) {
+        waiting.retain_mut(|validation| match pin!(validation).poll(&mut cx) {
             Poll::Ready(verdict) => {
                 assert_eq!(verdict.map(|batches| batches.len()), Ok(1));
                 false

@@ -16,7 +16,7 @@ use milena_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
 
-use crate::controller::client::{Changed, ControllerClient};
+use crate::controller::client::ControllerClient;
 
 /// Metadata requests wait this long for a topic, counted from the start of its creation.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -110,20 +110,22 @@ impl AutoTopicCreation {
         requester: Requester,
         topics: &[CreatableTopic],
     ) -> Option<String> {
-        let given: BTreeMap<TopicName, &CreatableTopic> = topics
-            .iter()
-            .filter_map(|topic| Some((TopicName::new(&topic.name).ok()?, topic)))
-            .collect();
+        let mut given = BTreeMap::new();
+        for topic in topics {
+            if let Ok(name) = TopicName::new(&topic.name) {
+                given.insert(name, topic);
+            }
+        }
         let names: BTreeSet<TopicName> = given.keys().cloned().collect();
 
-        let topic = |name: &TopicName| match given[name].clone() {
-            topic if topic.replication_factor != CONTROLLERS_DEFAULT => topic,
-            topic => CreatableTopic {
-                replication_factor: self.replication_factor,
-                ..topic
-            },
-        };
-        self.begin_with(Some(requester), &names, topic).await;
+        self.begin_with(Some(requester), &names, |name| {
+            let mut topic = given[name].clone();
+            if topic.replication_factor == CONTROLLERS_DEFAULT {
+                topic.replication_factor = self.replication_factor;
+            }
+            topic
+        })
+        .await;
 
         self.topics
             .with(|topics| {
@@ -157,7 +159,7 @@ impl AutoTopicCreation {
     /// Waits until none of `names` is being created any more, or until the time to wait for them is
     /// over. A client that asks again while no controller answers does not wait again.
     pub(crate) async fn until_ended(&self, names: &BTreeSet<TopicName>) {
-        let last = || {
+        let last_deadline = || {
             self.topics.with_now(|topics| {
                 names
                     .iter()
@@ -166,9 +168,12 @@ impl AutoTopicCreation {
                     .copied()
             })
         };
-        let Some(deadline) = last() else { return };
+        let Some(deadline) = last_deadline() else {
+            return;
+        };
+
         select! {
-            () = self.ended.until(|| last().is_none()) => {}
+            () = self.ended.until(|| last_deadline().is_none()) => {}
             () = self.runtime.sleep_until(deadline) => {}
         }
     }
@@ -176,22 +181,28 @@ impl AutoTopicCreation {
     /// Adds those of `names` that are not being created yet, within the limits, and returns them.
     async fn add(&self, names: &BTreeSet<TopicName>, until: Instant) -> BTreeSet<TopicName> {
         let now = self.runtime.clock.now();
-        let add = |topics: &mut Topics| {
-            topics
-                .refused
-                .retain(|_, refusal| refusal.logged_at.after(LOG_INTERVAL) > now);
-            let Topics { pending, refused } = topics;
-            let room = PENDING_MAX.saturating_sub(pending.len()).min(TOPICS_MAX);
-            let is_paused = |refusal: &Refusal| refusal.asked_at.after(REFUSAL_PAUSE) > now;
-            let is_new = |name: &&TopicName| {
-                !pending.contains_key(*name) && !refused.get(*name).is_some_and(is_paused)
-            };
-            let new = names.iter().filter(is_new);
-            let new: BTreeSet<TopicName> = new.take(room).cloned().collect();
-            pending.extend(new.iter().map(|name| (name.clone(), until)));
-            new
-        };
-        self.topics.with(add).await
+        self.topics
+            .with(|Topics { pending, refused }| {
+                refused.retain(|_, refusal| refusal.logged_at.after(LOG_INTERVAL) > now);
+
+                let room = PENDING_MAX.saturating_sub(pending.len()).min(TOPICS_MAX);
+                let mut added = BTreeSet::new();
+                for name in names {
+                    if added.len() == room {
+                        break;
+                    }
+
+                    let is_paused = refused
+                        .get(name)
+                        .is_some_and(|refusal| refusal.asked_at.after(REFUSAL_PAUSE) > now);
+                    if !is_paused && !pending.contains_key(name) {
+                        pending.insert(name.clone(), until);
+                        added.insert(name.clone());
+                    }
+                }
+                added
+            })
+            .await
     }
 
     async fn remove(&self, names: &BTreeSet<TopicName>) {
@@ -213,6 +224,7 @@ impl AutoTopicCreation {
             .await
     }
 
+    /// How to create `name`: with this broker's defaults, or as the topic of a coordinator.
     fn topic(&self, name: &TopicName) -> CreatableTopic {
         let topic = CreatableTopic {
             name: Str::from(name),
@@ -228,22 +240,23 @@ impl AutoTopicCreation {
                 configs: compacted("producer", self.groups.topic_segment_bytes, &[]),
                 ..topic
             },
-            TRANSACTION_STATE => CreatableTopic {
-                num_partitions: self.transactions.topic_partitions,
-                replication_factor: self.transactions.topic_replication_factor,
-                configs: compacted(
-                    "uncompressed",
-                    self.transactions.topic_segment_bytes,
-                    &[
-                        (
-                            "min.insync.replicas",
-                            &self.transactions.topic_min_isr.to_string(),
-                        ),
-                        ("unclean.leader.election.enable", "false"),
-                    ],
-                ),
-                ..topic
-            },
+            TRANSACTION_STATE => {
+                let min_isr = self.transactions.topic_min_isr.to_string();
+                let durability = [
+                    ("min.insync.replicas", min_isr.as_str()),
+                    ("unclean.leader.election.enable", "false"),
+                ];
+                CreatableTopic {
+                    num_partitions: self.transactions.topic_partitions,
+                    replication_factor: self.transactions.topic_replication_factor,
+                    configs: compacted(
+                        "uncompressed",
+                        self.transactions.topic_segment_bytes,
+                        &durability,
+                    ),
+                    ..topic
+                }
+            }
             _ => topic,
         }
     }
@@ -268,14 +281,11 @@ impl AutoTopicCreation {
             ..requester
         });
 
-        let Ok(Changed {
-            reply: Reply::CreateTopics(response),
-            ..
-        }) = self
+        let result = self
             .controller
             .change(requester, Request::CreateTopics(request), WAIT_MAX)
-            .await
-        else {
+            .await;
+        let Ok(Reply::CreateTopics(response)) = result.map(|changed| changed.reply) else {
             let names: Vec<&str> = names.iter().map(TopicName::as_str).collect();
             tracing::warn!(
                 "no active controller answered, so these topics were not created: {}",
@@ -298,33 +308,35 @@ impl AutoTopicCreation {
 
     /// Notes why the controller refused to create `name`, one of `names`.
     async fn refused(&self, names: &BTreeSet<TopicName>, name: &str, reason: String) {
-        let Some(name) = names.iter().find(|one| one.as_str() == name) else {
+        let Some(name) = names.iter().find(|known| known.as_str() == name) else {
             return;
         };
 
         let reason = format!("topic {name} was not created automatically: {reason}");
         let now = self.runtime.clock.now();
-        let note = |topics: &mut Topics| {
-            // older entries were removed
-            let logged_at = topics
-                .refused
-                .get(name)
-                .filter(|known| known.reason == reason);
-            let logged_at = logged_at.map(|known| known.logged_at);
-
-            if topics.refused.len() < PENDING_MAX || topics.refused.contains_key(name) {
-                let reason = reason.clone();
-                let refusal = Refusal {
-                    reason,
-                    asked_at: now,
-                    logged_at: logged_at.unwrap_or(now),
+        let is_new = self
+            .topics
+            .with(|topics| {
+                // `add` removes a refusal once it is due to be logged again.
+                let logged_at = match topics.refused.get(name) {
+                    Some(known) if known.reason == reason => Some(known.logged_at),
+                    _ => None,
                 };
-                topics.refused.insert(name.clone(), refusal);
-            }
 
-            logged_at.is_none()
-        };
-        if self.topics.with(note).await {
+                if topics.refused.len() < PENDING_MAX || topics.refused.contains_key(name) {
+                    let refusal = Refusal {
+                        reason: reason.clone(),
+                        asked_at: now,
+                        logged_at: logged_at.unwrap_or(now),
+                    };
+                    topics.refused.insert(name.clone(), refusal);
+                }
+
+                logged_at.is_none()
+            })
+            .await;
+
+        if is_new {
             tracing::warn!("{reason}");
         }
     }
@@ -343,13 +355,13 @@ fn compacted(
         ("segment.bytes", &segment_bytes),
     ];
 
-    let configs = configs
+    configs
         .iter()
         .chain(others)
         .map(|(name, value)| CreatableTopicConfig {
             name: Str::copy_from(name),
             value: Some(Str::copy_from(value)),
             ..Default::default()
-        });
-    configs.collect()
+        })
+        .collect()
 }

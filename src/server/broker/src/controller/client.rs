@@ -70,6 +70,7 @@ impl ControllerClient {
             None => self.port.send(request),
         };
         let CommittedReply { reply, visible_at } = sent.await?;
+
         let shown = self
             .metadata
             .until(|snapshot| snapshot.image.next_offset() >= visible_at);
@@ -78,6 +79,7 @@ impl ControllerClient {
             .timeout(timeout.min(TIMEOUT_MAX), shown)
             .await
             .is_ok();
+
         Ok(Changed { reply, is_shown })
     }
 

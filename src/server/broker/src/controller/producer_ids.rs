@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use milena_metadata::{CommittedReply, Reply, Request};
+use milena_metadata::{Reply, Request};
 use milena_probe::{always, buggify};
 use milena_runtime::sync::Mutex;
 use milena_types::{ErrorCode, ProducerId};
@@ -16,7 +16,7 @@ use crate::registration::Registration;
 pub(crate) struct ProducerIds {
     controller: ControllerClient,
     registration: Registration,
-    // locked while a block is fetched, so that many producers cause one request
+    /// Locked while a block is fetched, so that many producers cause one request.
     left: Mutex<Range<i64>>,
 }
 
@@ -56,21 +56,17 @@ impl ProducerIds {
             .send(Request::AllocateProducerIds(request))
             .await;
 
-        let Ok(CommittedReply {
-            reply: Reply::AllocateProducerIds(block),
-            ..
-        }) = reply
-        else {
+        let Ok(Reply::AllocateProducerIds(block)) = reply.map(|committed| committed.reply) else {
             return Err(ErrorCode::CoordinatorLoadInProgress);
         };
 
         match ErrorCode::from_wire(block.error_code) {
             Some(ErrorCode::None) if block.producer_id_len > 0 && block.producer_id_start >= 0 => {
-                let end = block
-                    .producer_id_start
-                    .checked_add(i64::from(block.producer_id_len));
-                end.map(|end| block.producer_id_start..end)
-                    .ok_or(ErrorCode::UnknownServerError)
+                let start = block.producer_id_start;
+                let end = start
+                    .checked_add(i64::from(block.producer_id_len))
+                    .ok_or(ErrorCode::UnknownServerError)?;
+                Ok(start..end)
             }
             Some(ErrorCode::None) | None => Err(ErrorCode::UnknownServerError),
             // errors between broker and controller are temporary, and the producer can only retry

@@ -63,7 +63,7 @@ impl BrokerConnections {
         node: NodeId,
         request: &R,
     ) -> Result<R::Response, NoAnswer> {
-        let registration = |snapshot: &Snapshot| {
+        let active_epoch = |snapshot: &Snapshot| {
             snapshot
                 .image
                 .broker(node)
@@ -71,11 +71,11 @@ impl BrokerConnections {
                 .map(|broker| broker.epoch)
         };
 
-        let epoch = registration(&self.metadata.snapshot_now()).ok_or(NoAnswer::Gone)?;
+        let epoch = active_epoch(&self.metadata.snapshot_now()).ok_or(NoAnswer::Gone)?;
         let answer = async { Ok::<_, NoAnswer>(self.to(node).await?.call(request).await?) };
         select! {
             answer = answer => answer,
-            () = self.metadata.until(|snapshot| registration(snapshot) != Some(epoch)) => {
+            () = self.metadata.until(|snapshot| active_epoch(snapshot) != Some(epoch)) => {
                 sometimes!("a transaction waited no longer for a broker that was gone");
                 Err(NoAnswer::Gone)
             }
@@ -96,9 +96,9 @@ impl BrokerConnections {
             .ok_or(NoAnswer::Gone)?
             .epoch;
 
-        if let Some((_, client)) = slot
-            .as_ref()
-            .filter(|(known, client)| *known == epoch && client.broken().is_none())
+        if let Some((connected_epoch, client)) = slot.as_ref()
+            && *connected_epoch == epoch
+            && client.broken().is_none()
         {
             return Ok(client.clone());
         }
@@ -110,8 +110,9 @@ impl BrokerConnections {
             .image
             .broker(node)
             .and_then(|broker| broker.endpoint(listener))
-            .cloned();
-        let endpoint = endpoint.ok_or_else(|| NoAnswer::NoAddress(listener.to_owned()))?;
+            .cloned()
+            .ok_or_else(|| NoAnswer::NoAddress(listener.to_owned()))?;
+
         let config = RpcConfig {
             connect_timeout: server.replication.socket_timeout,
             request_timeout: server.request_timeout,
@@ -120,6 +121,7 @@ impl BrokerConnections {
         };
         let client =
             RpcClient::connect_with(&self.runtime, &endpoint.host, endpoint.port, &config).await?;
+
         *slot = Some((epoch, client.clone()));
         Ok(client)
     }

@@ -27,16 +27,12 @@ pub(crate) struct ClusterSource {
 
 impl ClusterSource {
     pub(crate) fn new(config: &Arc<BrokerConfig>, metadata: &MetadataView) -> ClusterSource {
-        let defaults = Arc::new(GroupConfig::new(
-            &config.server.settings,
-            &Default::default(),
-        ));
-        let authorizer = Authorizer::from_config(&config.server.security);
+        let defaults = GroupConfig::new(&config.server.settings, &Default::default());
         ClusterSource {
             metadata: metadata.clone(),
             config: config.clone(),
-            defaults,
-            authorizer,
+            defaults: Arc::new(defaults),
+            authorizer: Authorizer::from_config(&config.server.security),
         }
     }
 }
@@ -121,11 +117,13 @@ impl Cluster for Published {
 
     fn racks(&self, topic: TopicId, partition: i32) -> Vec<&str> {
         let image = &self.snapshot.image;
-        let replicas = image
-            .partition(topic, PartitionIndex(partition))
-            .into_iter()
-            .flat_map(|of| of.replicas.iter());
-        let mut racks: Vec<&str> = replicas
+        let Some(partition) = image.partition(topic, PartitionIndex(partition)) else {
+            return Vec::new();
+        };
+
+        let mut racks: Vec<&str> = partition
+            .replicas
+            .iter()
             .filter_map(|id| image.broker(*id)?.rack.as_deref())
             .collect();
         racks.sort_unstable();
@@ -134,14 +132,18 @@ impl Cluster for Published {
     }
 
     fn group_config(&self, group_id: &str) -> Arc<GroupConfig> {
-        match self
+        let overrides = self
             .snapshot
             .image
-            .overrides(&ConfigResource::group(group_id))
-        {
-            own if own.is_empty() => self.source.defaults.clone(),
-            own => Arc::new(GroupConfig::new(&self.source.config.server.settings, own)),
+            .overrides(&ConfigResource::group(group_id));
+        if overrides.is_empty() {
+            return self.source.defaults.clone();
         }
+
+        Arc::new(GroupConfig::new(
+            &self.source.config.server.settings,
+            overrides,
+        ))
     }
 
     fn acl_fingerprint(&self) -> Option<u128> {
@@ -155,17 +157,18 @@ impl Cluster for Published {
         let Some(authorizer) = &self.source.authorizer else {
             return true;
         };
+        let Ok(principal) = client.principal.parse() else {
+            return false;
+        };
 
-        client.principal.parse().is_ok_and(|principal| {
-            let sender = (&principal, client.address);
-            authorizer.allows(
-                self.snapshot.image.acls(),
-                sender,
-                Operation::Describe,
-                ResourceType::Topic,
-                topic,
-            )
-        })
+        let sender = (&principal, client.address);
+        authorizer.allows(
+            self.snapshot.image.acls(),
+            sender,
+            Operation::Describe,
+            ResourceType::Topic,
+            topic,
+        )
     }
 }
 

@@ -57,60 +57,44 @@ impl Rules for GroupRules {
     }
 
     fn encode(&self, record: &Record) -> Result<Entry, String> {
-        let encoded = |of: &GroupRecord| {
-            of.encode(record.value_version())
+        let encode = |group_record: &GroupRecord| {
+            group_record
+                .encode(record.value_version())
                 .map_err(|error| error.to_string())
         };
 
         match record {
-            Record::Plain(of) => Ok(Entry::Plain(encoded(of)?)),
-            Record::Transactional(transaction, of) => {
-                let producer = Producer {
-                    id: transaction.producer_id,
-                    epoch: transaction.producer_epoch,
-                };
-                Ok(Entry::Transactional(producer, encoded(of)?))
-            }
+            Record::Plain(group_record) => Ok(Entry::Plain(encode(group_record)?)),
+            Record::Transactional(transaction, group_record) => Ok(Entry::Transactional(
+                producer_of(transaction),
+                encode(group_record)?,
+            )),
             Record::End {
                 transaction,
                 is_committed,
                 coordinator_epoch,
             } => {
-                let producer = Producer {
-                    id: transaction.producer_id,
-                    epoch: transaction.producer_epoch,
-                };
                 let marker = EndMarker {
                     committed: *is_committed,
                     coordinator_epoch: *coordinator_epoch,
                 };
-                Ok(Entry::End(producer, marker))
+                Ok(Entry::End(producer_of(transaction), marker))
             }
         }
     }
 
     fn decode(&self, entry: Entry) -> Result<Option<Record>, String> {
-        let transaction = |of: Producer| Transaction {
-            producer_id: of.id,
-            producer_epoch: of.epoch,
-        };
-
         Ok(match entry {
             Entry::Plain(record) => decoded(&record)?.map(Record::Plain),
             Entry::Transactional(producer, record) => {
-                decoded(&record)?.map(|record| Record::Transactional(transaction(producer), record))
+                let transaction = transaction_of(producer);
+                decoded(&record)?.map(|record| Record::Transactional(transaction, record))
             }
-            Entry::End(producer, marker) => {
-                let EndMarker {
-                    committed: is_committed,
-                    coordinator_epoch,
-                } = marker;
-                Some(Record::End {
-                    transaction: transaction(producer),
-                    is_committed,
-                    coordinator_epoch,
-                })
-            }
+            Entry::End(producer, marker) => Some(Record::End {
+                transaction: transaction_of(producer),
+                is_committed: marker.committed,
+                coordinator_epoch: marker.coordinator_epoch,
+            }),
         })
     }
 
@@ -120,6 +104,20 @@ impl Rules for GroupRules {
         } else {
             tracing::info!("{line}")
         }
+    }
+}
+
+fn producer_of(transaction: &Transaction) -> Producer {
+    Producer {
+        id: transaction.producer_id,
+        epoch: transaction.producer_epoch,
+    }
+}
+
+fn transaction_of(producer: Producer) -> Transaction {
+    Transaction {
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
     }
 }
 

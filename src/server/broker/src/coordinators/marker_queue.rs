@@ -96,16 +96,12 @@ impl MarkerQueue {
     ) {
         let job = self.next_job;
         self.next_job += 1;
-        self.due.extend(
-            partitions
-                .iter()
-                .map(|partition| (now, job, partition.clone())),
-        );
 
-        let left = partitions
-            .into_iter()
-            .map(|partition| (partition, 0))
-            .collect();
+        let mut left = BTreeMap::new();
+        for partition in partitions {
+            self.due.insert((now, job, partition.clone()));
+            left.insert(partition, 0);
+        }
 
         self.jobs.insert(
             job,
@@ -129,17 +125,17 @@ impl MarkerQueue {
             let Some((_, job, partition)) = self.due.pop_first() else {
                 break;
             };
-            let Some(of) = self.jobs.get(&job) else {
+            let Some(transaction) = self.jobs.get(&job) else {
                 continue;
             };
-            if of.owner.is_stopped() {
+            if transaction.owner.is_stopped() {
                 self.jobs.remove(&job);
                 continue;
             }
 
             let item = Item {
                 partition,
-                marker: of.marker,
+                marker: transaction.marker,
                 job,
             };
 
@@ -175,7 +171,8 @@ impl MarkerQueue {
             if !items.is_empty() {
                 self.busy.insert(*lane);
                 let rest = items.split_off(items.len().min(PARTITIONS_MAX));
-                work.push(Work::There(*lane, std::mem::replace(items, rest)));
+                let batch = std::mem::replace(items, rest);
+                work.push(Work::There(*lane, batch));
             }
         }
 
@@ -188,17 +185,17 @@ impl MarkerQueue {
     pub(crate) fn answered(&mut self, answers: Vec<(Item, bool)>, now: Instant) -> Reports {
         let mut written: BTreeMap<u64, Vec<TopicPartition>> = BTreeMap::new();
         for (Item { partition, job, .. }, is_written) in answers {
-            let Some(of) = self.jobs.get_mut(&job) else {
+            let Some(transaction) = self.jobs.get_mut(&job) else {
                 continue;
             };
 
-            if of.owner.is_stopped() {
+            if transaction.owner.is_stopped() {
                 self.jobs.remove(&job);
             } else if is_written {
                 self.failing.remove(&partition);
-                of.left.remove(&partition);
+                transaction.left.remove(&partition);
                 written.entry(job).or_default().push(partition);
-            } else if let Some(failures) = of.left.get_mut(&partition) {
+            } else if let Some(failures) = transaction.left.get_mut(&partition) {
                 let due = now.after(exponential_backoff(PAUSE_MIN, PAUSE_MAX, *failures));
                 *failures = failures.saturating_add(1);
                 self.failing.insert(partition.clone());
@@ -206,15 +203,18 @@ impl MarkerQueue {
             }
         }
 
-        let report = |(job, partitions)| {
-            let of = self.jobs.get(&job)?;
-            let owner = of.owner.clone();
-            if of.left.is_empty() {
+        let mut reports = Vec::new();
+        for (job, partitions) in written {
+            let Some(transaction) = self.jobs.get(&job) else {
+                continue;
+            };
+
+            reports.push((transaction.owner.clone(), partitions));
+            if transaction.left.is_empty() {
                 self.jobs.remove(&job);
             }
-            Some((owner, partitions))
-        };
-        let reports = written.into_iter().filter_map(report).collect();
+        }
+
         if self.jobs.is_empty() {
             self.failing.clear();
         }

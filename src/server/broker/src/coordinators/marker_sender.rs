@@ -10,7 +10,7 @@ use milena_metadata::Image;
 use milena_probe::sometimes;
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane as TaskLane, Runtime, Shared, select};
-use milena_types::{ErrorCode, NodeId, TopicPartition};
+use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::Str;
 use milena_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
@@ -59,10 +59,12 @@ impl MarkerSender {
             writer: writer.clone(),
             connections: Arc::new(connections),
         };
-        let own = sender.clone();
+
+        let task = sender.clone();
         runtime.spawn(TaskLane::Data, "transaction-markers", async move {
-            own.run().await
+            task.run().await
         });
+
         sender
     }
 
@@ -82,14 +84,14 @@ impl MarkerSender {
             let now = self.runtime.clock.now();
             let leader_of =
                 |partition: &TopicPartition| leader_of(&snapshot.image, self.node_id, partition);
-            let (work, reports) = self.queue.with(|queue| queue.take(now, leader_of)).await;
+            let (ready, reports) = self.queue.with(|queue| queue.take(now, leader_of)).await;
             report(reports);
 
-            for one in work {
-                let own = self.clone();
+            for work in ready {
+                let sender = self.clone();
                 self.runtime
                     .spawn(TaskLane::Data, "write-markers", async move {
-                        own.write(one).await
+                        sender.write(work).await
                     });
             }
 
@@ -118,7 +120,9 @@ impl MarkerSender {
 
         let now = self.runtime.clock.now();
         let reports = self.queue.with_now(|queue| {
-            lane.into_iter().for_each(|lane| queue.release(lane));
+            if let Some(lane) = lane {
+                queue.release(lane);
+            }
             queue.answered(answers, now)
         });
         report(reports);
@@ -128,10 +132,8 @@ impl MarkerSender {
     /// Sends markers to another broker. Returns for each whether the partition has it.
     async fn send(&self, (node, is_failing): Lane, items: Vec<Item>) -> Vec<(Item, bool)> {
         let request = request_with(&items);
-        let response = self.connections[usize::from(is_failing)]
-            .call(node, &request)
-            .await;
-        let codes = match response {
+        let connections = &self.connections[usize::from(is_failing)];
+        let codes = match connections.call(node, &request).await {
             Ok(response) => codes_of(&response),
             Err(reason) => {
                 sometimes!("markers did not reach another broker");
@@ -140,16 +142,17 @@ impl MarkerSender {
             }
         };
 
-        let answered = |item: Item| {
+        let mut answers = Vec::with_capacity(items.len());
+        for item in items {
             let key = (
                 item.marker.producer_id.0,
                 Str::from(&item.partition.topic),
                 item.partition.partition.0,
             );
             let is_written = codes.get(&key).is_some_and(|code| is_written(*code));
-            (item, is_written)
-        };
-        items.into_iter().map(answered).collect()
+            answers.push((item, is_written));
+        }
+        answers
     }
 }
 
@@ -194,35 +197,28 @@ pub(crate) fn new_marker(marker: &WritableTxnMarker) -> NewMarker {
 /// The partitions of a marker. A name that no topic can have is left out: there is nothing to
 /// write.
 fn partitions_of(marker: &WritableTxnMarker) -> Vec<TopicPartition> {
-    let of_topic = |topic: &WritableTxnMarkerTopic| {
-        let name = milena_types::TopicName::new(&topic.name).ok();
-        let partition = |(name, index): (milena_types::TopicName, i32)| TopicPartition {
-            topic: name,
-            partition: milena_types::PartitionIndex(index),
+    let mut partitions = Vec::new();
+    for topic in &marker.topics {
+        let Ok(name) = TopicName::new(&topic.name) else {
+            continue;
         };
 
-        let indexes = topic.partition_indexes.clone();
-        name.into_iter()
-            .flat_map(move |name| {
-                indexes
-                    .clone()
-                    .into_iter()
-                    .map(move |index| (name.clone(), index))
-            })
-            .map(partition)
-            .collect::<Vec<_>>()
-    };
-    marker.topics.iter().flat_map(of_topic).collect()
+        for &index in &topic.partition_indexes {
+            partitions.push(TopicPartition {
+                topic: name.clone(),
+                partition: PartitionIndex(index),
+            });
+        }
+    }
+    partitions
 }
 
+/// The request for `items`, with one marker for each producer and epoch.
 fn request_with(items: &[Item]) -> WriteTxnMarkersRequest {
     let mut markers: BTreeMap<(i64, i16), WritableTxnMarker> = BTreeMap::new();
-    for Item {
-        partition,
-        marker: new,
-        ..
-    } in items
-    {
+    for item in items {
+        let partition = &item.partition;
+        let new = &item.marker;
         let marker = markers
             .entry((new.producer_id.0, new.epoch.0))
             .or_insert_with(|| WritableTxnMarker {
@@ -239,11 +235,11 @@ fn request_with(items: &[Item]) -> WriteTxnMarkersRequest {
             });
 
         let index = partition.partition.0;
-        match marker
+        let listed = marker
             .topics
             .iter_mut()
-            .find(|topic| *topic.name == *partition.topic.as_str())
-        {
+            .find(|topic| *topic.name == *partition.topic.as_str());
+        match listed {
             Some(topic) => topic.partition_indexes.push(index),
             None => marker.topics.push(WritableTxnMarkerTopic {
                 name: Str::from(&partition.topic),
@@ -267,14 +263,12 @@ fn codes_of(response: &WriteTxnMarkersResponse) -> BTreeMap<(i64, Str, i32), Err
             for partition in &topic.partitions {
                 let code = ErrorCode::from_wire(partition.error_code)
                     .unwrap_or(ErrorCode::UnknownServerError);
-                codes.insert(
-                    (
-                        marker.producer_id,
-                        topic.name.clone(),
-                        partition.partition_index,
-                    ),
-                    code,
+                let key = (
+                    marker.producer_id,
+                    topic.name.clone(),
+                    partition.partition_index,
                 );
+                codes.insert(key, code);
             }
         }
     }

@@ -17,6 +17,14 @@ use crate::metadata_view::MetadataView;
 use crate::partition::Partition;
 use crate::partition::refused::Refused;
 
+/// How far the write of a marker has come.
+enum Progress {
+    /// The group coordinator has answered.
+    Done(ErrorCode),
+    /// The marker is in the log, and waits to be committed.
+    Appended(AckWait),
+}
+
 /// Writes markers.
 #[derive(Clone)]
 pub(crate) struct MarkerWriter {
@@ -58,21 +66,27 @@ impl MarkerWriter {
             Ok((partition, _)) => partition,
             Err(code) => return code,
         };
-        let written = if partition.name.topic.as_str() == CONSUMER_OFFSETS {
+
+        let progress = if partition.name.topic.as_str() == CONSUMER_OFFSETS {
             self.end_offsets(&partition, marker, deadline).await
         } else {
-            partition.append_marker(marker).await.map(Err)
+            partition
+                .append_marker(marker)
+                .await
+                .map(Progress::Appended)
         };
 
-        match written {
-            Ok(Ok(code)) => code,
-            Ok(Err(wait)) => self
-                .acknowledged(&partition, wait, deadline)
-                .await
-                .unwrap_or_else(|Expired| {
-                    sometimes!("a marker was not committed in time");
-                    ErrorCode::RequestTimedOut
-                }),
+        match progress {
+            Ok(Progress::Done(code)) => code,
+            Ok(Progress::Appended(wait)) => {
+                match self.acknowledged(&partition, wait, deadline).await {
+                    Ok(code) => code,
+                    Err(Expired) => {
+                        sometimes!("a marker was not committed in time");
+                        ErrorCode::RequestTimedOut
+                    }
+                }
+            }
             Err(refused) => {
                 tracing::debug!(partition = %partition.name, code = refused.code.name(), "a marker was refused");
                 refused.code
@@ -87,7 +101,7 @@ impl MarkerWriter {
         partition: &Partition,
         new: &NewMarker,
         deadline: Instant,
-    ) -> Result<Result<ErrorCode, AckWait>, Refused> {
+    ) -> Result<Progress, Refused> {
         let coordinator = self.groups.of_partition(partition.name.partition).await;
         let coordinator = coordinator.ok_or(ErrorCode::NotLeaderOrFollower)?;
 
@@ -105,7 +119,7 @@ impl MarkerWriter {
             .await?
         {
             Ok(answer) => answer,
-            Err(wait) => return Ok(Err(wait)),
+            Err(wait) => return Ok(Progress::Appended(wait)),
         };
 
         let late = self.runtime.sleep_until(deadline);
@@ -114,7 +128,7 @@ impl MarkerWriter {
             () = late => Err(ErrorCode::RequestTimedOut),
         };
 
-        Ok(Ok(match answer {
+        let code = match answer {
             Ok(_) => ErrorCode::None,
             // Kafka's transaction coordinators do not expect the codes of a group coordinator that
             // is not ready
@@ -124,7 +138,8 @@ impl MarkerWriter {
                 | ErrorCode::NotCoordinator,
             ) => ErrorCode::NotLeaderOrFollower,
             Err(code) => code,
-        }))
+        };
+        Ok(Progress::Done(code))
     }
 
     async fn acknowledged(
@@ -146,7 +161,7 @@ impl MarkerWriter {
         }
     }
 
-    /// The time after this one until which a marker may take to be committed.
+    /// The time at which `wait` will have passed.
     pub(crate) fn deadline(&self, wait: std::time::Duration) -> Instant {
         self.runtime.clock.now().after(wait)
     }

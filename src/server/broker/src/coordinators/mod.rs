@@ -83,10 +83,13 @@ impl Coordinators {
         } = services;
         let node_id = config.server.node_id;
         let connections = |purpose| BrokerConnections::new(runtime, metadata, config, purpose);
+
         let groups = Arc::new(groups(services));
         let marker_writer = MarkerWriter::new(runtime, metadata, purgatory, &groups);
+
         let lanes = [connections("markers"), connections("markers-retried")];
         let markers = MarkerSender::start(runtime, node_id, metadata, &marker_writer, lanes);
+
         let transaction_version = runtime.shared(0);
         let transactions = Arc::new(transactions(services, &markers, &transaction_version));
         let transaction_requests = TransactionRequests {
@@ -140,14 +143,13 @@ impl Coordinators {
     }
 }
 
-fn groups(
-    CoordinatorServices {
+fn groups(services: &CoordinatorServices<'_>) -> TopicCoordinators<GroupRules> {
+    let CoordinatorServices {
         runtime,
         config,
         metadata,
         ..
-    }: &CoordinatorServices<'_>,
-) -> TopicCoordinators<GroupRules> {
+    } = *services;
     let groups = config.server.groups;
     let rules = Arc::new(GroupRules::new(
         &groups,
@@ -155,7 +157,7 @@ fn groups(
     ));
 
     TopicCoordinators {
-        runtime: (*runtime).clone(),
+        runtime: runtime.clone(),
         node_id: config.server.node_id,
         topic: CONSUMER_OFFSETS,
         settings: Settings {
@@ -169,15 +171,16 @@ fn groups(
 }
 
 fn transactions(
-    CoordinatorServices {
+    services: &CoordinatorServices<'_>,
+    markers: &MarkerSender,
+    level: &Shared<i16>,
+) -> TopicCoordinators<TransactionRules> {
+    let CoordinatorServices {
         runtime,
         config,
         producer_ids,
         ..
-    }: &CoordinatorServices<'_>,
-    markers: &MarkerSender,
-    level: &Shared<i16>,
-) -> TopicCoordinators<TransactionRules> {
+    } = *services;
     let transactions = config.server.transactions;
     let settings = milena_transaction::Settings {
         max_timeout: transactions.max_timeout,
@@ -187,23 +190,23 @@ fn transactions(
         transaction_version: 0,
     };
 
-    let own = (*runtime).clone();
+    let rules_runtime = runtime.clone();
     let markers = markers.clone();
     let level = level.clone();
-    let producer_ids = (*producer_ids).clone();
+    let producer_ids = producer_ids.clone();
     let new_rules = move |leader_epoch: LeaderEpoch| {
         Arc::new(TransactionRules {
             settings,
             leader_epoch,
             level: level.clone(),
-            runtime: own.clone(),
+            runtime: rules_runtime.clone(),
             markers: markers.clone(),
             producer_ids: producer_ids.clone(),
         })
     };
 
     TopicCoordinators {
-        runtime: (*runtime).clone(),
+        runtime: runtime.clone(),
         node_id: config.server.node_id,
         topic: TRANSACTION_STATE,
         settings: Settings {

@@ -46,16 +46,17 @@ impl Log for PartitionLog {
     fn history(&self) -> BoxFuture<'_, Result<Box<dyn History>, LogError>> {
         Box::pin(async {
             self.partition.check_space().map_err(log_error)?;
-            let view = self
+            let readable = self
                 .partition
                 .readable(self.leader_epoch)
                 .await
-                .map_err(|code| log_error(code.into()))?
-                .view;
-            Ok(Box::new(Snapshot {
-                view,
+                .map_err(|code| log_error(code.into()))?;
+
+            let history: Box<dyn History> = Box::new(Snapshot {
+                view: readable.view,
                 read_bytes: self.read_bytes,
-            }) as Box<dyn History>)
+            });
+            Ok(history)
         })
     }
 
@@ -88,11 +89,10 @@ fn log_error(refused: Refused) -> LogError {
         ErrorCode::FencedLeaderEpoch => LogError::Fenced,
         // the partition may not have been told of this epoch yet
         ErrorCode::UnknownLeaderEpoch | ErrorCode::NotLeaderOrFollower => LogError::NotLeading,
-        code => LogError::Unavailable(
-            refused
-                .message()
-                .map_or_else(|| code.name().to_owned(), |message| message.to_string()),
-        ),
+        code => LogError::Unavailable(match refused.message() {
+            Some(message) => message.to_string(),
+            None => code.name().to_owned(),
+        }),
     }
 }
 

@@ -61,29 +61,31 @@ impl PartialEq for Led {
 impl<R: Rules> TopicCoordinators<R> {
     /// Starts and stops coordinators as `next` says.
     pub(crate) async fn apply(&self, next: &Snapshot) {
-        let mut led = self.led(next);
-        let keep = |index: &PartitionIndex, (known, coordinator): &mut (Led, Coordinator<R>)| {
-            let stays = led.get(index) == Some(known);
-            if stays {
-                led.remove(index);
-            } else {
-                sometimes!("a coordinator was stopped because its leadership had ended");
-                coordinator.stop();
-            }
-            stays
-        };
+        let mut to_start = self.led(next);
         self.running
-            .with(|running| running.by_partition.retain(keep))
+            .with(|running| {
+                running.by_partition.retain(|index, (led, coordinator)| {
+                    let is_still_led = to_start.get(index) == Some(led);
+                    if is_still_led {
+                        to_start.remove(index);
+                    } else {
+                        sometimes!("a coordinator was stopped because its leadership had ended");
+                        coordinator.stop();
+                    }
+                    is_still_led
+                });
+            })
             .await;
 
-        for (index, led) in led {
+        for (index, led) in to_start {
             let coordinator = self.start(&led).await;
             self.running
                 .with(|running| {
+                    // The broker may have begun to stop while the coordinator started.
                     if running.is_stopped {
-                        coordinator.stop()
+                        coordinator.stop();
                     } else {
-                        drop(running.by_partition.insert(index, (led, coordinator)))
+                        running.by_partition.insert(index, (led, coordinator));
                     }
                 })
                 .await;
@@ -96,29 +98,25 @@ impl<R: Rules> TopicCoordinators<R> {
             return BTreeMap::new();
         };
 
-        let led = topic
-            .partitions
-            .iter()
-            .filter(|(_, registered)| registered.leader == Some(self.node_id));
+        let mut all = BTreeMap::new();
+        for (index, registered) in topic.partitions.iter() {
+            if registered.leader != Some(self.node_id) {
+                continue;
+            }
 
-        let led = led.filter_map(|(index, registered)| {
             let id = TopicIdPartition {
                 topic_id: topic.id,
                 partition: *index,
             };
-            let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) else {
-                return None;
-            };
-
-            Some((
-                *index,
-                Led {
+            if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
+                let led = Led {
                     partition: partition.clone(),
                     leader_epoch: registered.leader_epoch,
-                },
-            ))
-        });
-        led.collect()
+                };
+                all.insert(*index, led);
+            }
+        }
+        all
     }
 
     async fn start(&self, led: &Led) -> Coordinator<R> {
@@ -130,25 +128,25 @@ impl<R: Rules> TopicCoordinators<R> {
 
     /// All coordinators on this broker.
     pub(crate) async fn all(&self) -> Vec<Coordinator<R>> {
-        let all = |running: &mut Running<R>| {
-            running
-                .by_partition
-                .values()
-                .map(|(_, coordinator)| coordinator.clone())
-                .collect()
-        };
-        self.running.with(all).await
+        self.running
+            .with(|running| {
+                running
+                    .by_partition
+                    .values()
+                    .map(|(_, coordinator)| coordinator.clone())
+                    .collect()
+            })
+            .await
     }
 
     /// The coordinator on a partition of the topic, if this broker leads it.
     pub(crate) async fn of_partition(&self, index: PartitionIndex) -> Option<Coordinator<R>> {
-        let find = |running: &mut Running<R>| {
-            running
-                .by_partition
-                .get(&index)
-                .map(|(_, coordinator)| coordinator.clone())
-        };
-        self.running.with(find).await
+        self.running
+            .with(|running| {
+                let (_, coordinator) = running.by_partition.get(&index)?;
+                Some(coordinator.clone())
+            })
+            .await
     }
 
     /// Sends a request about `key` to its coordinator. When this returns, the request is sent, and
@@ -160,14 +158,11 @@ impl<R: Rules> TopicCoordinators<R> {
         key: &str,
         request: Request<R>,
     ) -> impl Future<Output = Answer<R>> + Send + use<R> {
-        let index = snapshot
-            .image
-            .topic(self.topic)
-            .map(|topic| partition_of(key, topic));
-        let coordinator = match index {
-            Some(index) => self.of_partition(index).await,
+        let coordinator = match snapshot.image.topic(self.topic) {
+            Some(topic) => self.of_partition(partition_of(key, topic)).await,
             None => None,
         };
+
         let sent = coordinator.map(|coordinator| coordinator.call(request));
         async move {
             match sent {
@@ -179,11 +174,15 @@ impl<R: Rules> TopicCoordinators<R> {
 
     /// Refuses all waiting and later requests, because the broker is about to stop.
     pub(crate) async fn stop(&self) {
-        let stop = |running: &mut Running<R>| {
-            running.is_stopped = true;
-            std::mem::take(&mut running.by_partition)
-        };
-        for (_, coordinator) in self.running.with(stop).await.into_values() {
+        let stopped = self
+            .running
+            .with(|running| {
+                running.is_stopped = true;
+                std::mem::take(&mut running.by_partition)
+            })
+            .await;
+
+        for (_, coordinator) in stopped.into_values() {
             coordinator.stop();
         }
     }

@@ -40,30 +40,34 @@ impl TransactionRequests {
             .topic(TRANSACTION_STATE)
             .ok_or(ErrorCode::CoordinatorNotAvailable)?;
 
-        let partition = topic.partition(partition_of(&id, topic));
-        let leader = partition.and_then(|partition| partition.leader);
-        let leader = leader.ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        let leader = topic
+            .partition(partition_of(&id, topic))
+            .and_then(|partition| partition.leader)
+            .ok_or(ErrorCode::CoordinatorNotAvailable)?;
+
         if leader == self.node_id {
             let request = Request::AddPartitions {
                 version: NEWEST,
                 transaction,
             };
-            return added(self.coordinators.ask(snapshot, &id, request).await.await);
+            let answer = self.coordinators.ask(snapshot, &id, request).await;
+            return added(answer.await);
         }
 
-        self.ask_broker(leader, transaction)
-            .await
-            .map_err(|reason| {
-                tracing::debug!(%leader, reason, "a transaction could not be verified");
-                ErrorCode::NetworkException
-            })?
+        self.ask_broker(leader, transaction).await
     }
 
+    /// Asks the coordinator on another broker.
     async fn ask_broker(
         &self,
         node: NodeId,
         transaction: AddPartitionsToTxnTransaction,
-    ) -> Result<Result<AddPartitionsToTxnResult, ErrorCode>, String> {
+    ) -> Result<AddPartitionsToTxnResult, ErrorCode> {
+        let network_error = |reason: &str| {
+            tracing::debug!(leader = %node, reason, "a transaction could not be verified");
+            ErrorCode::NetworkException
+        };
+
         // it cannot be encoded for a broker that knows only the versions for clients
         let request = AddPartitionsToTxnRequest {
             transactions: vec![transaction],
@@ -73,22 +77,21 @@ impl TransactionRequests {
             .connections
             .call(node, &request)
             .await
-            .map_err(|error| error.to_string())?;
+            .map_err(|error| network_error(&error.to_string()))?;
+
         let code =
             ErrorCode::from_wire(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
         if code == ErrorCode::ClusterAuthorizationFailed {
             // the client lacks no permission, so it gets another error, as in Kafka
             tracing::warn!(%node, "a transaction could not be verified: this broker needs ClusterAction on the cluster");
-            return Ok(Err(ErrorCode::InvalidTxnState));
+            return Err(ErrorCode::InvalidTxnState);
         }
         if code.is_error() {
-            return Ok(Err(code));
+            return Err(code);
         }
 
         let result = response.results_by_transaction.into_iter().next();
-        result
-            .map(Ok)
-            .ok_or_else(|| "its response is empty".to_owned())
+        result.ok_or_else(|| network_error("its response is empty"))
     }
 }
 

@@ -29,14 +29,11 @@ impl Rules for TransactionRules {
     type Core = Transactions;
 
     fn new_core(&self) -> Transactions {
-        let transaction_version = self.level.with_now(|level| *level);
-        Transactions::new(
-            Settings {
-                transaction_version,
-                ..self.settings
-            },
-            self.leader_epoch,
-        )
+        let settings = Settings {
+            transaction_version: self.level.with_now(|level| *level),
+            ..self.settings
+        };
+        Transactions::new(settings, self.leader_epoch)
     }
 
     fn activate(&self, core: &mut Transactions, now: Now) -> Outcome<TransactionRules> {
@@ -93,14 +90,13 @@ impl Rules for TransactionRules {
                     }
                 });
             }
-            Job::Log(Note {
-                line,
-                is_warning: true,
-            }) => tracing::warn!("{line}"),
-            Job::Log(Note {
-                line,
-                is_warning: false,
-            }) => tracing::info!("{line}"),
+            Job::Log(Note { line, is_warning }) => {
+                if is_warning {
+                    tracing::warn!("{line}");
+                } else {
+                    tracing::info!("{line}");
+                }
+            }
         }
     }
 }

@@ -25,10 +25,12 @@ pub(crate) struct Purgatory {
 
 #[derive(Default)]
 struct Waiting {
+    /// The number of the next request.
     next: u64,
     requests: BTreeMap<u64, Request>,
     by_partition: BTreeMap<TopicIdPartition, BTreeSet<u64>>,
     by_deadline: BTreeSet<(Instant, u64)>,
+    /// The node is about to stop, so new fetches expire at once.
     rejects_fetches: bool,
 }
 
@@ -118,17 +120,17 @@ impl Purgatory {
 
     async fn watch_deadlines(&self) {
         loop {
-            match self.waiting.with(|waiting| waiting.next_deadline()).await {
-                None => self.earlier_deadline.notified().await,
-                Some(deadline) => {
-                    let due = self.runtime.sleep_until(deadline);
-                    select! {
-                        () = self.earlier_deadline.notified() => {}
-                        () = due => {
-                            let now = self.runtime.clock.now();
-                            self.waiting.with(|waiting| waiting.expire(now)).await;
-                        }
-                    }
+            let Some(deadline) = self.waiting.with(|waiting| waiting.next_deadline()).await else {
+                self.earlier_deadline.notified().await;
+                continue;
+            };
+
+            let due = self.runtime.sleep_until(deadline);
+            select! {
+                () = self.earlier_deadline.notified() => {}
+                () = due => {
+                    let now = self.runtime.clock.now();
+                    self.waiting.with(|waiting| waiting.expire(now)).await;
                 }
             }
         }
@@ -174,10 +176,9 @@ impl Waiting {
             self.requests.insert(number, request).is_none(),
             "a request's number is used once"
         );
-        (
-            number,
-            self.by_deadline.first() == Some(&(deadline, number)),
-        )
+
+        let is_next_deadline = self.by_deadline.first() == Some(&(deadline, number));
+        (number, is_next_deadline)
     }
 
     fn remove(&mut self, number: u64) {
@@ -204,21 +205,17 @@ impl Waiting {
 
     fn expire_fetches(&mut self) {
         self.rejects_fetches = true;
-        for request in self
-            .requests
-            .values_mut()
-            .filter(|request| request.kind == Kind::Fetch)
-        {
-            request.is_expired = true;
-            request.changed.notify_one();
+        for request in self.requests.values_mut() {
+            if request.kind == Kind::Fetch {
+                request.is_expired = true;
+                request.changed.notify_one();
+            }
         }
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        self.by_deadline
-            .first()
-            .map(|(deadline, _)| *deadline)
-            .filter(|deadline| *deadline != FOREVER)
+        let &(deadline, _) = self.by_deadline.first()?;
+        (deadline != FOREVER).then_some(deadline)
     }
 
     fn expire(&mut self, now: Instant) {
@@ -249,18 +246,19 @@ impl WaitingRequest {
     pub(crate) async fn changed(&self) -> Result<(), Expired> {
         // `notify_one` leaves a permit if nothing waits for it, so an earlier change is not missed
         self.changed.notified().await;
-        let is_expired = self.purgatory.waiting.with(|waiting| {
-            waiting
-                .requests
-                .get(&self.number)
-                .is_none_or(|request| request.is_expired)
-        });
 
-        if is_expired.await {
-            Err(Expired)
-        } else {
-            Ok(())
-        }
+        let is_expired = self
+            .purgatory
+            .waiting
+            .with(|waiting| {
+                waiting
+                    .requests
+                    .get(&self.number)
+                    .is_none_or(|request| request.is_expired)
+            })
+            .await;
+
+        if is_expired { Err(Expired) } else { Ok(()) }
     }
 }
 

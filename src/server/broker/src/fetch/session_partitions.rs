@@ -69,15 +69,15 @@ pub(crate) struct SessionPartitions {
 const NAME_MAX: usize = 249;
 
 impl From<&FetchPartition> for PartitionFetch {
-    fn from(asked: &FetchPartition) -> PartitionFetch {
+    fn from(requested: &FetchPartition) -> PartitionFetch {
         PartitionFetch {
-            partition: asked.partition,
-            leader_epoch: LeaderEpoch(asked.current_leader_epoch),
-            from: Offset(asked.fetch_offset),
-            last_fetched: LeaderEpoch(asked.last_fetched_epoch),
-            high_watermark: Offset(asked.high_watermark),
-            log_start: Offset(asked.log_start_offset),
-            max_bytes: asked.partition_max_bytes,
+            partition: requested.partition,
+            leader_epoch: LeaderEpoch(requested.current_leader_epoch),
+            from: Offset(requested.fetch_offset),
+            last_fetched: LeaderEpoch(requested.last_fetched_epoch),
+            high_watermark: Offset(requested.high_watermark),
+            log_start: Offset(requested.log_start_offset),
+            max_bytes: requested.partition_max_bytes,
         }
     }
 }
@@ -108,8 +108,8 @@ impl SessionPartitions {
                 name: topic.topic.detached(),
                 id: topic.topic_id,
             });
-            for asked in &topic.partitions {
-                self.ask((asked.partition, named.clone()), asked.into());
+            for partition in &topic.partitions {
+                self.insert((partition.partition, named.clone()), partition.into());
             }
         }
 
@@ -127,7 +127,8 @@ impl SessionPartitions {
         }
     }
 
-    fn ask(&mut self, key: Key, asked: PartitionFetch) {
+    /// Adds a partition at the end. One that is known keeps its place, and gets the new parameters.
+    fn insert(&mut self, key: Key, asked: PartitionFetch) {
         if let Some(position) = self.positions.get(&key) {
             let entry = self
                 .ordered
@@ -137,15 +138,13 @@ impl SessionPartitions {
             return;
         }
 
-        self.ordered.insert(
-            self.next,
-            Entry {
-                topic: key.1.clone(),
-                asked,
-                last_answer: None,
-            },
-        );
-
+        let (_, topic) = &key;
+        let entry = Entry {
+            topic: topic.clone(),
+            asked,
+            last_answer: None,
+        };
+        self.ordered.insert(self.next, entry);
         self.positions.insert(key, self.next);
         self.next += 1;
     }
@@ -162,8 +161,8 @@ impl SessionPartitions {
             for data in &topic.partitions {
                 let position = self
                     .positions
-                    .get_mut(&(data.partition_index, named.clone()));
-                let position = position.expect("only requested partitions are answered");
+                    .get_mut(&(data.partition_index, named.clone()))
+                    .expect("only requested partitions are answered");
                 let entry = self
                     .ordered
                     .get_mut(position)
@@ -188,26 +187,32 @@ impl Entry {
     /// Whether `data` must be sent: it differs from the last answer, or the client does not know
     /// that answer.
     pub(crate) fn is_news(&self, data: &PartitionData) -> bool {
-        let knows = self.asked.high_watermark;
-        let starts = self.asked.log_start;
+        let known_high_watermark = self.asked.high_watermark;
+        let has_newer_high_watermark = known_high_watermark >= Offset::ZERO
+            && known_high_watermark.get() < data.high_watermark;
+
         self.last_answer != Some(LastAnswer::of(data))
             || data.error_code != 0
             || has_records(data)
             || data.diverging_epoch.epoch >= 0
             || data.preferred_read_replica >= 0
-            || (knows >= Offset::ZERO && knows.get() < data.high_watermark)
+            || has_newer_high_watermark
             // the follower may have failed to delete the records when it got the last answer
-            || (starts >= Offset::ZERO && starts.get() < data.log_start_offset)
+            || self.has_earlier_start(data)
     }
 
     /// Whether the log start has grown since the last answer to a follower. Then the fetch does not
     /// wait.
     pub(crate) fn starts_later(&self, data: &PartitionData) -> bool {
-        self.asked.log_start >= Offset::ZERO
-            && self.asked.log_start.get() < data.log_start_offset
+        self.has_earlier_start(data)
             && self
                 .last_answer
                 .is_some_and(|last| last.log_start < data.log_start_offset)
+    }
+
+    /// Whether the request is from a follower whose log starts before the one in `data`.
+    fn has_earlier_start(&self, data: &PartitionData) -> bool {
+        self.asked.log_start >= Offset::ZERO && self.asked.log_start.get() < data.log_start_offset
     }
 }
 

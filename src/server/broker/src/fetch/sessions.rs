@@ -54,6 +54,7 @@ struct Sessions {
 }
 
 struct Session {
+    /// Tells this session from an earlier one with the same id.
     nth: u64,
     /// The epoch of the next request.
     epoch: i32,
@@ -108,34 +109,35 @@ impl FetchSessions {
             }
             sessions.take(request, version, now)
         });
-        let (mut partitions, then) = entered
+        let (mut partitions, session_use) = entered
             .await
             .inspect_err(|_| sometimes!("a fetch named an unknown session"))?;
-        update(&mut partitions, request, then);
-        Ok((partitions, then))
+
+        update(&mut partitions, request, session_use);
+        Ok((partitions, session_use))
     }
 
     /// Keeps `partitions` for the next request. Returns the session id for the response; 0 if there
     /// is no session, and the client must name all partitions next time.
     pub(crate) async fn close(
         &self,
-        then: SessionUse,
+        session_use: SessionUse,
         partitions: SessionPartitions,
         is_follower: bool,
         owner: Option<&Principal>,
     ) -> i32 {
         let now = self.runtime.clock.now();
         let random = || self.runtime.entropy.next_u64();
-        let close = |sessions: &mut Sessions| {
-            let id = sessions.close(then, partitions, is_follower, now, &random);
+        self.enter(|sessions| {
+            let id = sessions.close(session_use, partitions, is_follower, now, &random);
             if let Some(owner) = owner
                 && let Some(session) = sessions.kept.get_mut(&id)
             {
                 session.owner.get_or_insert_with(|| owner.clone());
             }
             id
-        };
-        self.enter(close).await
+        })
+        .await
     }
 
     /// Locks the sessions. Every fetch does this, so `act` must be short.
@@ -149,16 +151,12 @@ impl FetchSessions {
 }
 
 /// Applies the changes in `request` to the partitions of its session.
-fn update(partitions: &mut SessionPartitions, request: &FetchRequest, then: SessionUse) {
-    let continues = matches!(then, SessionUse::Continue { .. });
-    partitions.update(
-        &request.topics,
-        if continues {
-            &request.forgotten_topics_data
-        } else {
-            &[]
-        },
-    );
+fn update(partitions: &mut SessionPartitions, request: &FetchRequest, session_use: SessionUse) {
+    let forgotten = match session_use {
+        SessionUse::Continue { .. } => request.forgotten_topics_data.as_slice(),
+        SessionUse::None | SessionUse::Begin { .. } => &[],
+    };
+    partitions.update(&request.topics, forgotten);
 }
 
 /// The start of a request whose session does not exist.
@@ -166,14 +164,14 @@ fn without_session(
     request: &FetchRequest,
     version: i16,
 ) -> Result<(SessionPartitions, SessionUse), ErrorCode> {
-    let then = match request.session_epoch {
+    let session_use = match request.session_epoch {
         FINAL => SessionUse::None,
         INITIAL => SessionUse::Begin {
             by_id: version >= TOPIC_IDS_SINCE,
         },
         _ => return Err(ErrorCode::FetchSessionIdNotFound),
     };
-    Ok((SessionPartitions::default(), then))
+    Ok((SessionPartitions::default(), session_use))
 }
 
 impl Sessions {
@@ -219,26 +217,21 @@ impl Sessions {
         session.epoch = epoch.checked_add(1).unwrap_or(1);
         session.used = now;
 
-        Ok((
-            partitions,
-            SessionUse::Continue {
-                id,
-                nth: session.nth,
-            },
-        ))
+        let nth = session.nth;
+        Ok((partitions, SessionUse::Continue { id, nth }))
     }
 
     fn close(
         &mut self,
-        then: SessionUse,
+        session_use: SessionUse,
         partitions: SessionPartitions,
         is_follower: bool,
         now: Instant,
         random: &dyn Fn() -> u64,
     ) -> i32 {
-        match then {
+        match session_use {
             SessionUse::None => 0,
-            SessionUse::Continue { id, nth } => self.put_back((id, nth), partitions, now),
+            SessionUse::Continue { id, nth } => self.put_back(id, nth, partitions, now),
             SessionUse::Begin { by_id } => {
                 self.begun += 1;
                 let session = Session {
@@ -257,12 +250,8 @@ impl Sessions {
         }
     }
 
-    fn put_back(
-        &mut self,
-        (id, nth): (i32, u64),
-        partitions: SessionPartitions,
-        now: Instant,
-    ) -> i32 {
+    /// Returns `partitions` to their session. The result is its id, or 0 if it has ended.
+    fn put_back(&mut self, id: i32, nth: u64, partitions: SessionPartitions, now: Instant) -> i32 {
         let Some(session) = self.kept.get_mut(&id).filter(|session| session.nth == nth) else {
             // it was evicted meanwhile
             return 0;
@@ -284,7 +273,8 @@ impl Sessions {
             self.of_consumers = self.of_consumers - before + after;
         }
 
-        if !is_kept || (!is_follower && after > before && !self.has_memory_for(0, now)) {
+        let consumer_grew = !is_follower && after > before;
+        if !is_kept || (consumer_grew && !self.has_memory_for(0, now)) {
             self.end(id);
         }
 
@@ -292,26 +282,28 @@ impl Sessions {
         if self.kept.contains_key(&id) { id } else { 0 }
     }
 
+    /// Keeps `session` if there is room. The result is its new id, or 0.
     fn begin(&mut self, session: Session, now: Instant, random: &dyn Fn() -> u64) -> i32 {
         let is_kept = session
             .partitions
             .as_ref()
             .is_some_and(SessionPartitions::is_worth_keeping);
-        let is_small = session.is_follower || self.has_memory_for(session.size, now);
-        if !is_kept || !is_small || !self.has_slot_for(&session, now) {
+        let has_memory = session.is_follower || self.has_memory_for(session.size, now);
+        if !is_kept || !has_memory || !self.has_slot_for(&session, now) {
             return 0;
         }
 
         let id = loop {
+            // An id is a positive number of 31 bits.
             let id = (random() >> 33) as i32;
             if id != 0 && !self.kept.contains_key(&id) {
                 break id;
             }
         };
+
         if !session.is_follower {
             self.of_consumers += session.size;
         }
-
         self.kept.insert(id, session);
         id
     }
@@ -331,9 +323,7 @@ impl Sessions {
     fn has_memory_for(&mut self, more: usize, now: Instant) -> bool {
         while self.of_consumers + more > PARTITIONS_MOST {
             let consumers = self.kept.iter().filter(|(_, session)| !session.is_follower);
-            let unused = consumers.min_by_key(|(_, session)| session.used);
-            let stale = unused.filter(|(_, session)| now.since(session.used) > PROTECTED);
-            let Some(id) = stale.map(|(id, _)| *id) else {
+            let Some(id) = longest_unused(consumers, now) else {
                 return false;
             };
             self.end(id);
@@ -350,20 +340,9 @@ impl Sessions {
             return true;
         }
 
-        let value = |session: &Session| (session.is_follower, session.size);
-        let unused = self.kept.iter().min_by_key(|(_, session)| session.used);
-        let stale = unused.filter(|(_, session)| now.since(session.used) > PROTECTED);
-
-        let smaller = || {
-            let may_go = |session: &Session| {
-                now.since(session.began) > PROTECTED || (new.is_follower && !session.is_follower)
-            };
-            let can_go = self.kept.iter().filter(|(_, session)| may_go(session));
-            can_go
-                .min_by_key(|(_, session)| value(session))
-                .filter(|(_, least)| value(least) < value(new))
-        };
-        let Some(id) = stale.or_else(smaller).map(|(id, _)| *id) else {
+        let victim =
+            longest_unused(self.kept.iter(), now).or_else(|| self.smallest_below(new, now));
+        let Some(id) = victim else {
             return false;
         };
 
@@ -371,6 +350,30 @@ impl Sessions {
         self.end(id);
         true
     }
+
+    /// The least valuable session that `new` may evict, if it is less valuable than `new`.
+    fn smallest_below(&self, new: &Session, now: Instant) -> Option<i32> {
+        let value = |session: &Session| (session.is_follower, session.size);
+        let may_evict = |session: &Session| {
+            now.since(session.began) > PROTECTED || (new.is_follower && !session.is_follower)
+        };
+
+        let (id, smallest) = self
+            .kept
+            .iter()
+            .filter(|(_, session)| may_evict(session))
+            .min_by_key(|(_, session)| value(session))?;
+        (value(smallest) < value(new)).then_some(*id)
+    }
+}
+
+/// The one of `sessions` that was unused for longest, unless it is still protected.
+fn longest_unused<'a>(
+    sessions: impl Iterator<Item = (&'a i32, &'a Session)>,
+    now: Instant,
+) -> Option<i32> {
+    let (id, session) = sessions.min_by_key(|(_, session)| session.used)?;
+    (now.since(session.used) > PROTECTED).then_some(*id)
 }
 
 #[cfg(test)]

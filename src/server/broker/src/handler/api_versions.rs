@@ -35,7 +35,8 @@ pub async fn handle(broker: &Arc<Broker>, served: &[ApiKey], request: Request) -
         return Reply::of(&request, &rejection).ready();
     }
 
-    Reply::of(&request, &versions(broker, served, request.version).await).ready()
+    let response = versions(broker, served, request.version).await;
+    Reply::of(&request, &response).ready()
 }
 
 /// A client that names another cluster or node as its destination must return to its bootstrap

@@ -42,26 +42,29 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let snapshot = broker.snapshot().await;
     let with_fenced = request.version >= FENCED_SINCE && asked.include_fenced_brokers;
     let listener = &request.connection.listener;
-    let shown = snapshot
-        .image
-        .brokers()
-        .filter(|one| with_fenced || !one.fenced)
-        .filter_map(|one| {
-            let endpoint = one.endpoint(listener)?;
-            Some(DescribeClusterBroker {
-                broker_id: one.id.get(),
-                host: Str::copy_from(&endpoint.host),
-                port: i32::from(endpoint.port),
-                rack: one.rack.as_deref().map(Str::copy_from),
-                is_fenced: with_fenced && one.fenced,
-                ..Default::default()
-            })
+    let mut brokers = Vec::new();
+    for registered in snapshot.image.brokers() {
+        if registered.fenced && !with_fenced {
+            continue;
+        }
+        let Some(endpoint) = registered.endpoint(listener) else {
+            continue;
+        };
+
+        brokers.push(DescribeClusterBroker {
+            broker_id: registered.id.get(),
+            host: Str::copy_from(&endpoint.host),
+            port: i32::from(endpoint.port),
+            rack: registered.rack.as_deref().map(Str::copy_from),
+            is_fenced: registered.fenced,
+            ..Default::default()
         });
-    let brokers: Vec<DescribeClusterBroker> = shown.collect();
+    }
 
     // KRaft hides the controller, as in Metadata
-    let controller = brokers.iter().find(|one| !one.is_fenced);
-    let controller_id = controller.map_or(NodeId::NONE.get(), |one| one.broker_id);
+    let controller = brokers.iter().find(|listed| !listed.is_fenced);
+    let controller_id = controller.map_or(NodeId::NONE.get(), |listed| listed.broker_id);
+
     let operations = asked.include_cluster_authorized_operations;
     let response = DescribeClusterResponse {
         endpoint_type: BROKERS,

@@ -28,15 +28,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
 
-    let most = broker.config.server.max_partitions_described;
+    let limit = broker.config.server.max_partitions_described;
     let snapshot = broker.snapshot().await;
-    let page = page(
-        &snapshot.image,
-        access,
-        &asked,
-        &request.connection.listener,
-        most,
-    );
+    let listener = &request.connection.listener;
+    let page = page(&snapshot.image, access, &asked, listener, limit);
 
     let mut response = page.unwrap_or_else(|code| reject(&asked, code));
     for topic in &mut response.topics {
@@ -73,40 +68,42 @@ fn error_for(name: &str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopi
     }
 }
 
-/// The page from the cursor on, with at most `most` partitions.
+/// The page from the cursor on, with at most `limit` partitions.
 fn page(
     image: &Image,
     access: &Access,
     asked: &DescribeTopicPartitionsRequest,
     listener: &str,
-    most: usize,
+    limit: usize,
 ) -> Result<DescribeTopicPartitionsResponse, ErrorCode> {
-    let (first, begin) = asked.cursor.as_ref().map_or(("", 0), |cursor| {
-        (cursor.topic_name.as_str(), cursor.partition_index)
-    });
-    let mut names = names(image, asked, first);
-    let is_without_its_first =
-        !asked.topics.is_empty() && asked.cursor.is_some() && !names.contains(first);
-    if begin < 0 || is_without_its_first {
+    let (first_topic, first_partition) = match &asked.cursor {
+        Some(cursor) => (cursor.topic_name.as_str(), cursor.partition_index),
+        None => ("", 0),
+    };
+    let mut names = names(image, asked, first_topic);
+    let is_cursor_outside =
+        !asked.topics.is_empty() && asked.cursor.is_some() && !names.contains(first_topic);
+    if first_partition < 0 || is_cursor_outside {
         return Err(ErrorCode::InvalidRequest);
     }
 
     let mut room = usize::try_from(asked.response_partition_limit)
         .unwrap_or(0)
-        .min(most)
+        .min(limit)
         .max(1);
     let mut answer = DescribeTopicPartitionsResponse::default();
 
     // denied topics take no room, so they can never be in a cursor
     names.retain(|name| {
         if asked.topics.is_empty() {
-            access.allows(Operation::Describe, ResourceType::Topic, name)
-        } else {
-            let allowed = access.check(Operation::Describe, ResourceType::Topic, name);
-            allowed
-                .inspect_err(|code| answer.topics.push(error_for(name, *code)))
-                .is_ok()
+            return access.allows(Operation::Describe, ResourceType::Topic, name);
         }
+
+        let allowed = access.check(Operation::Describe, ResourceType::Topic, name);
+        if let Err(code) = allowed {
+            answer.topics.push(error_for(name, code));
+        }
+        allowed.is_ok()
     });
 
     for name in names {
@@ -116,29 +113,27 @@ fn page(
         }
 
         let Some(topic) = image.topic(name) else {
-            let unknown = ErrorCode::UnknownTopicOrPartition;
-            let is_name = TopicName::new(name).is_ok();
-            answer.topics.push(error_for(
-                name,
-                if is_name {
-                    unknown
-                } else {
-                    ErrorCode::InvalidTopicException
-                },
-            ));
-
+            let code = match TopicName::new(name) {
+                Ok(_) => ErrorCode::UnknownTopicOrPartition,
+                Err(_) => ErrorCode::InvalidTopicException,
+            };
+            answer.topics.push(error_for(name, code));
             continue;
         };
 
-        let begin = PartitionIndex(if name == first { begin } else { 0 });
-        let mut rest = topic.partitions.range(begin..);
-        let shown = rest
-            .by_ref()
-            .take(room)
-            .map(|(index, one)| describe(image, (*index, one), listener));
-        let shown: Vec<DescribeTopicPartitionsResponsePartition> = shown.collect();
+        let start = if name == first_topic {
+            first_partition
+        } else {
+            0
+        };
+        let mut rest = topic.partitions.range(PartitionIndex(start)..);
+        let mut shown = Vec::new();
+        for (index, partition) in rest.by_ref().take(room) {
+            shown.push(describe(image, *index, partition, listener));
+        }
         room -= shown.len();
-        answer.topics.push(of(topic, shown));
+        answer.topics.push(topic_with(topic, shown));
+
         if let Some((next, _)) = rest.next() {
             answer.next_cursor = Some(cursor(name, *next));
             break;
@@ -154,12 +149,14 @@ fn names<'a>(
     asked: &'a DescribeTopicPartitionsRequest,
     first: &str,
 ) -> BTreeSet<&'a str> {
-    let named = asked.topics.iter().map(|topic| topic.name.as_str());
-    let all = image
-        .topics()
-        .map(|topic| topic.name.as_str())
-        .filter(|_| asked.topics.is_empty());
-    named.chain(all).filter(|name| *name >= first).collect()
+    let is_on_page = |name: &&str| *name >= first;
+    if asked.topics.is_empty() {
+        let all = image.topics().map(|topic| topic.name.as_str());
+        all.filter(is_on_page).collect()
+    } else {
+        let named = asked.topics.iter().map(|topic| topic.name.as_str());
+        named.filter(is_on_page).collect()
+    }
 }
 
 fn cursor(topic: &str, partition: PartitionIndex) -> Cursor {
@@ -170,7 +167,7 @@ fn cursor(topic: &str, partition: PartitionIndex) -> Cursor {
     }
 }
 
-fn of(
+fn topic_with(
     topic: &Topic,
     partitions: Vec<DescribeTopicPartitionsResponsePartition>,
 ) -> DescribeTopicPartitionsResponseTopic {
@@ -185,7 +182,8 @@ fn of(
 
 fn describe(
     image: &Image,
-    (index, partition): (PartitionIndex, &Partition),
+    index: PartitionIndex,
+    partition: &Partition,
     listener: &str,
 ) -> DescribeTopicPartitionsResponsePartition {
     DescribeTopicPartitionsResponsePartition {

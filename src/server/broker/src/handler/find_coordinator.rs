@@ -50,6 +50,13 @@ struct View<'a> {
     version: i16,
 }
 
+/// Where a client reaches a coordinator.
+struct Address {
+    node_id: NodeId,
+    host: Str,
+    port: i32,
+}
+
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: FindCoordinatorRequest = match request.decode() {
@@ -77,11 +84,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             |key: &Str| access.allows(Operation::Describe, resource_of(asked.key_type), key);
 
         // a client without any permission creates nothing
-        let missing = match topic_of(asked.key_type)
-            .filter(|_| access.is_open() || keys.iter().any(is_allowed))
-        {
-            Some(topic) => create_topic(&broker, topic).await,
-            None => String::new(),
+        let missing = match topic_of(asked.key_type) {
+            Some(topic) if access.is_open() || keys.iter().any(is_allowed) => {
+                create_topic(&broker, topic).await
+            }
+            _ => String::new(),
         };
 
         let snapshot = broker.snapshot().await;
@@ -144,45 +151,42 @@ impl View<'_> {
             };
         }
 
-        let Coordinator {
-            node_id,
-            host,
-            port,
-            error_code,
-            error_message,
-            ..
-        } = self.find(&asked.key);
-
+        let coordinator = self.find(&asked.key);
         FindCoordinatorResponse {
-            error_code,
-            error_message,
-            node_id,
-            host,
-            port,
+            error_code: coordinator.error_code,
+            error_message: coordinator.error_message,
+            node_id: coordinator.node_id,
+            host: coordinator.host,
+            port: coordinator.port,
             ..Default::default()
         }
     }
 
     fn find(&self, key: &Str) -> Coordinator {
-        let found = self.node(key);
-        let error = found.as_ref().err();
-        let (node_id, host, port) = match &found {
-            Ok(node) => node.clone(),
-            Err(_) => (NodeId::NONE, Str::new(), -1),
-        };
-
-        Coordinator {
-            key: key.detached(),
-            node_id: node_id.get(),
-            host,
-            port,
-            error_code: error.map_or(ErrorCode::None, |(code, _)| *code).code(),
-            error_message: error.map(|(_, message)| Str::copy_from(message)),
-            ..Default::default()
+        match self.address(key) {
+            Ok(address) => Coordinator {
+                key: key.detached(),
+                node_id: address.node_id.get(),
+                host: address.host,
+                port: address.port,
+                error_code: ErrorCode::None.code(),
+                error_message: None,
+                ..Default::default()
+            },
+            Err((code, message)) => Coordinator {
+                key: key.detached(),
+                node_id: NodeId::NONE.get(),
+                host: Str::new(),
+                port: -1,
+                error_code: code.code(),
+                error_message: Some(Str::copy_from(message)),
+                ..Default::default()
+            },
         }
     }
 
-    fn node(&self, key: &str) -> Result<(NodeId, Str, i32), (ErrorCode, &str)> {
+    /// The coordinator of `key`, or an error code with its message.
+    fn address(&self, key: &str) -> Result<Address, (ErrorCode, &str)> {
         let allowed = match self.key_type {
             GROUP | TRANSACTION => {
                 self.access
@@ -204,13 +208,18 @@ impl View<'_> {
         let partition = topic
             .partition(partition_of(key, topic))
             .ok_or(unavailable(NO_LEADER))?;
+
         let leader = leader(self.image, partition, self.listener);
         let endpoint = self
             .image
             .broker(leader)
-            .and_then(|broker| broker.endpoint(self.listener));
-        let endpoint = endpoint.ok_or(unavailable(NO_LEADER))?;
-        Ok((leader, Str::copy_from(&endpoint.host), endpoint.port.into()))
+            .and_then(|broker| broker.endpoint(self.listener))
+            .ok_or(unavailable(NO_LEADER))?;
+        Ok(Address {
+            node_id: leader,
+            host: Str::copy_from(&endpoint.host),
+            port: endpoint.port.into(),
+        })
     }
 }
 
@@ -234,14 +243,14 @@ fn is_valid(key_type: i8, key: &str, version: i16) -> bool {
 
 /// Whether `key` is `group:topic id:partition`. The name of the group can contain colons.
 fn is_share_partition(key: &str) -> bool {
-    let mut parts = key.rsplitn(3, ':');
-    let is_partition = parts
-        .next()
-        .is_some_and(|partition| partition.parse::<i32>().is_ok());
-    let is_topic = parts
-        .next()
-        .is_some_and(|topic| topic.parse::<Uuid>().is_ok());
-    is_partition && is_topic && parts.next().is_some_and(|group| !group.trim().is_empty())
+    let Some((rest, partition)) = key.rsplit_once(':') else {
+        return false;
+    };
+    let Some((group, topic)) = rest.rsplit_once(':') else {
+        return false;
+    };
+
+    partition.parse::<i32>().is_ok() && topic.parse::<Uuid>().is_ok() && !group.trim().is_empty()
 }
 
 #[cfg(test)]

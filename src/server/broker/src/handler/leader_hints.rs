@@ -39,14 +39,13 @@ pub(super) fn of_produce(
 
     let mut leaders = BTreeSet::new();
     for topic in &mut response.responses {
-        let asked = topic
-            .partition_responses
-            .iter_mut()
-            .filter(|answer| is_elsewhere(answer.error_code));
+        for answer in &mut topic.partition_responses {
+            if !is_elsewhere(answer.error_code) {
+                continue;
+            }
 
-        for answer in asked {
-            let of = topic_of(snapshot, version, &topic.name, topic.topic_id);
-            let Some((leader, epoch)) = hint(of, answer.index) else {
+            let known = topic_of(snapshot, version, &topic.name, topic.topic_id);
+            let Some((leader, epoch)) = hint(known, answer.index) else {
                 continue;
             };
 
@@ -56,19 +55,20 @@ pub(super) fn of_produce(
         }
     }
 
-    response.node_endpoints = leaders
-        .into_iter()
-        .filter_map(|leader| {
-            let (endpoint, rack) = place(snapshot, listener, leader)?;
-            Some(produce_response::NodeEndpoint {
-                node_id: leader.get(),
-                host: Str::copy_from(&endpoint.host),
-                port: i32::from(endpoint.port),
-                rack: rack.map(Str::copy_from),
-                ..Default::default()
-            })
-        })
-        .collect();
+    response.node_endpoints.clear();
+    for leader in leaders {
+        if let Some((endpoint, rack)) = endpoint_and_rack(snapshot, listener, leader) {
+            response
+                .node_endpoints
+                .push(produce_response::NodeEndpoint {
+                    node_id: leader.get(),
+                    host: Str::copy_from(&endpoint.host),
+                    port: i32::from(endpoint.port),
+                    rack: rack.map(Str::copy_from),
+                    ..Default::default()
+                });
+        }
+    }
 }
 
 /// Adds leaders to a Fetch response of `version`, with their addresses for `listener`.
@@ -84,14 +84,13 @@ pub(super) fn of_fetch(
 
     let mut leaders = BTreeSet::new();
     for topic in &mut response.responses {
-        let asked = topic
-            .partitions
-            .iter_mut()
-            .filter(|answer| is_elsewhere(answer.error_code));
+        for answer in &mut topic.partitions {
+            if !is_elsewhere(answer.error_code) {
+                continue;
+            }
 
-        for answer in asked {
-            let of = topic_of(snapshot, version, &topic.topic, topic.topic_id);
-            let Some((leader, epoch)) = hint(of, answer.partition_index) else {
+            let known = topic_of(snapshot, version, &topic.topic, topic.topic_id);
+            let Some((leader, epoch)) = hint(known, answer.partition_index) else {
                 continue;
             };
 
@@ -101,21 +100,21 @@ pub(super) fn of_fetch(
         }
     }
 
-    response.node_endpoints = leaders
-        .into_iter()
-        .filter_map(|leader| {
-            let (endpoint, rack) = place(snapshot, listener, leader)?;
-            Some(fetch_response::NodeEndpoint {
+    response.node_endpoints.clear();
+    for leader in leaders {
+        if let Some((endpoint, rack)) = endpoint_and_rack(snapshot, listener, leader) {
+            response.node_endpoints.push(fetch_response::NodeEndpoint {
                 node_id: leader.get(),
                 host: Str::copy_from(&endpoint.host),
                 port: i32::from(endpoint.port),
                 rack: rack.map(Str::copy_from),
                 ..Default::default()
-            })
-        })
-        .collect();
+            });
+        }
+    }
 }
 
+/// Whether `code` sends the client to another broker.
 fn is_elsewhere(code: i16) -> bool {
     matches!(
         ErrorCode::from_wire(code),
@@ -141,7 +140,7 @@ fn hint(topic: Option<&Topic>, index: i32) -> Option<Hint> {
     Some((partition.leader?, partition.leader_epoch))
 }
 
-fn place<'a>(
+fn endpoint_and_rack<'a>(
     snapshot: &'a Snapshot,
     listener: &str,
     leader: NodeId,

@@ -47,6 +47,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let isolation = Isolation::from_code(asked.isolation_level);
     let snapshot = broker.snapshot().await;
     let mut response = ListOffsetsResponse::default();
@@ -59,7 +60,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             name: topic.name.clone(),
             ..Default::default()
         };
-        let of = snapshot.allowed_topic_named(access, Operation::Describe, &topic.name);
+        let allowed = snapshot.allowed_topic_named(access, Operation::Describe, &topic.name);
 
         for partition in &topic.partitions {
             let index = partition.partition_index;
@@ -68,13 +69,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 continue;
             }
 
-            let found = match of.and_then(|of| snapshot.partition_of(of, index)) {
+            let is_follower = asked.replica_id >= 0;
+            let found = match allowed.and_then(|topic| snapshot.partition_of(topic, index)) {
                 Err(code @ ErrorCode::TopicAuthorizationFailed) => Err(code),
                 _ if is_twice => Err(ErrorCode::InvalidRequest),
-                Ok((at, _)) if asked.replica_id >= 0 && partition.timestamp == LATEST => {
-                    log_end(&at, LeaderEpoch(partition.current_leader_epoch)).await
+                Ok((hosted, _)) if is_follower && partition.timestamp == LATEST => {
+                    log_end(&hosted, LeaderEpoch(partition.current_leader_epoch)).await
                 }
-                Ok((at, _)) => find(broker, &at, partition, isolation, request.version).await,
+                Ok((hosted, _)) => {
+                    find(broker, &hosted, partition, isolation, request.version).await
+                }
                 Err(code) => Err(code),
             };
             answers
@@ -94,10 +98,12 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 /// compared once for each topic.
 fn ranks(topics: &[ListOffsetsTopic]) -> Vec<usize> {
     let mut first = BTreeMap::new();
-    let named = topics.iter().enumerate();
-    named
-        .map(|(at, topic)| *first.entry(topic.name.as_bytes()).or_insert(at))
-        .collect()
+    let mut ranks = Vec::with_capacity(topics.len());
+    for (position, topic) in topics.iter().enumerate() {
+        let rank = first.entry(topic.name.as_bytes()).or_insert(position);
+        ranks.push(*rank);
+    }
+    ranks
 }
 
 /// The partitions that a request names more than once. Kafka rejects them.
@@ -160,12 +166,10 @@ fn is_supported(timestamp: i64, version: i16) -> bool {
 /// The answer for a follower: the end of the log, including records that are not committed.
 async fn log_end(partition: &Partition, current: LeaderEpoch) -> Result<Found, ErrorCode> {
     let readable = partition.readable(current).await?;
-    let offset = readable.view.log_end_offset.offset();
-    let leader_epoch = readable.leader_epoch;
     Ok(Found {
         timestamp: Timestamp::NONE,
-        offset,
-        leader_epoch,
+        offset: readable.view.log_end_offset.offset(),
+        leader_epoch: readable.leader_epoch,
     })
 }
 
@@ -184,6 +188,7 @@ async fn find(
         .readable(LeaderEpoch(asked.current_leader_epoch))
         .await?;
     let below = readable.limit(isolation);
+
     let record = match asked.timestamp {
         LATEST => {
             let latest = partition.latest().await?.offset();
@@ -191,12 +196,11 @@ async fn find(
                 Isolation::ReadUncommitted => latest,
                 Isolation::ReadCommitted => below,
             };
-            let found = Found {
+            return Ok(Found {
                 timestamp: Timestamp::NONE,
                 offset,
                 leader_epoch: readable.leader_epoch,
-            };
-            return Ok(found);
+            });
         }
         EARLIEST | EARLIEST_LOCAL => {
             let offset = readable.view.log_start_offset.offset();
@@ -225,18 +229,17 @@ async fn find(
     };
 
     let record = record.map_err(|error| error.code())?;
-    if record.is_none() {
+    let Some((timestamp, offset, leader_epoch)) = record else {
         // an earlier leader may have shown such a record above the current high watermark
         partition.latest().await?;
-    }
+        return Ok(NOTHING);
+    };
 
-    Ok(
-        record.map_or(NOTHING, |(timestamp, offset, leader_epoch)| Found {
-            timestamp,
-            offset,
-            leader_epoch,
-        }),
-    )
+    Ok(Found {
+        timestamp,
+        offset,
+        leader_epoch,
+    })
 }
 
 #[cfg(test)]

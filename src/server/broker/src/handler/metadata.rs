@@ -63,35 +63,27 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let operations = cluster_operations(access, asked.include_cluster_authorized_operations);
     let mut response = cluster(broker, &snapshot.image, listener, operations);
 
-    let with_operations = asked.include_topic_authorized_operations;
     let view = View {
         image: &snapshot.image,
         listener,
         access,
-        with_operations,
+        with_operations: asked.include_topic_authorized_operations,
         creates,
         version: request.version,
     };
 
-    let is_visible = |topic: &&Topic| {
-        access.allows(
-            Operation::Describe,
-            ResourceType::Topic,
-            topic.name.as_str(),
-        )
-    };
-
-    response.topics = if names_all(&asked, request.version) {
-        view.image
-            .topics()
-            .filter(is_visible)
-            .map(|topic| view.describe(topic))
-            .collect()
+    if names_all(&asked, request.version) {
+        for topic in view.image.topics() {
+            let name = topic.name.as_str();
+            if access.allows(Operation::Describe, ResourceType::Topic, name) {
+                response.topics.push(view.describe(topic));
+            }
+        }
     } else {
-        once_each(asked.topics.iter().flatten())
-            .map(|topic| view.answer(topic))
-            .collect()
-    };
+        for topic in once_each(asked.topics.iter().flatten()) {
+            response.topics.push(view.answer(topic));
+        }
+    }
 
     Reply::of(&request, &response).ready()
 }
@@ -119,7 +111,8 @@ fn reject_all(asked: &MetadataRequest) -> MetadataResponse {
             topic
                 .name
                 .as_deref()
-                .map_or_else(Str::default, Str::copy_from),
+                .map(Str::copy_from)
+                .unwrap_or_default(),
         ),
         topic_id: topic.topic_id,
         topic_authorized_operations: NOT_REQUESTED,
@@ -145,19 +138,28 @@ fn names_all(asked: &MetadataRequest, version: i16) -> bool {
 fn missing_topics(image: &Image, access: &Access, asked: &MetadataRequest) -> BTreeSet<TopicName> {
     let allows =
         |operation, name: &TopicName| access.allows(operation, ResourceType::Topic, name.as_str());
-    let names = asked
-        .topics
-        .iter()
-        .flatten()
-        .filter(|topic| topic.topic_id.is_zero());
 
-    names
-        .filter_map(|topic| TopicName::new(topic.name.as_deref()?).ok())
-        // coordinators create the internal topics, with special settings
-        .filter(|name| image.topic(name.as_str()).is_none() && !is_internal(name.as_str()))
-        .filter(|name| allows(Operation::Describe, name))
-        .filter(|name| access.allows_cluster(Operation::Create) || allows(Operation::Create, name))
-        .collect()
+    let mut missing = BTreeSet::new();
+    for topic in asked.topics.iter().flatten() {
+        if !topic.topic_id.is_zero() {
+            continue;
+        }
+        let Some(Ok(name)) = topic.name.as_deref().map(TopicName::new) else {
+            continue;
+        };
+
+        // Coordinators create the internal topics, with special settings.
+        if image.topic(name.as_str()).is_some() || is_internal(name.as_str()) {
+            continue;
+        }
+
+        if allows(Operation::Describe, &name)
+            && (access.allows_cluster(Operation::Create) || allows(Operation::Create, &name))
+        {
+            missing.insert(name);
+        }
+    }
+    missing
 }
 
 /// Whether all requested topics are `missing`.
@@ -178,30 +180,34 @@ pub(super) fn cluster_operations(access: &Access, is_requested: bool) -> i32 {
         return NOT_REQUESTED;
     }
 
-    let operations = |()| access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME);
-    access
-        .check_cluster(Operation::Describe)
-        .map_or(0, operations)
+    match access.check_cluster(Operation::Describe) {
+        Ok(()) => access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME),
+        Err(_) => 0,
+    }
 }
 
+/// The response without topics.
 fn cluster(broker: &Broker, image: &Image, listener: &str, operations: i32) -> MetadataResponse {
-    let brokers = image.brokers().filter(|one| !one.fenced).filter_map(|one| {
-        let endpoint = one.endpoint(listener)?;
-        Some(MetadataResponseBroker {
-            node_id: one.id.get(),
-            host: Str::copy_from(&endpoint.host),
-            port: i32::from(endpoint.port),
-            rack: one.rack.as_deref().map(Str::copy_from),
-            ..Default::default()
-        })
-    });
+    let mut brokers = Vec::new();
+    for registered in image.brokers() {
+        if !registered.fenced
+            && let Some(endpoint) = registered.endpoint(listener)
+        {
+            brokers.push(MetadataResponseBroker {
+                node_id: registered.id.get(),
+                host: Str::copy_from(&endpoint.host),
+                port: i32::from(endpoint.port),
+                rack: registered.rack.as_deref().map(Str::copy_from),
+                ..Default::default()
+            });
+        }
+    }
 
-    let brokers: Vec<MetadataResponseBroker> = brokers.collect();
     MetadataResponse {
         // with KRaft, clients send requests for the controller to any broker (KIP-590)
         controller_id: brokers
             .first()
-            .map_or(NodeId::NONE.get(), |one| one.node_id),
+            .map_or(NodeId::NONE.get(), |first| first.node_id),
         brokers,
         cluster_id: Some(Str::from(broker.config.cluster_id.clone())),
         cluster_authorized_operations: operations,
@@ -322,13 +328,13 @@ pub(super) fn leader(image: &Image, partition: &Partition, listener: &str) -> No
 
 /// The replicas whose broker is not reachable, or whose log directory failed (KIP-858).
 pub(super) fn offline_replicas(image: &Image, partition: &Partition, listener: &str) -> Vec<i32> {
-    let is_there = |id: &NodeId| {
+    let is_online = |id: &NodeId| {
         is_reachable(image, *id, listener) && image.has_online_directory(partition, *id)
     };
     partition
         .replicas
         .iter()
-        .filter(|id| !is_there(id))
+        .filter(|id| !is_online(id))
         .map(|id| id.get())
         .collect()
 }
@@ -336,11 +342,11 @@ pub(super) fn offline_replicas(image: &Image, partition: &Partition, listener: &
 fn is_reachable(image: &Image, id: NodeId, listener: &str) -> bool {
     image
         .broker(id)
-        .is_some_and(|one| !one.fenced && one.endpoint(listener).is_some())
+        .is_some_and(|broker| !broker.fenced && broker.endpoint(listener).is_some())
 }
 
-pub(super) fn ids(of: &[NodeId]) -> Vec<i32> {
-    of.iter().map(|id| id.get()).collect()
+pub(super) fn ids(nodes: &[NodeId]) -> Vec<i32> {
+    nodes.iter().map(|id| id.get()).collect()
 }
 
 #[cfg(test)]

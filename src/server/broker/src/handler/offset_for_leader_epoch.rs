@@ -40,18 +40,19 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             topic: topic.topic.clone(),
             ..Default::default()
         };
-        let of = snapshot.allowed_topic_named(access, Operation::Describe, &topic.topic);
+        let allowed = snapshot.allowed_topic_named(access, Operation::Describe, &topic.topic);
 
         for partition in &topic.partitions {
+            // each partition once, so that a small request cannot cause a large response
             if !seen.insert((topic.topic.as_str(), partition.partition)) {
-                // each partition once, so that a small request cannot cause a large response
                 continue;
             }
 
-            let found = match of.and_then(|of| snapshot.partition_of(of, partition.partition)) {
-                Ok((at, _)) => find(&at, partition).await,
-                Err(code) => Err(code),
-            };
+            let found =
+                match allowed.and_then(|topic| snapshot.partition_of(topic, partition.partition)) {
+                    Ok((hosted, _)) => find(&hosted, partition).await,
+                    Err(code) => Err(code),
+                };
             answers.partitions.push(respond(partition.partition, found));
         }
 
@@ -68,9 +69,8 @@ async fn find(
     let readable = partition
         .readable(LeaderEpoch(asked.current_leader_epoch))
         .await?;
-    Ok(readable
-        .view
-        .end_offset_for_epoch(LeaderEpoch(asked.leader_epoch)))
+    let epoch = LeaderEpoch(asked.leader_epoch);
+    Ok(readable.view.end_offset_for_epoch(epoch))
 }
 
 fn respond(
@@ -82,7 +82,7 @@ fn respond(
         Err(code) => (code, None),
     };
 
-    // the epoch is unknown
+    // An unknown epoch is answered like an error, but without an error code.
     let (epoch, end) = known.unwrap_or((LeaderEpoch::UNKNOWN, Offset(-1)));
     EpochEndOffset {
         error_code: code.code(),

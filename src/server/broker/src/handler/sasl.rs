@@ -10,32 +10,23 @@ use milena_wire::{ApiKey, Str};
 /// Answers.
 pub async fn handle(request: Request) -> ReplyFuture {
     let error_code = ErrorCode::IllegalSaslState.code();
-    let reply = match request.key {
-        ApiKey::SaslHandshake => Reply::of(
-            &request,
-            &SaslHandshakeResponse {
-                error_code,
-                ..Default::default()
-            },
-        ),
-        _ => {
-            let error_message = Some(Str::from(
-                if request.connection.security.protocol.uses_sasl() {
-                    "SaslAuthenticate request received after successful authentication"
-                } else {
-                    "This listener does not authenticate clients."
-                },
-            ));
+    if request.key == ApiKey::SaslHandshake {
+        let response = SaslHandshakeResponse {
+            error_code,
+            ..Default::default()
+        };
+        return Reply::of(&request, &response).ready();
+    }
 
-            Reply::of(
-                &request,
-                &SaslAuthenticateResponse {
-                    error_code,
-                    error_message,
-                    ..Default::default()
-                },
-            )
-        }
+    let message = if request.connection.security.protocol.uses_sasl() {
+        "SaslAuthenticate request received after successful authentication"
+    } else {
+        "This listener does not authenticate clients."
     };
-    reply.ready()
+    let response = SaslAuthenticateResponse {
+        error_code,
+        error_message: Some(Str::from(message)),
+        ..Default::default()
+    };
+    Reply::of(&request, &response).ready()
 }

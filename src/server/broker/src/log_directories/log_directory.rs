@@ -53,14 +53,14 @@ impl LogDirectory {
         let otherwise = "partitions start with their log's beginning as high watermark";
         let high_watermarks =
             OffsetCheckpoint::load(runtime, &disk, HIGH_WATERMARKS, otherwise).await?;
-        let committer = Committer::start(runtime, Lane::Data, disk.clone());
+
         Ok(LogDirectory {
             id,
             role,
+            committer: Committer::start(runtime, Lane::Data, disk.clone()),
             disk,
             points,
             high_watermarks,
-            committer,
             missing: runtime.shared(BTreeSet::new()),
             changed: Arc::default(),
             failure: runtime.shared(None),
@@ -129,10 +129,9 @@ impl LogDirectory {
     /// committed.
     pub(crate) async fn forget_high_watermark(&self, dir: &str) -> Result<(), LogError> {
         let forgotten = self.high_watermarks.forget_now(dir).await;
-        let what = "forgetting its high watermark failed";
         forgotten.map_err(|error| LogError::Io {
             dir: dir.to_owned(),
-            what,
+            what: "forgetting its high watermark failed",
             error,
         })
     }

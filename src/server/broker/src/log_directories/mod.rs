@@ -35,7 +35,11 @@ pub struct LogDirectories {
 impl LogDirectories {
     /// `all` are the working directories; exactly one holds the metadata log, and at least one can
     /// hold partitions. `offline` are the paths of the others.
-    pub fn new(rt: &Runtime, mut all: Vec<LogDirectory>, offline: Vec<String>) -> LogDirectories {
+    pub fn new(
+        runtime: &Runtime,
+        mut all: Vec<LogDirectory>,
+        offline: Vec<String>,
+    ) -> LogDirectories {
         let metadata = all
             .iter()
             .filter(|directory| directory.role().metadata)
@@ -51,16 +55,13 @@ impl LogDirectories {
             directory.notify(failed.clone());
         }
 
-        let logs = rt.shared(vec![0; all.len()]);
-        let cordoned = rt.shared(BTreeSet::new());
-        let end = rt.shared(None);
         LogDirectories {
+            logs: runtime.shared(vec![0; all.len()]),
             all: all.into(),
             offline_at_start: offline.into(),
             failed,
-            logs,
-            cordoned,
-            end,
+            cordoned: runtime.shared(BTreeSet::new()),
+            end: runtime.shared(None),
         }
     }
 
@@ -88,11 +89,11 @@ impl LogDirectories {
 
     /// The ids of the directories for partitions that failed since the start.
     pub fn failed_ids(&self) -> Vec<DirectoryId> {
-        let failed = self
-            .all
+        self.all
             .iter()
-            .filter(|directory| directory.role().partitions && directory.has_failed());
-        failed.map(LogDirectory::id).collect()
+            .filter(|directory| directory.role().partitions && directory.has_failed())
+            .map(LogDirectory::id)
+            .collect()
     }
 
     /// Creates the checkpoint of high watermarks in new directories, once the controller knows
@@ -109,18 +110,20 @@ impl LogDirectories {
     /// Cordons the directories at `paths`, with `*` for all, and no others: they get no new
     /// partitions (KIP-1066).
     pub(crate) fn cordon(&self, paths: &[String]) {
-        let plain = |path: &str| path.trim_end_matches('/').to_owned();
-        let paths: BTreeSet<String> = paths.iter().map(|path| plain(path)).collect();
-        let is_meant =
-            |one: &&LogDirectory| paths.contains("*") || paths.contains(&plain(one.disk().path()));
-        let ids = self
-            .all
+        let paths: BTreeSet<&str> = paths
             .iter()
-            .filter(|one| one.role().partitions)
-            .filter(is_meant)
-            .map(LogDirectory::id);
-        let now = ids.collect();
-        self.cordoned.with_now(|cordoned| *cordoned = now);
+            .map(|path| path.trim_end_matches('/'))
+            .collect();
+
+        let mut ids = BTreeSet::new();
+        for directory in self.all.iter() {
+            let path = directory.disk().path().trim_end_matches('/');
+            if directory.role().partitions && (paths.contains("*") || paths.contains(path)) {
+                ids.insert(directory.id());
+            }
+        }
+
+        self.cordoned.with_now(|cordoned| *cordoned = ids);
     }
 
     /// The ids of the working directories that are cordoned.
@@ -140,10 +143,10 @@ impl LogDirectories {
     /// Resolves a directory id from the metadata: one that says that a replica does not open leads
     /// to the directory that holds it.
     pub fn resolve(&self, reported: DirectoryId) -> DirectoryId {
-        let is_of_it = |one: &&LogDirectory| one.id() == directory::withheld(reported);
+        let holder = directory::withheld(reported);
         self.all
             .iter()
-            .find(is_of_it)
+            .find(|directory| directory.id() == holder)
             .map_or(reported, LogDirectory::id)
     }
 
@@ -153,20 +156,16 @@ impl LogDirectories {
     pub fn place(&self, assigned: Option<DirectoryId>) -> Option<LogDirectory> {
         let cordoned = self.cordoned.with_now(|cordoned| cordoned.clone());
         self.logs.with_now(|logs| {
-            let able = self
-                .all
-                .iter()
-                .enumerate()
-                .filter(|(_, one)| one.role().partitions && !one.has_failed());
-
-            let (index, chosen) = able.min_by_key(|(index, one)| {
-                (
-                    assigned != Some(one.id()),
-                    cordoned.contains(&one.id()),
-                    logs[*index],
-                    *index,
-                )
+            let working =
+                self.all.iter().enumerate().filter(|(_, directory)| {
+                    directory.role().partitions && !directory.has_failed()
+                });
+            let (index, chosen) = working.min_by_key(|(index, directory)| {
+                let is_unassigned = assigned != Some(directory.id());
+                let is_cordoned = cordoned.contains(&directory.id());
+                (is_unassigned, is_cordoned, logs[*index], *index)
             })?;
+
             logs[index] += 1;
             sometimes!(
                 "a partition was placed in a directory after the first",
@@ -197,7 +196,10 @@ impl LogDirectories {
     }
 
     fn index_of(&self, directory: &LogDirectory) -> usize {
-        let index = self.all.iter().position(|one| one.id() == directory.id());
+        let index = self
+            .all
+            .iter()
+            .position(|known| known.id() == directory.id());
         index.expect("a log directory is one of this node's")
     }
 
@@ -230,11 +232,11 @@ impl LogDirectories {
 
         let failed = || self.all.iter().filter(|directory| directory.has_failed());
         let metadata = failed().find(|directory| directory.role().metadata);
-        let one = metadata
+        let directory = metadata
             .or_else(|| failed().next())
             .expect("one has failed");
-        let path = one.disk().path();
-        let reason = one.failed().await;
+        let path = directory.disk().path();
+        let reason = directory.failed().await;
 
         match metadata {
             Some(_) => {

@@ -26,7 +26,7 @@ pub(crate) fn start(
     interval: Duration,
 ) {
     for directory in directories.all() {
-        let own = runtime.clone();
+        let timer = runtime.clone();
         let metadata = metadata.clone();
         let directory = directory.clone();
         runtime.spawn(Lane::Data, "recovery-points", async move {
@@ -35,10 +35,11 @@ pub(crate) fn start(
                 let soon = buggify!("recovery points: written at once");
                 let interval = if soon { SOON } else { interval };
                 select! {
-                    () = own.sleep(interval) => {}
+                    () = timer.sleep(interval) => {}
                     // further changes may follow
-                    () = directory.until_changed() => own.sleep(AFTER_CHANGE.min(interval)).await,
+                    () = directory.until_changed() => timer.sleep(AFTER_CHANGE.min(interval)).await,
                 }
+
                 note(&metadata, &directory).await;
                 write(&directory).await;
             }

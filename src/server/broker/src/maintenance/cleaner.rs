@@ -34,12 +34,8 @@ struct Candidate {
 impl Candidate {
     /// Whether the log was deleted or replaced since it was measured.
     async fn is_gone(&self) -> bool {
-        self.partition
-            .writer
-            .lock()
-            .await
-            .as_ref()
-            .is_none_or(|log| log.cuts() != self.cuts)
+        let writer = self.partition.writer.lock().await;
+        writer.as_ref().is_none_or(|log| log.cuts() != self.cuts)
     }
 }
 
@@ -98,11 +94,16 @@ impl Cleaner {
     /// Cleans the dirtiest partition that may be cleaned now. Returns false if there is none.
     async fn clean_dirtiest(&mut self) -> bool {
         let candidates = self.candidates().await;
-        let looked_at = candidates
-            .iter()
-            .map(|one| (one, one.partition.id, &one.dirt, &one.rules));
+        let measured = candidates.iter().map(|candidate| {
+            (
+                candidate,
+                candidate.partition.id,
+                &candidate.dirt,
+                &candidate.rules,
+            )
+        });
         let now = self.runtime.clock.now();
-        let Some(candidate) = self.schedule.next(looked_at, now) else {
+        let Some(candidate) = self.schedule.next(measured, now) else {
             return false;
         };
 
@@ -111,10 +112,8 @@ impl Cleaner {
             // a log can be deleted while it is cleaned, and then its files cannot be written
             Err(CleanError::Write(_)) if candidate.is_gone().await => {
                 sometimes!("a log was deleted while it was cleaned");
-                self.postpone(
-                    &candidate.partition,
-                    &CleanError::Stopped("the log was closed"),
-                );
+                let closed = CleanError::Stopped("the log was closed");
+                self.postpone(&candidate.partition, &closed);
             }
             Err(error) => self.postpone(&candidate.partition, &error),
         }
@@ -166,9 +165,10 @@ impl Cleaner {
 
         let mut candidates = Vec::new();
         for (id, hosted) in &snapshot.hosted {
-            let (Hosted::Online(partition), Some(settings)) =
-                (hosted, snapshot.settings.get(&id.topic_id))
-            else {
+            let Hosted::Online(partition) = hosted else {
+                continue;
+            };
+            let Some(settings) = snapshot.settings.get(&id.topic_id) else {
                 continue;
             };
 
@@ -199,7 +199,7 @@ impl Cleaner {
     async fn clean(&self, candidate: &Candidate) -> Result<(), CleanError> {
         let partition = &candidate.partition;
         let is_stopped = || !self.is_running() || !may_be_written(&partition.directory());
-        let around = TaskContext {
+        let context = TaskContext {
             runtime: &self.runtime,
             throttle: &self.throttle,
             is_stopped: &is_stopped,
@@ -208,11 +208,10 @@ impl Cleaner {
             return Err(CleanError::Stopped("it is moving to another log directory"));
         };
 
-        let mut cleaning = partition
-            .begin_cleaning(candidate, self.is_in_sync_everywhere(partition))
-            .await?;
-        let end = cleaning.prepare(&around, self.memory).await?;
-        while let Some(new) = cleaning.next_group(&around).await? {
+        let is_in_sync = self.is_in_sync_everywhere(partition);
+        let mut cleaning = partition.begin_cleaning(candidate, is_in_sync).await?;
+        let end = cleaning.prepare(&context, self.memory).await?;
+        while let Some(new) = cleaning.next_group(&context).await? {
             partition.swap_in(new).await?;
         }
 
@@ -224,6 +223,7 @@ impl Cleaner {
             "a cleaning took records out",
             cleaned.records_kept < cleaned.records_read
         );
+
         always!(end >= candidate.dirt.first_dirty && end <= candidate.high_watermark);
         if end == candidate.dirt.first_dirty {
             return Err(CleanError::Stopped("a transaction is not decided yet"));
@@ -248,10 +248,12 @@ impl Partition {
     ) -> Option<Candidate> {
         let writer = self.writer.lock().await;
         let log = writer.as_ref()?;
+
         let committed = self.committed_here().await.ok()?;
         let high_watermark = committed.high_watermark.offset();
         let stable = committed.last_stable_offset().offset();
         let dirt = log.dirty_section(cleaned_to, stable, &rules, self.runtime.clock.wall());
+
         Some(Candidate {
             partition: self.clone(),
             rules,

@@ -11,6 +11,9 @@ use milena_types::{Instant, TopicIdPartition};
 /// The shortest backoff of a partition that failed. Without it no other partition would be cleaned.
 const BACKOFF_MIN: Duration = Duration::from_millis(1);
 
+/// A log, its partition, its dirty section, and the rules of its topic.
+type Measured<'a, L> = (L, TopicIdPartition, &'a DirtySection, &'a CleanRules);
+
 /// What happens after a partition could not be cleaned.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AfterFailure {
@@ -58,7 +61,7 @@ impl CleaningSchedule {
     /// The dirtiest partition that is due and may be cleaned at `now`.
     pub(crate) fn next<'a, L>(
         &self,
-        candidates: impl IntoIterator<Item = (L, TopicIdPartition, &'a DirtySection, &'a CleanRules)>,
+        candidates: impl IntoIterator<Item = Measured<'a, L>>,
         now: Instant,
     ) -> Option<L> {
         let candidates = candidates

@@ -14,12 +14,12 @@ const INTERVAL: Duration = Duration::from_secs(600);
 
 /// Checks every partition at regular intervals.
 pub(crate) fn start(runtime: &Runtime, directories: &LogDirectories, metadata: &MetadataView) {
-    let own = runtime.clone();
+    let timer = runtime.clone();
     let directories = directories.clone();
     let metadata = metadata.clone();
     runtime.spawn(Lane::Data, "producer-expiry", async move {
         while !directories.has_failed() {
-            own.sleep(INTERVAL).await;
+            timer.sleep(INTERVAL).await;
             for hosted in metadata.snapshot().await.hosted.values() {
                 if let Hosted::Online(partition) = hosted {
                     partition.expire_producers().await;

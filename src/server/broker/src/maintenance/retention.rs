@@ -27,13 +27,13 @@ pub(crate) fn start_retention(
     metadata: &MetadataView,
     schedule: RetentionSchedule,
 ) {
-    let own = runtime.clone();
+    let timer = runtime.clone();
     let directories = directories.clone();
     let metadata = metadata.clone();
     runtime.spawn(Lane::Data, "retention", async move {
         let mut wait = schedule.initial_delay;
         while !directories.has_failed() {
-            own.sleep(wait).await;
+            timer.sleep(wait).await;
             wait = schedule.interval;
 
             for hosted in metadata.snapshot().await.hosted.values() {
@@ -51,7 +51,7 @@ pub(crate) fn start_retention(
 /// written.
 pub(crate) fn start_reserves(runtime: &Runtime, directories: &LogDirectories) {
     for directory in directories.all() {
-        let own = runtime.clone();
+        let timer = runtime.clone();
         let directory = directory.clone();
         runtime.spawn(Lane::Data, "reserve", async move {
             let reserve = directory.points().reserve().clone();
@@ -59,7 +59,7 @@ pub(crate) fn start_reserves(runtime: &Runtime, directories: &LogDirectories) {
                 if let Err(error) = reserve.fill().await {
                     directory.fail(&format!("making the disk-full reserve: {error}"));
                 }
-                own.sleep(RESERVE_INTERVAL).await;
+                timer.sleep(RESERVE_INTERVAL).await;
             }
         });
     }

@@ -75,9 +75,8 @@ impl Scrubber {
                 self.rounds.begin(clock.now(), targets);
             }
             Next::Scrub(target) => {
-                if let Some(Hosted::Online(partition)) =
-                    self.metadata.snapshot().await.hosted.get(&target.partition)
-                {
+                let snapshot = self.metadata.snapshot().await;
+                if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&target.partition) {
                     self.scrub(partition, target).await;
                 }
             }
@@ -115,14 +114,15 @@ impl Scrubber {
             .as_ref()
             .and_then(|log| log.begin_scrub(target.base));
         let Some(scrub) = begun else { return };
+
         let is_stopped = || !self.is_running() || partition.directory().has_failed();
-        let around = TaskContext {
+        let context = TaskContext {
             runtime: &self.runtime,
             throttle: &self.throttle,
             is_stopped: &is_stopped,
         };
 
-        let scrubbed = match scrub.run(&around).await {
+        let scrubbed = match scrub.run(&context).await {
             Ok(Some(scrubbed)) => scrubbed,
             Ok(None) => return,
             // as for a fetch, a failed read does not take the log directory out of service
@@ -142,13 +142,12 @@ impl Scrubber {
             sometimes!("scrubbing found damage before any reader", found > 0);
             partition.state.with(|state| state.show(log.view())).await;
         }
-
         drop(writer);
 
-        // another replica may take over
-        let now = self.metadata.snapshot().await;
-        if let Some(topic) = now.image.topic_by_id(partition.id.topic_id) {
-            self.reports.check(topic, &now);
+        // If the damage is reported, another replica may take over.
+        let snapshot = self.metadata.snapshot().await;
+        if let Some(topic) = snapshot.image.topic_by_id(partition.id.topic_id) {
+            self.reports.check(topic, &snapshot);
         }
     }
 }

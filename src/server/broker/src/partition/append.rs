@@ -12,9 +12,9 @@ use milena_probe::{always, sometimes};
 use milena_replica::{AckWait, Acknowledgement, Acks, Event};
 use milena_types::{ErrorCode, LeaderEpoch, LogEndOffset, LogStartOffset, Offset, Timestamp};
 
+use crate::partition::Partition;
 use crate::partition::refused::Refused;
 use crate::partition::verifications::Verification;
-use crate::partition::{Partition, State};
 
 /// The message to producers while the disk is full.
 const DISK_FULL: &str =
@@ -53,13 +53,9 @@ impl Partition {
         acks: Acks,
         verification: Option<Verification>,
     ) -> Result<Appended, Refused> {
-        self.append_checked(
-            batches,
-            acks,
-            Origin::Client(verification),
-            LeaderEpoch::UNKNOWN,
-        )
-        .await
+        let origin = Origin::Client(verification);
+        self.append_checked(batches, acks, origin, LeaderEpoch::UNKNOWN)
+            .await
     }
 
     /// Appends the records of a coordinator, but only in `leader_epoch`. As in Kafka, the in-sync
@@ -100,20 +96,25 @@ impl Partition {
             return Err(ErrorCode::KafkaStorageError.into());
         }
 
-        let check = |state: &mut State| {
-            state.replica.check_leader(expected)?;
-            state.replica.check_append(acks)
-        };
-        let leader_epoch = self.state.with(check).await?;
+        let leader_epoch = self
+            .state
+            .with(|state| {
+                state.replica.check_leader(expected)?;
+                state.replica.check_append(acks)
+            })
+            .await?;
         self.check_space()?;
 
         let now = self.runtime.clock.wall();
         let appended = match origin {
             Origin::Client(verification) => {
                 self.check_transactions(log, &batches, verification.as_ref(), leader_epoch)?;
-                let verified = verification.map(|verification| verification.producer_id());
                 let appended = log.append(batches, leader_epoch, now).await;
-                if let (Ok(_), Some(producer_id)) = (&appended, verified) {
+                if appended.is_ok()
+                    && let Some(verification) = verification
+                {
+                    // The transaction is open in the log now.
+                    let producer_id = verification.producer_id();
                     self.verifications.with_now(|all| all.end(producer_id));
                 }
                 appended
@@ -121,6 +122,7 @@ impl Partition {
             Origin::Coordinator => log.append_as_coordinator(batches, leader_epoch, now).await,
         };
         let appended = appended.map_err(|error| self.refusal(error))?;
+
         let log_end = log.log_end_offset();
         let view = log.view();
         let log_start = view.log_start_offset;
@@ -180,6 +182,7 @@ impl Partition {
         }
     }
 
+    /// The error for the producer. After an error of the disk, the log directory is out of service.
     pub(crate) fn refusal(&self, error: AppendError) -> Refused {
         if matches!(error, AppendError::Storage { .. }) {
             self.directory().fail(&format!("{}: {error}", self.name));

@@ -19,15 +19,13 @@ pub(crate) fn chunks(
 ) -> Result<Vec<Bytes>, AppendError> {
     let mut chunks = Vec::new();
     let mut rest = records.clone();
+    // The chunk that is being collected: its bytes in `records`, and its first offset.
     let mut start = 0;
     let mut end = 0;
     let mut base = Offset::ZERO;
-    loop {
-        let batch = Batch::split_first(&mut rest);
-        let Some(batch) = batch.map_err(|error| AppendError::Invalid(error.to_string()))? else {
-            break;
-        };
-
+    while let Some(batch) =
+        Batch::split_first(&mut rest).map_err(|error| AppendError::Invalid(error.to_string()))?
+    {
         let header = batch.header;
         if header.partition_leader_epoch > epoch {
             sometimes!("a leader sent a batch of a later leader epoch");
@@ -35,7 +33,8 @@ pub(crate) fn chunks(
         }
 
         let next = end + header.total_len();
-        if (next - start > limit || header.last_offset().since(base) > OFFSETS_MAX) && end > start {
+        let is_too_large = next - start > limit || header.last_offset().since(base) > OFFSETS_MAX;
+        if is_too_large && end > start {
             chunks.push(records.slice(start..end));
             start = end;
         }

@@ -22,6 +22,7 @@ impl Partition {
     ) -> Result<Offset, ErrorCode> {
         let mut writer = self.writer.lock().await;
         let log = writer.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
+
         let high_watermark = self
             .readable(LeaderEpoch::UNKNOWN)
             .await?
@@ -85,17 +86,16 @@ impl Partition {
                 self.sync_later(log).await;
             }
             Ok(_) => {}
-            Err(error) => drop(self.deletion_failed(&error)),
+            Err(error) => {
+                self.deletion_failed(&error);
+            }
         }
     }
 
     /// Handles a failed change of the log start; the error for the client.
     pub(crate) fn deletion_failed(&self, error: &LogError) -> ErrorCode {
-        let no_space =
-            matches!(error, LogError::Io { error, .. } if milena_log::is_no_space(error));
-
         match error {
-            LogError::Io { .. } if no_space => {
+            LogError::Io { error: cause, .. } if milena_log::is_no_space(cause) => {
                 sometimes!("there was no space to store a log start offset");
                 tracing::warn!(partition = %self.name, %error, "nothing deleted for lack of space; trying again later");
             }

@@ -15,7 +15,7 @@ use milena_replica::Event;
 use milena_runtime::Lane;
 use milena_types::{Instant, LogEndOffset, Offset};
 
-use crate::partition::{Partition, State};
+use crate::partition::Partition;
 
 /// The most unfinished submissions of one partition.
 const SUBMISSIONS_MAX: u32 = 64;
@@ -40,6 +40,7 @@ pub(crate) struct FlushState {
     unsynced_since: Option<Instant>,
     /// The time of the next timer.
     timer_at: Option<Instant>,
+    /// The number of unfinished submissions.
     under_way: u32,
     /// Records were due while there were too many submissions.
     is_due_later: bool,
@@ -107,9 +108,17 @@ impl FlushState {
 
     /// The time for a new timer, if no existing one is early enough. Notes it.
     fn plan_timer(&mut self) -> Option<Instant> {
-        let due = self.due().filter(|_| !self.is_due_later)?;
-        let is_new = self.timer_at.is_none_or(|planned| due < planned);
-        is_new.then(|| *self.timer_at.insert(due))
+        if self.is_due_later {
+            return None;
+        }
+
+        let due = self.due()?;
+        if self.timer_at.is_some_and(|planned| planned <= due) {
+            return None;
+        }
+
+        self.timer_at = Some(due);
+        Some(due)
     }
 
     /// The timer for `at` fired.
@@ -138,21 +147,22 @@ impl Partition {
         let log_end = log.log_end_offset();
         let rolled = log.has_unsynced_roll();
         let now = self.runtime.clock.now();
-        let begin = |state: &mut State| {
-            let begins = state.flush.begin(log_end, rolled, now);
-            (
-                begins,
-                state.flush.plan_timer(),
-                state.replica.high_watermark().offset(),
-            )
-        };
-        let (begins, timer_at, high_watermark) = self.state.with(begin).await;
+        let (begins, timer_at, high_watermark) = self
+            .state
+            .with(|state| {
+                let begins = state.flush.begin(log_end, rolled, now);
+                let timer_at = state.flush.plan_timer();
+                (begins, timer_at, state.replica.high_watermark().offset())
+            })
+            .await;
         log.replicated_up_to(high_watermark);
 
         if begins {
             match log.take_unsynced() {
                 Some(unsynced) => self.submit(unsynced),
-                None => drop(self.state.with(|state| state.flush.end()).await),
+                None => {
+                    self.state.with(|state| state.flush.end()).await;
+                }
             }
         }
 
@@ -177,9 +187,8 @@ impl Partition {
                 .with(|state| state.flush.timer_fired(at))
                 .await;
 
-            if let Some(log) = writer
-                .as_mut()
-                .filter(|_| !partition.directory().has_failed())
+            if let Some(log) = writer.as_mut()
+                && !partition.directory().has_failed()
             {
                 partition.sync_later(log).await;
             }
@@ -196,7 +205,7 @@ impl Partition {
 
     /// Called by the group commit when a sync has ended.
     fn on_synced(self: Arc<Partition>, synced: Result<LogEndOffset, SyncFailed>) {
-        let again = self.state.with_now(|state| {
+        let is_due_again = self.state.with_now(|state| {
             if let Ok(log_end) = synced {
                 self.react(state, Event::Durable { log_end });
             }
@@ -209,7 +218,7 @@ impl Partition {
         }
 
         self.synced.raise();
-        if again {
+        if is_due_again {
             let runtime = self.runtime.clone();
             runtime.spawn(Lane::Data, "sync-again", async move {
                 if let Some(log) = self.writer.lock().await.as_mut() {

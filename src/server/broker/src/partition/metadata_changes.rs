@@ -47,11 +47,14 @@ impl Partition {
         }
 
         sometimes!("a partition was told of metadata later, as it was busy");
-        let starts = self.pending_change.with(|pending| {
-            pending.waiting = Some(change);
-            !std::mem::replace(&mut pending.has_task, true)
-        });
-        if !starts.await {
+        let had_task = self
+            .pending_change
+            .with(|pending| {
+                pending.waiting = Some(change);
+                std::mem::replace(&mut pending.has_task, true)
+            })
+            .await;
+        if had_task {
             sometimes!("a partition that is busy was told again");
             return false;
         }
@@ -67,11 +70,15 @@ impl Partition {
     async fn apply_pending(self: &Arc<Partition>) {
         loop {
             let mut writer = self.writer.lock().await;
-            let newest = self.pending_change.with(|pending| {
-                pending.has_task = pending.waiting.is_some();
-                pending.waiting.take()
-            });
-            let Some(newest) = newest.await else { break };
+            let newest = self
+                .pending_change
+                .with(|pending| {
+                    pending.has_task = pending.waiting.is_some();
+                    pending.waiting.take()
+                })
+                .await;
+            let Some(newest) = newest else { break };
+
             if let Some(log) = writer.as_mut() {
                 self.apply(log, newest).await;
             }

@@ -80,6 +80,7 @@ pub(crate) struct PartitionServices {
     pub(crate) throttles: Throttles,
 }
 
+/// The parts of a partition that can be used while its writer is locked.
 pub(crate) struct State {
     pub(crate) replica: Replica,
     view: Arc<LogView>,
@@ -99,11 +100,12 @@ impl State {
     /// Notes that this node is about to report `directory`. Returns false if nothing must be
     /// reported, because the log is being replaced.
     pub(crate) fn report(&mut self, directory: DirectoryId) -> bool {
-        let is_reported = self.repair != Repair::BeingReplaced;
-        if is_reported {
-            self.reported_directory = Some(directory);
+        if self.repair == Repair::BeingReplaced {
+            return false;
         }
-        is_reported
+
+        self.reported_directory = Some(directory);
+        true
     }
 
     /// Shows readers `view` from now on.
@@ -154,6 +156,7 @@ impl Partition {
             topic_id: log.topic_id(),
             partition: name.partition,
         };
+
         let start = log.log_start_offset().offset();
         let known = directory
             .high_watermarks()
@@ -212,8 +215,8 @@ impl Partition {
         // the content of a failed log is unknown, and nothing reads it any more
         let is_sound = !self.directory().has_failed() && log.fenced().is_none();
 
-        // all at once: a follower that asks a new leader must find the start of its epoch
-        // (KAFKA-7415)
+        // The core and the log change in one step: a follower that asks a new leader must find the
+        // start of its epoch (KAFKA-7415).
         self.state
             .with(|state| {
                 for action in self.react(state, event) {
@@ -243,7 +246,9 @@ impl Partition {
     /// Tells the core which brokers are active.
     pub(crate) async fn change_active_brokers(&self, active: Arc<ActiveBrokers>) {
         self.state
-            .with(|state| drop(self.react(state, Event::BrokersChanged(active))))
+            .with(|state| {
+                self.react(state, Event::BrokersChanged(active));
+            })
             .await;
     }
 
@@ -270,11 +275,11 @@ impl Partition {
     /// with `NOT_LEADER_OR_FOLLOWER`.
     pub(crate) async fn stop_leading(&self) {
         let leader_epoch = self.state.with(|state| state.replica.leader_epoch()).await;
-        self.change_leader(Event::Follow {
+        let event = Event::Follow {
             leader_epoch,
             leader: None,
-        })
-        .await;
+        };
+        self.change_leader(event).await;
     }
 
     /// Passes `event` to the core, and wakes the requests that may be complete now.
@@ -306,7 +311,7 @@ impl Partition {
             .replica
             .leadership()
             .is_some_and(|leads| leads.replicas.len() > 1);
-        if is_append && has_followers || actions.iter().any(may_complete_requests) {
+        if (is_append && has_followers) || actions.iter().any(may_complete_requests) {
             self.services.purgatory.check(self.id);
         }
 
@@ -318,13 +323,9 @@ impl Partition {
         self.state.with_now(|state| {
             let replica = &state.replica;
             let leads = replica.leadership().map(|leadership| {
-                let replicas = leadership.replicas.iter().copied();
-                (
-                    leadership.partition_epoch,
-                    replicas
-                        .filter(|one| replica.may_be_in_sync(*one))
-                        .collect(),
-                )
+                let mut awaited = leadership.replicas.to_vec();
+                awaited.retain(|id| replica.may_be_in_sync(*id));
+                (leadership.partition_epoch, awaited)
             });
 
             Standing {
@@ -372,11 +373,8 @@ impl Partition {
 
     /// Calls `read` with the state of the partition's producers; `None` once the log is closed.
     pub(crate) async fn producers<R>(&self, read: impl FnOnce(&Producers) -> R) -> Option<R> {
-        self.writer
-            .lock()
-            .await
-            .as_ref()
-            .map(|log| read(log.producers()))
+        let writer = self.writer.lock().await;
+        writer.as_ref().map(|log| read(log.producers()))
     }
 
     /// Removes the state of producers that have been inactive for too long.

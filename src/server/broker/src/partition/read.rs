@@ -95,6 +95,7 @@ impl Partition {
             "L17: {} starts above its high watermark",
             self.name
         );
+
         Readable {
             view,
             high_watermark,
@@ -127,11 +128,8 @@ impl Partition {
         node: NodeId,
     ) -> Option<NodeId> {
         let rack_of = |id| {
-            image
-                .broker(id)
-                .filter(|broker| broker.is_active())?
-                .rack
-                .as_deref()
+            let broker = image.broker(id).filter(|broker| broker.is_active())?;
+            broker.rack.as_deref()
         };
 
         let followers = self

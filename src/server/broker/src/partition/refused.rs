@@ -35,7 +35,7 @@ impl Refused {
     /// some errors, and except for batches that were rejected before they reached the log.
     pub(crate) fn by(self, log_start: LogStartOffset) -> Refused {
         let is_format_error = matches!(&self.why, Why::Batch(error) if error.is_format_error());
-        let is_kept = matches!(
+        let is_withheld = matches!(
             self.code,
             ErrorCode::UnknownTopicOrPartition
                 | ErrorCode::NotLeaderOrFollower
@@ -46,7 +46,7 @@ impl Refused {
         );
 
         Refused {
-            log_start: (!is_format_error && !is_kept).then_some(log_start),
+            log_start: (!is_format_error && !is_withheld).then_some(log_start),
             ..self
         }
     }

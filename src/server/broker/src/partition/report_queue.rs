@@ -55,17 +55,7 @@ impl<T: Send + 'static> ReportQueue<T> {
     /// Waits until there is a report, and takes as many as fit into one request.
     pub(crate) async fn next(&self) -> BTreeMap<TopicIdPartition, T> {
         loop {
-            let next =
-                self.waiting.with(
-                    |waiting| match waiting.keys().nth(PARTITIONS_MAX).copied() {
-                        None => std::mem::take(waiting),
-                        Some(first_left) => {
-                            let left = waiting.split_off(&first_left);
-                            std::mem::replace(waiting, left)
-                        }
-                    },
-                );
-            let next = next.await;
+            let next = self.waiting.with(take_some).await;
             if !next.is_empty() {
                 return next;
             }
@@ -73,4 +63,14 @@ impl<T: Send + 'static> ReportQueue<T> {
             self.added.notified().await;
         }
     }
+}
+
+/// Removes the first [`PARTITIONS_MAX`] reports from `waiting`.
+fn take_some<T>(waiting: &mut BTreeMap<TopicIdPartition, T>) -> BTreeMap<TopicIdPartition, T> {
+    let Some(&first_left) = waiting.keys().nth(PARTITIONS_MAX) else {
+        return std::mem::take(waiting);
+    };
+
+    let left = waiting.split_off(&first_left);
+    std::mem::replace(waiting, left)
 }

@@ -62,24 +62,29 @@ impl Partition {
         verification: Option<&Verification>,
         leader_epoch: LeaderEpoch,
     ) -> Result<(), Refused> {
-        let transactional = batches
-            .iter()
-            .filter_map(|batch| TransactionalBatch::of(&batch.header));
-        for batch in transactional.filter(|batch| !is_open(log, batch)) {
+        for batch in batches {
+            let Some(batch) = TransactionalBatch::of(&batch.header) else {
+                continue;
+            };
+            if is_open(log, &batch) {
+                continue;
+            }
             if is_fenced(log, &batch) {
                 // producers recover from this error, but not from INVALID_TXN_STATE
                 return Err(ErrorCode::InvalidProducerEpoch.into());
             }
 
-            self.verifications
-                .with_now(|all| all.check(verification, &batch, leader_epoch))
-                .map_err(|code| match code {
-                    ErrorCode::InvalidTxnState => {
-                        sometimes!("a batch came after the end of its transaction");
-                        Refused::because(code, NOT_IN_TRANSACTION)
-                    }
-                    code => code.into(),
-                })?;
+            let verdict = self
+                .verifications
+                .with_now(|all| all.check(verification, &batch, leader_epoch));
+            match verdict {
+                Ok(()) => {}
+                Err(code @ ErrorCode::InvalidTxnState) => {
+                    sometimes!("a batch came after the end of its transaction");
+                    return Err(Refused::because(code, NOT_IN_TRANSACTION));
+                }
+                Err(code) => return Err(code.into()),
+            }
         }
 
         Ok(())
@@ -123,8 +128,8 @@ impl Partition {
         })
     }
 
-    /// Decides about a marker that the group coordinator writes, and calls `send` if it must.
-    /// `None` if the marker is in the log already.
+    /// Decides about a marker that the group coordinator writes, and calls `send` if it must. If
+    /// the marker is in the log already, the inner error is the condition for its acknowledgement.
     pub(crate) async fn end_offsets<R>(
         &self,
         new: &NewMarker,
@@ -149,10 +154,11 @@ impl Partition {
             }));
         }
 
-        Ok(Ok(self.verifications.with_now(|all| {
+        let sent = self.verifications.with_now(|all| {
             all.end_by_marker(&with_epoch_rule(log, new));
             send()
-        })))
+        });
+        Ok(Ok(sent))
     }
 
     /// Writes the marker that ends a transaction, unless it is written. It counts when the result
@@ -231,8 +237,7 @@ fn with_epoch_rule(log: &Log, new: &NewMarker) -> NewMarker {
 }
 
 fn marker_batch(new: &NewMarker, now: Timestamp) -> Batch {
-    let batch = BatchBuilder::new(Compression::None);
-    let mut batch = batch
+    let mut batch = BatchBuilder::new(Compression::None)
         .producer(new.producer_id, new.epoch, Sequence::NONE)
         .transactional(true);
     batch.append_control(now, new.marker.kind(), &new.marker.value());

@@ -83,34 +83,34 @@ impl Verifications {
             epoch,
             first_sequence,
         } = batch;
+        let until = now.after(KEPT);
+
         let known = self
             .pending
-            .get(&producer_id)
+            .get_mut(&producer_id)
             .filter(|known| known.leader_epoch == leader_epoch);
-
-        let (number, lowest_sequence, is_confirmed) = match known {
+        let number = match known {
             Some(known) if known.epoch > epoch => return Err(ErrorCode::InvalidProducerEpoch),
-            Some(known) if known.epoch == epoch => (
-                known.number,
-                known.lowest_sequence.min(first_sequence),
-                known.is_confirmed,
-            ),
+            Some(known) if known.epoch == epoch => {
+                known.lowest_sequence = known.lowest_sequence.min(first_sequence);
+                known.until = until;
+                known.number
+            }
             _ => {
                 self.next += 1;
-                (self.next, first_sequence, false)
+                let pending = Pending {
+                    epoch,
+                    leader_epoch,
+                    number: self.next,
+                    lowest_sequence: first_sequence,
+                    is_confirmed: false,
+                    until,
+                };
+                self.pending.insert(producer_id, pending);
+                self.next
             }
         };
 
-        let until = now.after(KEPT);
-        let pending = Pending {
-            epoch,
-            leader_epoch,
-            number,
-            lowest_sequence,
-            is_confirmed,
-            until,
-        };
-        self.pending.insert(producer_id, pending);
         Ok(Verification {
             producer_id,
             epoch,
@@ -146,7 +146,7 @@ impl Verifications {
         let pending = self
             .pending
             .get(&batch.producer_id)
-            .filter(|one| one.number == verification.number);
+            .filter(|pending| pending.number == verification.number);
 
         match pending {
             None => Err(ErrorCode::InvalidTxnState),

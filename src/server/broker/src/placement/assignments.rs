@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_machine::exponential_backoff;
-use milena_metadata::{
-    CommittedReply, Partition as RegisteredPartition, Reply, Request, Topic, directory,
-};
+use milena_metadata::{Partition as RegisteredPartition, Reply, Request, Topic, directory};
 use milena_probe::sometimes;
 use milena_runtime::{Lane, Runtime};
 use milena_types::{DirectoryId, ErrorCode, Offset, TopicIdPartition};
@@ -118,12 +116,13 @@ impl DirectoryReports {
         registered: &RegisteredPartition,
         now: &Snapshot,
     ) -> bool {
-        let leads =
-            registered.leader == Some(self.registration.node_id) && self.is_registered_in(now);
-        !leads
-            && partition
-                .state
-                .with_now(|state| state.completeness == Completeness::LogLost)
+        if registered.leader == Some(self.registration.node_id) && self.is_registered_in(now) {
+            return false;
+        }
+
+        partition
+            .state
+            .with_now(|state| state.completeness == Completeness::LogLost)
     }
 
     /// Whether `now` contains the current registration of this broker, and not an earlier one.
@@ -140,28 +139,30 @@ impl DirectoryReports {
             return false;
         }
 
-        let lost = now
-            .hosted
-            .keys()
-            .filter(|id| self.report(&now, **id) == Some(directory::EMPTIED));
-
-        let lost: BTreeMap<TopicIdPartition, DirectoryId> =
-            lost.map(|id| (*id, directory::EMPTIED)).collect();
-        lost.is_empty()
-            || match self.send(&now, &lost).await {
-                Some(ErrorCode::None) => true,
-                Some(ErrorCode::StaleBrokerEpoch) | None => false,
-                Some(error) if error.is_retriable() => false,
-                Some(error) => {
-                    // a controller of another implementation; retries would not help
-                    let error = error.name();
-                    tracing::warn!(
-                        error,
-                        "logs are missing, and the controller does not accept the report"
-                    );
-                    true
-                }
+        let mut lost = BTreeMap::new();
+        for id in now.hosted.keys() {
+            if self.report(&now, *id) == Some(directory::EMPTIED) {
+                lost.insert(*id, directory::EMPTIED);
             }
+        }
+        if lost.is_empty() {
+            return true;
+        }
+
+        match self.send(&now, &lost).await {
+            Some(ErrorCode::None) => true,
+            Some(ErrorCode::StaleBrokerEpoch) | None => false,
+            Some(error) if error.is_retriable() => false,
+            Some(error) => {
+                // a controller of another implementation; retries would not help
+                let error = error.name();
+                tracing::warn!(
+                    error,
+                    "logs are missing, and the controller does not accept the report"
+                );
+                true
+            }
+        }
     }
 
     /// Whether the directory of the replica `id` can be reported now. If a new disk left a replica
@@ -223,12 +224,15 @@ impl DirectoryReports {
         } else {
             !exists
         };
-        is_gone
-            && partition
-                .state
-                .with(|state| state.view().log_end_offset.offset())
-                .await
-                == Offset::ZERO
+        if !is_gone {
+            return false;
+        }
+
+        let log_end = partition
+            .state
+            .with(|state| state.view().log_end_offset.offset())
+            .await;
+        log_end == Offset::ZERO
     }
 
     /// Starts the task that sends the reports.
@@ -236,40 +240,40 @@ impl DirectoryReports {
         let reports = self.clone();
         self.runtime
             .spawn(Lane::Control, "assign-directories", async move {
-                let mut failures = 0;
-                loop {
-                    let waiting = reports.queue.next().await;
-
-                    // at least as new as the snapshot that was checked; what cannot be reported yet
-                    // is checked again with the next one
-                    let now = reports.metadata.snapshot().await;
-                    let mut assigned = BTreeMap::new();
-                    for id in waiting.into_keys() {
-                        if let Some(directory) = reports.report(&now, id)
-                            && reports.can_report(&now, id).await
-                        {
-                            assigned.insert(id, directory);
-                        }
-                    }
-
-                    if assigned.is_empty()
-                        || reports.send(&now, &assigned).await == Some(ErrorCode::None)
-                    {
-                        failures = 0;
-                        continue;
-                    }
-
-                    sometimes!("the controller was told of directories again");
-                    reports
-                        .queue
-                        .put_back(assigned.into_keys().map(|id| (id, ())).collect());
-                    reports
-                        .runtime
-                        .sleep(exponential_backoff(RETRY, RETRY_MAX, failures))
-                        .await;
-                    failures = failures.saturating_add(1);
-                }
+                reports.run().await
             });
+    }
+
+    async fn run(&self) {
+        let mut failures = 0;
+        loop {
+            let waiting = self.queue.next().await;
+
+            // This snapshot is at least as new as the one that was checked. What cannot be reported
+            // yet is checked again with the next one.
+            let now = self.metadata.snapshot().await;
+            let mut assigned = BTreeMap::new();
+            for id in waiting.into_keys() {
+                if let Some(directory) = self.report(&now, id)
+                    && self.can_report(&now, id).await
+                {
+                    assigned.insert(id, directory);
+                }
+            }
+
+            if assigned.is_empty() || self.send(&now, &assigned).await == Some(ErrorCode::None) {
+                failures = 0;
+                continue;
+            }
+
+            sometimes!("the controller was told of directories again");
+            let unsent = assigned.into_keys().map(|id| (id, ())).collect();
+            self.queue.put_back(unsent);
+
+            let backoff = exponential_backoff(RETRY, RETRY_MAX, failures);
+            self.runtime.sleep(backoff).await;
+            failures = failures.saturating_add(1);
+        }
     }
 
     /// Sends a request and returns the controller's error code; `None` if there was no answer.
@@ -302,19 +306,13 @@ impl DirectoryReports {
             return Some(ErrorCode::None);
         }
 
-        match self
-            .controller
-            .send(Request::AssignDirectories(self.request(&reported)))
-            .await
-        {
-            Ok(CommittedReply {
-                reply: Reply::AssignDirectories(reply),
-                ..
-            }) => Some(
-                ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError),
-            ),
-            _ => None,
-        }
+        let request = Request::AssignDirectories(self.request(&reported));
+        let committed = self.controller.send(request).await.ok()?;
+        let Reply::AssignDirectories(reply) = committed.reply else {
+            return None;
+        };
+
+        Some(ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError))
     }
 
     fn request(
@@ -329,19 +327,13 @@ impl DirectoryReports {
                 ..Default::default()
             };
 
-            match topics
-                .last_mut()
-                .filter(|topic| topic.topic_id == id.topic_id)
-            {
-                Some(topic) => topic.partitions.push(partition),
-                None => {
-                    let partitions = vec![partition];
-                    topics.push(TopicData {
-                        topic_id: id.topic_id,
-                        partitions,
-                        ..Default::default()
-                    });
-                }
+            match topics.last_mut() {
+                Some(last) if last.topic_id == id.topic_id => last.partitions.push(partition),
+                _ => topics.push(TopicData {
+                    topic_id: id.topic_id,
+                    partitions: vec![partition],
+                    ..Default::default()
+                }),
             }
         }
 

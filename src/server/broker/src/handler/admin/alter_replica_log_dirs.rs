@@ -49,43 +49,35 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 });
             }
 
-            let topic_name = topic.name.detached();
             results.push(AlterReplicaLogDirTopicResult {
-                topic_name,
+                topic_name: topic.name.detached(),
                 partitions,
                 ..Default::default()
             });
         }
     }
 
-    Reply::of(
-        &request,
-        &AlterReplicaLogDirsResponse {
-            results,
-            ..Default::default()
-        },
-    )
-    .ready()
+    let response = AlterReplicaLogDirsResponse {
+        results,
+        ..Default::default()
+    };
+    Reply::of(&request, &response).ready()
 }
 
 /// The directory that DescribeLogDirs calls `path`.
 fn directory(broker: &Broker, path: &str) -> Result<DirectoryId, ErrorCode> {
     let directories = &broker.directories;
-    let is_path = |one: &str| one.trim_end_matches('/') == path.trim_end_matches('/');
-    if directories
-        .offline_at_start()
-        .iter()
-        .any(|one| is_path(one))
-    {
+    let is_path = |other: &str| other.trim_end_matches('/') == path.trim_end_matches('/');
+    let offline = directories.offline_at_start();
+    if offline.iter().any(|other| is_path(other)) {
         return Err(ErrorCode::KafkaStorageError);
     }
 
     let found = directories
         .all()
         .iter()
-        .find(|one| one.role().partitions && is_path(one.disk().path()));
-
-    let found = found.ok_or(ErrorCode::LogDirNotFound)?;
+        .find(|directory| directory.role().partitions && is_path(directory.disk().path()))
+        .ok_or(ErrorCode::LogDirNotFound)?;
     if found.has_failed() {
         Err(ErrorCode::KafkaStorageError)
     } else {
@@ -102,9 +94,9 @@ async fn start_move(
 ) -> Result<(), ErrorCode> {
     let topic = snapshot.topic_named(topic)?;
     let partition = PartitionIndex(index);
-    topic
-        .partition(partition)
-        .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    if topic.partition(partition).is_none() {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    }
 
     let id = TopicIdPartition {
         topic_id: topic.id,

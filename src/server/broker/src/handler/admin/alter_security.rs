@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
-use milena_metadata::{ApiError, Reply as ControllerReply, Request as ControllerRequest};
+use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
-use milena_types::ErrorCode;
 use milena_wire::ApiKey;
 
+use super::{forward, unexpected_reply};
 use crate::broker::Broker;
 use crate::controller::client::TIMEOUT_MAX;
 use crate::handler::undecodable;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let wanted = match request.key {
+    let decoded = match request.key {
         ApiKey::CreateAcls => request.decode().map(ControllerRequest::CreateAcls),
         ApiKey::DeleteAcls => request.decode().map(ControllerRequest::DeleteAcls),
         ApiKey::AlterClientQuotas => request.decode().map(ControllerRequest::AlterClientQuotas),
@@ -22,31 +22,17 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
             .decode()
             .map(ControllerRequest::AlterScramCredentials),
     };
-
-    let wanted = match wanted {
-        Ok(wanted) => wanted,
+    let change = match decoded {
+        Ok(change) => change,
         Err(error) => return undecodable(&error),
     };
-    let unreachable = ApiError::new(
-        ErrorCode::NotController,
-        "No active controller could be reached.",
-    );
-    let otherwise = wanted.error_reply(&unreachable);
 
     // the responses have no error for a change that this broker does not show yet
-    let changed = broker
-        .controller
-        .change_for(&request, wanted, TIMEOUT_MAX)
-        .await;
-
-    match changed.map_or(otherwise, |changed| changed.reply) {
+    match forward(broker, &request, change, TIMEOUT_MAX).await {
         ControllerReply::CreateAcls(response) => Reply::of(&request, &response).ready(),
         ControllerReply::DeleteAcls(response) => Reply::of(&request, &response).ready(),
         ControllerReply::AlterClientQuotas(response) => Reply::of(&request, &response).ready(),
         ControllerReply::AlterScramCredentials(response) => Reply::of(&request, &response).ready(),
-        _ => Reply::Close {
-            reason: "the controller sent an unexpected reply".to_owned(),
-        }
-        .ready(),
+        _ => unexpected_reply().ready(),
     }
 }

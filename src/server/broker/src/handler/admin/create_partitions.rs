@@ -11,6 +11,7 @@ use milena_wire::Str;
 use milena_wire::messages::create_partitions_request::CreatePartitionsRequest;
 use milena_wire::messages::create_partitions_response::CreatePartitionsResponse;
 
+use super::{UNREACHABLE, unexpected_reply};
 use crate::broker::Broker;
 use crate::controller::client::{Changed, timeout};
 use crate::handler::undecodable;
@@ -21,6 +22,7 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let timeout = timeout(asked.timeout_ms);
     let validate_only = asked.validate_only;
     let counts: BTreeMap<Str, i32> = asked
@@ -28,27 +30,20 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         .iter()
         .map(|topic| (topic.name.clone(), topic.count))
         .collect();
-    let wanted = ControllerRequest::CreatePartitions(asked);
-    let unreachable = ApiError::new(
-        ErrorCode::NotController,
-        "No active controller could be reached.",
-    );
 
-    let otherwise = wanted.error_reply(&unreachable);
-    let (answer, is_shown) = match broker
+    let change = ControllerRequest::CreatePartitions(asked);
+    let error_reply = change.error_reply(&ApiError::new(ErrorCode::NotController, UNREACHABLE));
+    let result = broker
         .controller
-        .change_for(&request, wanted, timeout)
-        .await
-    {
-        Ok(Changed { reply, is_shown }) => (reply, is_shown),
-        Err(_) => (otherwise, true),
-    };
+        .change_for(&request, change, timeout)
+        .await;
+    let Changed { reply, is_shown } = result.unwrap_or(Changed {
+        reply: error_reply,
+        is_shown: true,
+    });
 
-    let ControllerReply::CreatePartitions(mut response) = answer else {
-        return Reply::Close {
-            reason: "the controller sent an unexpected reply".to_owned(),
-        }
-        .ready();
+    let ControllerReply::CreatePartitions(mut response) = reply else {
+        return unexpected_reply().ready();
     };
 
     if !is_shown && !validate_only {
@@ -60,17 +55,17 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
 
 /// Partitions that this broker does not show in time get REQUEST_TIMED_OUT, although they exist.
 fn mark_late(image: &Image, counts: &BTreeMap<Str, i32>, response: &mut CreatePartitionsResponse) {
-    for one in response
-        .results
-        .iter_mut()
-        .filter(|one| one.error_code == ErrorCode::None.code())
-    {
-        let wanted = counts.get(&one.name).copied().unwrap_or(i32::MAX);
+    for result in &mut response.results {
+        if result.error_code != ErrorCode::None.code() {
+            continue;
+        }
+
+        let wanted = counts.get(&result.name).copied().unwrap_or(i32::MAX);
         let shown = image
-            .topic(&one.name)
+            .topic(&result.name)
             .map_or(0, |topic| topic.partitions.len());
         if i32::try_from(shown).unwrap_or(i32::MAX) < wanted {
-            one.error_code = ErrorCode::RequestTimedOut.code();
+            result.error_code = ErrorCode::RequestTimedOut.code();
         }
     }
 }

@@ -36,31 +36,35 @@ async fn create(
         .map(|topic| topic.name.clone())
         .collect();
 
-    match broker
-        .controller
-        .change_for(from, ControllerRequest::CreateTopics(request), timeout)
-        .await
-    {
-        Ok(Changed {
-            reply: ControllerReply::CreateTopics(mut response),
-            is_shown,
-        }) => {
-            if !validate_only && !is_shown {
-                mark_late(broker, &mut response).await;
-            }
-            response
-        }
-        _ => CreateTopicsResponse {
-            topics: names
-                .into_iter()
-                .map(|name| CreatableTopicResult {
-                    name,
-                    error_code: ErrorCode::NotController.code(),
-                    ..Default::default()
-                })
-                .collect(),
+    let change = ControllerRequest::CreateTopics(request);
+    let result = broker.controller.change_for(from, change, timeout).await;
+    let Ok(Changed {
+        reply: ControllerReply::CreateTopics(mut response),
+        is_shown,
+    }) = result
+    else {
+        return no_controller(names);
+    };
+
+    if !validate_only && !is_shown {
+        mark_late(broker, &mut response).await;
+    }
+    response
+}
+
+/// The response if no controller answered.
+fn no_controller(names: Vec<Str>) -> CreateTopicsResponse {
+    let topics = names
+        .into_iter()
+        .map(|name| CreatableTopicResult {
+            name,
+            error_code: ErrorCode::NotController.code(),
             ..Default::default()
-        },
+        })
+        .collect();
+    CreateTopicsResponse {
+        topics,
+        ..Default::default()
     }
 }
 

@@ -18,6 +18,7 @@ use milena_wire::messages::describe_delegation_token_response::{
 };
 use milena_wire::{ApiKey, DecodeError, Str};
 
+use super::{UNREACHABLE, unexpected_reply};
 use crate::broker::Broker;
 use crate::controller::client::TIMEOUT_MAX;
 use crate::handler::undecodable;
@@ -34,6 +35,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     reply.map_or_else(|error| undecodable(&error), Reply::ready)
 }
 
+/// Whether the client has authenticated, and not with a token.
 fn may_ask(connection: &ConnectionInfo) -> bool {
     let is_authenticated = match connection.security.protocol {
         SecurityProtocol::Plaintext => false,
@@ -51,16 +53,16 @@ async fn change(broker: &Broker, request: &Request) -> Result<Reply, DecodeError
     };
 
     let reply = if may_ask(&request.connection) {
-        let unreachable = ApiError::new(
-            ErrorCode::RequestTimedOut,
-            "No active controller could be reached.",
-        );
-        let otherwise = wanted.error_reply(&unreachable);
-        broker
+        let error_reply =
+            wanted.error_reply(&ApiError::new(ErrorCode::RequestTimedOut, UNREACHABLE));
+        match broker
             .controller
             .change_for(request, wanted, TIMEOUT_MAX)
             .await
-            .map_or(otherwise, |changed| changed.reply)
+        {
+            Ok(changed) => changed.reply,
+            Err(_) => error_reply,
+        }
     } else {
         not_allowed(&wanted, &request.connection.identity.principal)
     };
@@ -75,9 +77,7 @@ async fn change(broker: &Broker, request: &Request) -> Result<Reply, DecodeError
         }
         ControllerReply::RenewToken(response) => Reply::of(request, &response),
         ControllerReply::ExpireToken(response) => Reply::of(request, &response),
-        _ => Reply::Close {
-            reason: "the controller sent an unexpected reply".to_owned(),
-        },
+        _ => unexpected_reply(),
     })
 }
 
@@ -113,14 +113,13 @@ async fn describe(
     request: &Request,
 ) -> Result<Reply, DecodeError> {
     let asked: DescribeDelegationTokenRequest = request.decode()?;
+
     let refusal = |code: ErrorCode| {
-        Ok(Reply::of(
-            request,
-            &DescribeDelegationTokenResponse {
-                error_code: code.code(),
-                ..Default::default()
-            },
-        ))
+        let response = DescribeDelegationTokenResponse {
+            error_code: code.code(),
+            ..Default::default()
+        };
+        Ok(Reply::of(request, &response))
     };
     if !may_ask(&request.connection) {
         return refusal(ErrorCode::DelegationTokenRequestNotAllowed);
@@ -137,12 +136,16 @@ async fn describe(
     });
 
     let is_wanted = |token: &DelegationToken| {
-        let mut principals = [&token.owner, &token.requester]
-            .into_iter()
-            .chain(&token.renewers);
-        owners
-            .as_ref()
-            .is_none_or(|owners| principals.any(|principal| owners.contains(principal)))
+        let Some(owners) = &owners else {
+            return true;
+        };
+
+        owners.contains(&token.owner)
+            || owners.contains(&token.requester)
+            || token
+                .renewers
+                .iter()
+                .any(|renewer| owners.contains(renewer))
     };
 
     let is_visible = |token: &DelegationToken| {
@@ -164,28 +167,24 @@ async fn describe(
     let tokens = snapshot
         .image
         .tokens()
-        .filter(|token| is_wanted(token) && is_visible(token));
-
-    let tokens = tokens
+        .filter(|token| is_wanted(token) && is_visible(token))
         .map(|token| described(token, &key, request.version))
         .collect();
-    Ok(Reply::of(
-        request,
-        &DescribeDelegationTokenResponse {
-            tokens,
-            ..Default::default()
-        },
-    ))
+
+    let response = DescribeDelegationTokenResponse {
+        tokens,
+        ..Default::default()
+    };
+    Ok(Reply::of(request, &response))
 }
 
 fn described(token: &DelegationToken, key: &TokenKey, version: i16) -> DescribedDelegationToken {
     let (principal_type, principal_name) = parts(&token.owner);
-    let (token_requester_principal_type, token_requester_principal_name) =
-        if version < REQUESTER_SINCE {
-            Default::default()
-        } else {
-            parts(&token.requester)
-        };
+    let (requester_type, requester_name) = if version < REQUESTER_SINCE {
+        Default::default()
+    } else {
+        parts(&token.requester)
+    };
     let renewer = |(principal_type, principal_name)| DescribedDelegationTokenRenewer {
         principal_type,
         principal_name,
@@ -195,8 +194,8 @@ fn described(token: &DelegationToken, key: &TokenKey, version: i16) -> Described
     DescribedDelegationToken {
         principal_type,
         principal_name,
-        token_requester_principal_type,
-        token_requester_principal_name,
+        token_requester_principal_type: requester_type,
+        token_requester_principal_name: requester_name,
         issue_timestamp: token.issued.get(),
         expiry_timestamp: token.expires.get(),
         max_timestamp: token.max.get(),
@@ -207,6 +206,7 @@ fn described(token: &DelegationToken, key: &TokenKey, version: i16) -> Described
     }
 }
 
+/// The type and the name of `principal`.
 fn parts(principal: &Principal) -> (Str, Str) {
     (
         Str::copy_from(principal.kind()),

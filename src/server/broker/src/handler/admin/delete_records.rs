@@ -25,12 +25,24 @@ use crate::snapshot::Snapshot;
 /// The low watermark of a partition with an error.
 const NO_WATERMARK: i64 = -1;
 
+/// A partition whose followers may not have deleted the records yet.
+struct Pending {
+    /// The index of its topic in the response.
+    topic_position: usize,
+    /// Its index within that topic.
+    partition_position: usize,
+    partition: Arc<Partition>,
+    /// The new start of the log.
+    to: Offset,
+}
+
 /// Deletes and answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: DeleteRecordsRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let wait = Duration::from_millis(u64::try_from(asked.timeout_ms).unwrap_or(0));
     let deadline = broker.runtime.clock.now().after(wait);
     let snapshot = broker.snapshot().await;
@@ -42,22 +54,24 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             name: topic.name.detached(),
             ..Default::default()
         };
-        let of = snapshot.allowed_topic_named(access, Operation::Delete, &topic.name);
+        let allowed = snapshot.allowed_topic_named(access, Operation::Delete, &topic.name);
 
         for partition in &topic.partitions {
             let index = partition.partition_index;
-            let to = Offset(partition.offset);
-            let place = (response.topics.len(), answers.partitions.len());
-            let deleted = delete(&snapshot, of, index, to).await;
-            answers.partitions.push(DeleteRecordsPartitionResult {
+            let mut result = DeleteRecordsPartitionResult {
                 partition_index: index,
                 ..Default::default()
-            });
-
-            match deleted {
-                Ok((partition, to)) => pending.push((place, partition, to)),
-                Err(code) => answer(&mut answers.partitions[place.1], Err(code)),
+            };
+            match delete(&snapshot, allowed, index, Offset(partition.offset)).await {
+                Ok((partition, to)) => pending.push(Pending {
+                    topic_position: response.topics.len(),
+                    partition_position: answers.partitions.len(),
+                    partition,
+                    to,
+                }),
+                Err(code) => answer(&mut result, Err(code)),
             }
+            answers.partitions.push(result);
         }
 
         response.topics.push(answers);
@@ -68,10 +82,12 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let broker = broker.clone();
     let ticket = request.ticket();
     Box::pin(async move {
-        for ((topic, partition), deleted, to) in pending {
-            let low_watermark = until_deleted(&broker, &deleted, to, deadline).await;
+        for deletion in pending {
+            let low_watermark =
+                until_deleted(&broker, &deletion.partition, deletion.to, deadline).await;
+            let topic = &mut response.topics[deletion.topic_position];
             answer(
-                &mut response.topics[topic].partitions[partition],
+                &mut topic.partitions[deletion.partition_position],
                 low_watermark,
             );
         }
@@ -82,7 +98,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
 fn answer(answer: &mut DeleteRecordsPartitionResult, low_watermark: Result<Offset, ErrorCode>) {
     answer.low_watermark = low_watermark.map_or(NO_WATERMARK, Offset::get);
-    answer.error_code = low_watermark.map_or_else(ErrorCode::code, |_| ErrorCode::None.code());
+    answer.error_code = low_watermark.err().unwrap_or(ErrorCode::None).code();
 }
 
 /// Waits until no live replica has records below `to`. Returns the low watermark.
@@ -118,11 +134,11 @@ async fn until_deleted(
 
 async fn delete(
     snapshot: &Snapshot,
-    of: Result<&Topic, ErrorCode>,
+    topic: Result<&Topic, ErrorCode>,
     index: i32,
     to: Offset,
 ) -> Result<(Arc<Partition>, Offset), ErrorCode> {
-    let topic = of?;
+    let topic = topic?;
     if is_internal(topic.name.as_str()) && topic.partition(PartitionIndex(index)).is_some() {
         return Err(ErrorCode::InvalidTopicException);
     }

@@ -22,31 +22,31 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
 
     let timeout = timeout(asked.timeout_ms);
     let unanswered = no_controller(&asked);
-    let response = match broker
+    let change = ControllerRequest::DeleteTopics(asked);
+    let result = broker
         .controller
-        .change_for(&request, ControllerRequest::DeleteTopics(asked), timeout)
-        .await
-    {
-        Ok(Changed {
-            reply: ControllerReply::DeleteTopics(mut response),
-            is_shown,
-        }) => {
-            adapt_errors(request.version, &mut response);
-            if !is_shown {
-                mark_late(broker, &mut response).await;
-            }
-            response
-        }
-        _ => unanswered,
+        .change_for(&request, change, timeout)
+        .await;
+    let Ok(Changed {
+        reply: ControllerReply::DeleteTopics(mut response),
+        is_shown,
+    }) = result
+    else {
+        return Reply::of(&request, &unanswered).ready();
     };
+
+    adapt_errors(request.version, &mut response);
+    if !is_shown {
+        mark_late(broker, &mut response).await;
+    }
     Reply::of(&request, &response).ready()
 }
 
 /// Before version 3, Kafka answers INVALID_REQUEST instead of TOPIC_DELETION_DISABLED.
 fn adapt_errors(version: i16, response: &mut DeleteTopicsResponse) {
-    for one in &mut response.responses {
-        if version < 3 && one.error_code == ErrorCode::TopicDeletionDisabled.code() {
-            one.error_code = ErrorCode::InvalidRequest.code();
+    for topic in &mut response.responses {
+        if version < 3 && topic.error_code == ErrorCode::TopicDeletionDisabled.code() {
+            topic.error_code = ErrorCode::InvalidRequest.code();
         }
     }
 }
@@ -59,6 +59,7 @@ fn no_controller(asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
         error_code: ErrorCode::NotController.code(),
         ..Default::default()
     };
+
     let by_name = asked
         .topic_names
         .iter()
@@ -67,6 +68,7 @@ fn no_controller(asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
         .topics
         .iter()
         .map(|topic| result(topic.name.clone(), topic.topic_id));
+
     DeleteTopicsResponse {
         responses: by_name.chain(by_either).collect(),
         ..Default::default()
@@ -77,11 +79,11 @@ fn no_controller(asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
 /// deleted.
 async fn mark_late(broker: &Broker, response: &mut DeleteTopicsResponse) {
     let snapshot = broker.snapshot().await;
-    for one in &mut response.responses {
-        if one.error_code == ErrorCode::None.code()
-            && snapshot.image.topic_by_id(one.topic_id).is_some()
+    for topic in &mut response.responses {
+        if topic.error_code == ErrorCode::None.code()
+            && snapshot.image.topic_by_id(topic.topic_id).is_some()
         {
-            one.error_code = ErrorCode::RequestTimedOut.code();
+            topic.error_code = ErrorCode::RequestTimedOut.code();
         }
     }
 }

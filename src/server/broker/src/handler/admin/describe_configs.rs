@@ -18,32 +18,33 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
-    let server = &broker.config.server;
-    let own = (server.node_id, &server.settings);
 
     // each denied resource once, so that a small request cannot cause a large response
     let mut denied = BTreeMap::new();
     asked.resources.retain(|resource| {
         let kind = resource.resource_type;
         let name = &resource.resource_name;
-        let allowed = check_config(access, Operation::DescribeConfigs, kind, name);
-        allowed
-            .map_err(|error| denied.insert((kind, name.detached()), error))
-            .is_ok()
+        match check_config(access, Operation::DescribeConfigs, kind, name) {
+            Ok(()) => true,
+            Err(error) => {
+                denied.insert((kind, name.detached()), error);
+                false
+            }
+        }
     });
 
-    let mut response = describe_configs(&broker.snapshot().await.image, own, &asked);
-    response.results.extend(
-        denied.into_iter().map(
-            |((resource_type, resource_name), error)| DescribeConfigsResult {
-                error_code: error.code.code(),
-                error_message: Some(error.message.into()),
-                resource_type,
-                resource_name,
-                ..Default::default()
-            },
-        ),
-    );
+    let server = &broker.config.server;
+    let this_node = (server.node_id, &server.settings);
+    let mut response = describe_configs(&broker.snapshot().await.image, this_node, &asked);
+    for ((resource_type, resource_name), error) in denied {
+        response.results.push(DescribeConfigsResult {
+            error_code: error.code.code(),
+            error_message: Some(error.message.into()),
+            resource_type,
+            resource_name,
+            ..Default::default()
+        });
+    }
 
     Reply::of(&request, &response).ready()
 }

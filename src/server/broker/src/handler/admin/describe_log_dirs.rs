@@ -9,9 +9,7 @@ use milena_runtime::Space;
 use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, PartitionIndex, TopicIdPartition, TopicName};
 use milena_wire::Str;
-use milena_wire::messages::describe_log_dirs_request::{
-    DescribableLogDirTopic, DescribeLogDirsRequest,
-};
+use milena_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use milena_wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
@@ -31,68 +29,57 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
 
     if let Err(code) = access.check_cluster(Operation::Describe) {
-        return Reply::of(
-            &request,
-            &DescribeLogDirsResponse {
-                error_code: code.code(),
-                ..Default::default()
-            },
-        )
-        .ready();
+        let response = DescribeLogDirsResponse {
+            error_code: code.code(),
+            ..Default::default()
+        };
+        return Reply::of(&request, &response).ready();
     }
 
-    let asked = Asked::of(&asked);
+    let selection = Selection::of(&asked);
     let snapshot = broker.snapshot().await;
 
-    let mut results: Vec<DescribeLogDirsResult> = broker
-        .directories
-        .offline_at_start()
-        .iter()
-        .map(|path| DescribeLogDirsResult {
+    let mut results = Vec::new();
+    for path in broker.directories.offline_at_start() {
+        results.push(DescribeLogDirsResult {
             error_code: ErrorCode::KafkaStorageError.code(),
             log_dir: Str::copy_from(path),
             ..Default::default()
-        })
-        .collect();
+        });
+    }
 
     let copies = broker.moves.under_way().await;
     let cordoned = broker.directories.cordoned_ids();
+    for directory in broker.directories.all() {
+        if !directory.role().partitions {
+            continue;
+        }
 
-    for directory in broker
-        .directories
-        .all()
-        .iter()
-        .filter(|directory| directory.role().partitions)
-    {
         let is_cordoned = cordoned.contains(&directory.id());
-        let described = describe(&snapshot, directory, &copies, &asked).await;
+        let described = describe(&snapshot, directory, &copies, &selection).await;
         results.push(DescribeLogDirsResult {
             is_cordoned,
             ..described
         });
     }
 
-    Reply::of(
-        &request,
-        &DescribeLogDirsResponse {
-            results,
-            ..Default::default()
-        },
-    )
-    .ready()
+    let response = DescribeLogDirsResponse {
+        results,
+        ..Default::default()
+    };
+    Reply::of(&request, &response).ready()
 }
 
 async fn describe(
     snapshot: &Snapshot,
     directory: &LogDirectory,
     copies: &BTreeMap<TopicIdPartition, Move>,
-    asked: &Asked<'_>,
+    selection: &Selection<'_>,
 ) -> DescribeLogDirsResult {
     let log_dir = Str::copy_from(directory.disk().path());
     if directory.has_failed() {
-        let error_code = ErrorCode::KafkaStorageError.code();
         return DescribeLogDirsResult {
-            error_code,
+            error_code: ErrorCode::KafkaStorageError.code(),
             log_dir,
             ..Default::default()
         };
@@ -105,18 +92,15 @@ async fn describe(
         };
 
         let name = &partition.name;
-        if !asked.names(&name.topic, name.partition) {
+        if !selection.includes(&name.topic, name.partition) {
             continue;
         }
 
         let is_here = partition.directory().id() == directory.id();
-        let copy = copies
-            .get(&partition.id)
-            .filter(|copy| copy.to == directory.id() && !is_here);
-        let size = match copy {
-            Some(copy) => Some(size_of_copy(partition, copy).await),
-            None if is_here => size(partition).await,
-            None => None,
+        let size = match copies.get(&partition.id) {
+            _ if is_here => size(partition).await,
+            Some(copy) if copy.to == directory.id() => Some(size_of_copy(partition, copy).await),
+            _ => None,
         };
         if let Some(size) = size {
             topics.entry(&name.topic).or_default().push(size);
@@ -132,9 +116,11 @@ async fn describe(
         });
 
     let space = directory.disk().space().await.ok();
-    let bytes = |of: fn(Space) -> u64| {
-        space.map_or(-1, |space| i64::try_from(of(space)).unwrap_or(i64::MAX))
+    let bytes = |field: fn(Space) -> u64| match space {
+        Some(space) => i64::try_from(field(space)).unwrap_or(i64::MAX),
+        None => -1,
     };
+
     DescribeLogDirsResult {
         log_dir,
         topics: topics.collect(),
@@ -145,24 +131,25 @@ async fn describe(
 }
 
 /// The partitions in a request, each once.
-struct Asked<'a>(Option<BTreeSet<(&'a str, i32)>>);
+struct Selection<'a>(Option<BTreeSet<(&'a str, i32)>>);
 
-impl<'a> Asked<'a> {
+impl<'a> Selection<'a> {
     fn of(request: &'a DescribeLogDirsRequest) -> Self {
-        let named = |topics: &'a Vec<DescribableLogDirTopic>| {
-            let of_one = |topic: &'a DescribableLogDirTopic| {
-                topic
-                    .partitions
-                    .iter()
-                    .map(|partition| (&*topic.topic, *partition))
-            };
-            topics.iter().flat_map(of_one).collect()
+        let Some(topics) = &request.topics else {
+            return Selection(None);
         };
-        Asked(request.topics.as_ref().map(named))
+
+        let mut named = BTreeSet::new();
+        for topic in topics {
+            for partition in &topic.partitions {
+                named.insert((&*topic.topic, *partition));
+            }
+        }
+        Selection(Some(named))
     }
 
     /// Whether the request includes a partition. Without topics it includes all.
-    fn names(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
+    fn includes(&self, topic: &TopicName, partition: PartitionIndex) -> bool {
         self.0
             .as_ref()
             .is_none_or(|named| named.contains(&(topic.as_str(), partition.get())))
@@ -192,6 +179,7 @@ async fn size(partition: &Partition) -> Option<DescribeLogDirsPartition> {
         .high_watermark
         .offset()
         .since(committed.view.log_end_offset.offset());
+
     Some(DescribeLogDirsPartition {
         partition_index: partition.name.partition.get(),
         partition_size: i64::try_from(committed.view.bytes()).unwrap_or(i64::MAX),

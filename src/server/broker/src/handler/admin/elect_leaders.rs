@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use milena_metadata::{ApiError, Reply as ControllerReply, Request as ControllerRequest};
+use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_types::ErrorCode;
 use milena_wire::messages::elect_leaders_request::ElectLeadersRequest;
 
+use super::{forward, unexpected_reply};
 use crate::broker::Broker;
 use crate::controller::client::timeout;
 use crate::handler::undecodable;
@@ -18,31 +19,19 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let timeout = timeout(asked.timeout_ms);
-    let wanted = ControllerRequest::ElectLeaders(asked);
-    let unreachable = ApiError::new(
-        ErrorCode::NotController,
-        "No active controller could be reached.",
-    );
-    let otherwise = wanted.error_reply(&unreachable);
+    let change = ControllerRequest::ElectLeaders(asked);
 
     // the elections are done, even if this broker does not show them in time
-    match broker
-        .controller
-        .change_for(&request, wanted, timeout)
-        .await
-        .map_or(otherwise, |changed| changed.reply)
-    {
-        ControllerReply::ElectLeaders(mut response) => {
-            // version 0 has errors only for partitions
-            if request.version == 0 {
-                response.error_code = ErrorCode::None.code();
-            }
-            Reply::of(&request, &response).ready()
-        }
-        _ => Reply::Close {
-            reason: "the controller sent an unexpected reply".to_owned(),
-        }
-        .ready(),
+    let reply = forward(broker, &request, change, timeout).await;
+    let ControllerReply::ElectLeaders(mut response) = reply else {
+        return unexpected_reply().ready();
+    };
+
+    // version 0 has errors only for partitions
+    if request.version == 0 {
+        response.error_code = ErrorCode::None.code();
     }
+    Reply::of(&request, &response).ready()
 }

@@ -16,10 +16,9 @@ const NO_CONTROLLER: &str = "No active controller answered in time.";
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let asked = request.clone();
-    match broker.controller.pass_on(request).await {
+    match broker.controller.pass_on(request.clone()).await {
         Ok(reply) => reply.ready(),
-        Err(_) => match unanswered(&asked) {
+        Err(_) => match unanswered(&request) {
             Ok(reply) => reply.ready(),
             Err(error) => undecodable(&error),
         },
@@ -27,15 +26,17 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
 }
 
 /// The answer if there was none from a controller: REQUEST_TIMED_OUT, as in Kafka.
-fn unanswered(asked: &Request) -> Result<Reply, milena_wire::DecodeError> {
-    let late = ErrorCode::RequestTimedOut;
-    Ok(match asked.key {
-        ApiKey::DescribeQuorum => Reply::of(
-            asked,
-            &describe_quorum::error_response(&asked.decode()?, late),
-        ),
-        ApiKey::AddRaftVoter => Reply::of(asked, &voters::add_response(late, NO_CONTROLLER)),
-        ApiKey::RemoveRaftVoter => Reply::of(asked, &voters::remove_response(late, NO_CONTROLLER)),
+fn unanswered(request: &Request) -> Result<Reply, milena_wire::DecodeError> {
+    let code = ErrorCode::RequestTimedOut;
+    Ok(match request.key {
+        ApiKey::DescribeQuorum => {
+            let response = describe_quorum::error_response(&request.decode()?, code);
+            Reply::of(request, &response)
+        }
+        ApiKey::AddRaftVoter => Reply::of(request, &voters::add_response(code, NO_CONTROLLER)),
+        ApiKey::RemoveRaftVoter => {
+            Reply::of(request, &voters::remove_response(code, NO_CONTROLLER))
+        }
         other => Reply::Close {
             reason: format!("no active controller answered {}", other.name()),
         },

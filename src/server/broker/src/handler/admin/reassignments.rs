@@ -3,62 +3,41 @@
 
 use std::sync::Arc;
 
-use milena_metadata::{ApiError, Reply as ControllerReply, Request as ControllerRequest};
+use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
-use milena_types::ErrorCode;
-use milena_wire::ApiKey;
 use milena_wire::messages::alter_partition_reassignments_request::AlterPartitionReassignmentsRequest;
 use milena_wire::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
+use milena_wire::{ApiKey, DecodeError};
 
+use super::{forward, unexpected_reply};
 use crate::broker::Broker;
 use crate::controller::client::timeout;
 use crate::handler::undecodable;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let decoded = match request.key {
-        ApiKey::AlterPartitionReassignments => {
-            let asked = request.decode::<AlterPartitionReassignmentsRequest>();
-            asked.map(|asked| {
-                (
-                    timeout(asked.timeout_ms),
-                    ControllerRequest::AlterReassignments(asked),
-                )
-            })
-        }
-        _ => {
-            let asked = request.decode::<ListPartitionReassignmentsRequest>();
-            asked.map(|asked| {
-                (
-                    timeout(asked.timeout_ms),
-                    ControllerRequest::ListReassignments(asked),
-                )
-            })
-        }
-    };
-
-    let (timeout, wanted) = match decoded {
+    let (change, timeout_ms) = match decode(&request) {
         Ok(decoded) => decoded,
         Err(error) => return undecodable(&error),
     };
-    let unreachable = ApiError::new(
-        ErrorCode::NotController,
-        "No active controller could be reached.",
-    );
-    let otherwise = wanted.error_reply(&unreachable);
 
     // the reassignments have started, even if this broker does not show them in time
-    match broker
-        .controller
-        .change_for(&request, wanted, timeout)
-        .await
-        .map_or(otherwise, |changed| changed.reply)
-    {
+    match forward(broker, &request, change, timeout(timeout_ms)).await {
         ControllerReply::AlterReassignments(response) => Reply::of(&request, &response).ready(),
         ControllerReply::ListReassignments(response) => Reply::of(&request, &response).ready(),
-        _ => Reply::Close {
-            reason: "the controller sent an unexpected reply".to_owned(),
-        }
-        .ready(),
+        _ => unexpected_reply().ready(),
+    }
+}
+
+/// The request for the controller, and its timeout in milliseconds.
+fn decode(request: &Request) -> Result<(ControllerRequest, i32), DecodeError> {
+    if request.key == ApiKey::AlterPartitionReassignments {
+        let body: AlterPartitionReassignmentsRequest = request.decode()?;
+        let timeout_ms = body.timeout_ms;
+        Ok((ControllerRequest::AlterReassignments(body), timeout_ms))
+    } else {
+        let body: ListPartitionReassignmentsRequest = request.decode()?;
+        let timeout_ms = body.timeout_ms;
+        Ok((ControllerRequest::ListReassignments(body), timeout_ms))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use milena_metadata::{ApiError, Reply as ControllerReply, Request as ControllerRequest};
+use milena_metadata::{Reply as ControllerReply, Request as ControllerRequest};
 use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_types::ErrorCode;
 use milena_wire::Str;
@@ -11,6 +11,7 @@ use milena_wire::messages::update_features_response::{
     UpdatableFeatureResult, UpdateFeaturesResponse,
 };
 
+use super::{forward, unexpected_reply};
 use crate::broker::Broker;
 use crate::controller::client::timeout;
 use crate::handler::undecodable;
@@ -40,28 +41,15 @@ pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
         .map(|update| update.feature.clone())
         .collect();
     let timeout = timeout(asked.timeout_ms);
-    let wanted = ControllerRequest::UpdateFeatures(asked);
-    let unreachable = ApiError::new(
-        ErrorCode::NotController,
-        "No active controller could be reached.",
-    );
-    let otherwise = wanted.error_reply(&unreachable);
+    let change = ControllerRequest::UpdateFeatures(asked);
 
     // the levels are set, even if this broker does not show them in time
-    match broker
-        .controller
-        .change_for(&request, wanted, timeout)
-        .await
-        .map_or(otherwise, |changed| changed.reply)
-    {
-        ControllerReply::UpdateFeatures(response) => {
-            Reply::of(&request, &adapt(request.version, &features, response)).ready()
-        }
-        _ => Reply::Close {
-            reason: "the controller sent an unexpected reply".to_owned(),
-        }
-        .ready(),
-    }
+    let reply = forward(broker, &request, change, timeout).await;
+    let ControllerReply::UpdateFeatures(response) = reply else {
+        return unexpected_reply().ready();
+    };
+
+    Reply::of(&request, &adapt(request.version, &features, response)).ready()
 }
 
 /// Adapts the response, which has the newest version, to the version of the client.
@@ -70,17 +58,18 @@ fn adapt(
     features: &[Str],
     mut response: UpdateFeaturesResponse,
 ) -> UpdateFeaturesResponse {
-    let result = |feature: &Str| UpdatableFeatureResult {
-        feature: feature.clone(),
-        error_code: response.error_code,
-        error_message: response.error_message.clone(),
-        ..Default::default()
-    };
+    response.results = Vec::new();
+
     let is_denied = response.error_code == ErrorCode::ClusterAuthorizationFailed.code();
-    response.results = if version < ONE_OUTCOME && !is_denied {
-        features.iter().map(result).collect()
-    } else {
-        Vec::new()
-    };
+    if version < ONE_OUTCOME && !is_denied {
+        for feature in features {
+            response.results.push(UpdatableFeatureResult {
+                feature: feature.clone(),
+                error_code: response.error_code,
+                error_message: response.error_message.clone(),
+                ..Default::default()
+            });
+        }
+    }
     response
 }

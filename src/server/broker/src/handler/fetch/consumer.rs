@@ -66,9 +66,10 @@ impl Consumer {
         let read = self
             .read_records(partition, &readable, asked, limit)
             .await?;
+
         results.waits_for.push(partition.id);
-        results.has_more |=
-            nearest.is_some() || read.slice.as_ref().is_some_and(|slice| slice.more);
+        let has_more_records = read.slice.as_ref().is_some_and(|slice| slice.more);
+        results.has_more |= nearest.is_some() || has_more_records;
 
         Ok(PartitionData {
             preferred_read_replica: nearest.unwrap_or(NodeId::NONE).get(),
@@ -136,11 +137,8 @@ impl Consumer {
         };
 
         let slice = if from < below && (bytes > 0 || limit.at_least_one_batch) {
-            Some(
-                view.read(from, bytes, below, limit.at_least_one_batch)
-                    .await
-                    .map_err(failed)?,
-            )
+            let read = view.read(from, bytes, below, limit.at_least_one_batch);
+            Some(read.await.map_err(failed)?)
         } else {
             None
         };
@@ -165,13 +163,12 @@ async fn aborted_transactions(
     let aborted = readable
         .view
         .aborted_transactions(from, slice.next_offset)
-        .await;
-    let aborted = aborted.map_err(|error| {
+        .await.map_err(|error| {
         // consumers notice a damaged batch themselves, but not a damaged index
         tracing::warn!(partition = %partition.name, offset = %from, %error, "the index of aborted transactions could not be read");
         error.code()
-    });
-    Ok(aborted?.iter().map(aborted_transaction).collect())
+    })?;
+    Ok(aborted.iter().map(aborted_transaction).collect())
 }
 
 fn aborted_transaction(aborted: &AbortedTxn) -> AbortedTransaction {

@@ -2,7 +2,7 @@
 
 use milena_types::{BrokerEpoch, ErrorCode, LogStartOffset, NodeId, Offset};
 use milena_wire::Records;
-use milena_wire::messages::fetch_request::{FetchRequest, ReplicaState};
+use milena_wire::messages::fetch_request::FetchRequest;
 use milena_wire::messages::fetch_response::{EpochEndOffset, PartitionData};
 
 use super::results::{FetchResults, ReadLimit, blank};
@@ -22,28 +22,23 @@ pub(super) struct Follower {
 impl Follower {
     /// The follower that sent `fetch`; `None` for a consumer.
     pub(super) fn of(fetch: &FetchRequest) -> Option<Follower> {
-        let ReplicaState {
-            replica_id,
-            replica_epoch,
-            ..
-        } = &fetch.replica_state;
-
-        match (fetch.replica_id, *replica_id) {
-            // version 15 has the broker epoch (KIP-903), so a follower without one is not
-            // registered
-            (_, id @ 0..) => {
-                let broker_epoch = BrokerEpoch(*replica_epoch).max(NOT_REGISTERED);
-                Some(Follower {
-                    id: NodeId(id),
-                    broker_epoch,
-                })
-            }
-            (id @ 0.., _) => Some(Follower {
-                id: NodeId(id),
-                broker_epoch: BrokerEpoch(-1),
-            }),
-            _ => None,
+        // Version 15 has the broker epoch (KIP-903), so a follower without one is not registered.
+        let state = &fetch.replica_state;
+        if state.replica_id >= 0 {
+            return Some(Follower {
+                id: NodeId(state.replica_id),
+                broker_epoch: BrokerEpoch(state.replica_epoch).max(NOT_REGISTERED),
+            });
         }
+
+        if fetch.replica_id >= 0 {
+            return Some(Follower {
+                id: NodeId(fetch.replica_id),
+                broker_epoch: BrokerEpoch(-1),
+            });
+        }
+
+        None
     }
 
     /// Reads `partition`.
@@ -72,22 +67,22 @@ impl Follower {
         let high_watermark = answer.high_watermark.offset().get();
         results.waits_for.push(partition.id);
 
-        // a follower that sends its high watermark gets a higher one immediately (KIP-1166)
+        // A follower that sends its high watermark gets a higher one immediately (KIP-1166), unless
+        // it is throttled: it would fetch again at once.
         let known = asked.high_watermark;
         let is_outdated = known >= Offset::ZERO && known.get() < high_watermark;
-
-        // but not while it is throttled, because it would fetch again immediately
         results.has_more |=
             answer.more || answer.diverging.is_some() || (is_outdated && !answer.is_throttled);
         results.bytes += answer.records.len();
 
-        let diverging_epoch = answer
-            .diverging
-            .map_or_else(EpochEndOffset::default, |diverging| EpochEndOffset {
+        let diverging_epoch = match answer.diverging {
+            Some(diverging) => EpochEndOffset {
                 epoch: diverging.epoch.get(),
                 end_offset: diverging.end.get(),
                 ..Default::default()
-            });
+            },
+            None => EpochEndOffset::default(),
+        };
 
         Ok(PartitionData {
             high_watermark,

@@ -62,11 +62,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
 
     let owner = access.caller().map(|caller| &caller.principal);
-    let (partitions, session) = match broker
+    let opened = broker
         .fetch_sessions
         .open(&asked, request.version, owner)
-        .await
-    {
+        .await;
+    let (partitions, session) = match opened {
         Ok(opened) => opened,
         Err(code) => {
             let response = FetchResponse {
@@ -77,16 +77,17 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     };
 
-    let consumer = || Consumer {
-        isolation: Isolation::from_code(asked.isolation_level),
-        rack: asked.rack_id.detached(),
-        version: request.version,
+    let client = match Follower::of(&asked) {
+        Some(follower) => Client::Follower(follower),
+        None => Client::Consumer(Consumer {
+            isolation: Isolation::from_code(asked.isolation_level),
+            rack: asked.rack_id.detached(),
+            version: request.version,
+        }),
     };
-    let follower = Follower::of(&asked);
-    let account = if follower.is_some() {
-        None
-    } else {
-        broker.quotas.consumer_account(&request)
+    let account = match client {
+        Client::Follower(_) => None,
+        Client::Consumer(_) => broker.quotas.consumer_account(&request),
     };
 
     // more than the quota of a whole window could not be sent, so it is neither read nor waited for
@@ -97,7 +98,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let fetch = Fetch {
         partitions,
         session,
-        client: follower.map_or_else(|| Client::Consumer(consumer()), Client::Follower),
+        client,
         access: access.clone(),
         account,
         version: request.version,
@@ -105,8 +106,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         min_bytes: within_quota(asked.min_bytes),
         max_bytes: within_quota(asked.max_bytes),
     };
-
     drop(asked);
+
     let wait = Duration::from_millis(u64::try_from(fetch.max_wait_ms).unwrap_or(0));
     let deadline = broker.runtime.clock.now().after(wait);
     let results = read(broker, &fetch).await;
@@ -116,7 +117,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     // clients must accept less than `min_bytes`: a broker that stops, or does not lead any more,
     // answers immediately
     if is_enough(&results, &fetch) || buggify!("fetch: answered before there is enough") {
-        return Call::ready(respond(broker, &connection.listener, ticket, fetch, results).await);
+        let reply = respond(broker, &connection.listener, ticket, fetch, results).await;
+        return Call::ready(reply);
     }
 
     let broker = broker.clone();
@@ -157,9 +159,10 @@ async fn respond(
     }
 
     if fetch.session != SessionUse::None {
-        match results.errors {
-            0..=ERRORS_MAX => fetch.partitions.answered(&results.response.responses),
-            _ => fetch.partitions = SessionPartitions::default(),
+        if results.errors <= ERRORS_MAX {
+            fetch.partitions.answered(&results.response.responses);
+        } else {
+            fetch.partitions = SessionPartitions::default();
         }
 
         // any client can claim to be a follower, but a real one fetches only partitions on this
@@ -205,6 +208,7 @@ fn throttle(
     results.response.throttle_time_ms = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
 }
 
+/// Whether the fetch is answered with `results`, and does not wait for more.
 fn is_enough(results: &FetchResults, fetch: &Fetch) -> bool {
     results.errors > 0
         || results.has_more
@@ -226,10 +230,9 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
 
     // a fetch that has waited gets no records that were written after its permission was revoked
     let access = fetch.access.under(snapshot.image.acls());
-    let is_broker = match fetch.client {
-        Client::Follower(_) => Some(access.check_cluster(Operation::ClusterAction).is_ok()),
-        Client::Consumer(_) => None,
-    };
+    let is_follower = matches!(fetch.client, Client::Follower(_));
+    let is_broker = is_follower && access.check_cluster(Operation::ClusterAction).is_ok();
+
     let mut results = FetchResults::default();
     let limit = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
 
@@ -242,14 +245,18 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
         let topic = match &known {
             Some((name, topic)) if *name == entry.topic => topic,
             _ => {
-                let topic = match is_broker {
-                    None => topic_of(&snapshot, &access, &entry.topic, fetch.version),
-                    Some(true) => topic_of(&snapshot, &Access::OPEN, &entry.topic, fetch.version),
-                    Some(false) => Err(ErrorCode::TopicAuthorizationFailed),
+                let topic = if is_broker {
+                    topic_of(&snapshot, &Access::OPEN, &entry.topic, fetch.version)
+                } else if is_follower {
+                    Err(ErrorCode::TopicAuthorizationFailed)
+                } else {
+                    topic_of(&snapshot, &access, &entry.topic, fetch.version)
                 };
-                &known.insert((entry.topic.clone(), topic)).1
+                let (_, topic) = known.insert((entry.topic.clone(), topic));
+                &*topic
             }
         };
+
         let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.asked.partition));
         let limit = ReadLimit {
             bytes: limit.saturating_sub(results.bytes),
@@ -264,10 +271,10 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
             &entry.asked,
             limit,
             &mut results,
-        );
-        let data = data.await;
-        results.has_more |=
-            matches!(fetch.client, Client::Follower(_)) && entry.starts_later(&data);
+        )
+        .await;
+
+        results.has_more |= is_follower && entry.starts_later(&data);
         if entry.is_news(&data) {
             results.add(&entry.topic, data);
         }

@@ -36,12 +36,13 @@ pub(super) struct FetchResults {
 impl FetchResults {
     /// Adds the answer for a partition of `topic` to the response.
     pub(super) fn add(&mut self, topic: &NamedTopic, data: PartitionData) {
-        let is_same = |last: &&mut FetchableTopicResponse| {
-            last.topic_id == topic.id && last.topic.as_str() == topic.name.as_str()
-        };
-        match self.response.responses.last_mut().filter(is_same) {
-            Some(last) => last.partitions.push(data),
-            None => self.response.responses.push(FetchableTopicResponse {
+        match self.response.responses.last_mut() {
+            Some(last)
+                if last.topic_id == topic.id && last.topic.as_str() == topic.name.as_str() =>
+            {
+                last.partitions.push(data)
+            }
+            _ => self.response.responses.push(FetchableTopicResponse {
                 topic: topic.name.clone(),
                 topic_id: topic.id,
                 partitions: vec![data],
@@ -54,7 +55,7 @@ impl FetchResults {
     pub(super) fn reject(&mut self, asked: &PartitionFetch, code: ErrorCode) -> PartitionData {
         self.errors += 1;
 
-        // as in Kafka
+        // Kafka sends an empty list with this error, and none with the others.
         let aborted_transactions = (code == ErrorCode::TopicAuthorizationFailed).then(Vec::new);
         PartitionData {
             error_code: code.code(),

@@ -1,6 +1,5 @@
 //! ConsumerGroupDescribe: the state and the members of consumer groups (KIP-848).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
@@ -12,7 +11,7 @@ use milena_wire::messages::consumer_group_describe_response::{
     ConsumerGroupDescribeResponse, DescribedGroup,
 };
 
-use super::{ask, check_topics, is_enabled, refusal};
+use super::{ask, check_topics, distinct, is_enabled, refusal};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
@@ -32,29 +31,19 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         };
 
         let groups = asked.group_ids.into_iter().map(refused).collect();
-        return Reply::of(
-            &request,
-            &ConsumerGroupDescribeResponse {
-                groups,
-                ..Default::default()
-            },
-        )
-        .ready();
+        let response = ConsumerGroupDescribeResponse {
+            groups,
+            ..Default::default()
+        };
+        return Reply::of(&request, &response).ready();
     }
 
     let ticket = request.ticket();
-    let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for group_id in asked
-        .group_ids
-        .iter()
-        .filter(|group_id| seen.insert(group_id.as_bytes().clone()))
-    {
+    for group_id in distinct(&asked.group_ids) {
         let describe = GroupRequest::DescribeConsumer(group_id.clone());
-        answers.push((
-            group_id.detached(),
-            ask(broker, (access, Operation::Describe), group_id, describe).await,
-        ));
+        let answer = ask(broker, access, Operation::Describe, group_id, describe).await;
+        answers.push((group_id.detached(), answer));
     }
 
     let with_operations = asked.include_authorized_operations;
@@ -79,13 +68,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             groups.push(group);
         }
 
-        Reply::of(
-            ticket,
-            &ConsumerGroupDescribeResponse {
-                groups,
-                ..Default::default()
-            },
-        )
+        let response = ConsumerGroupDescribeResponse {
+            groups,
+            ..Default::default()
+        };
+        Reply::of(ticket, &response)
     })
 }
 

@@ -20,6 +20,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let refused = |error_code| ConsumerGroupHeartbeatResponse {
         error_code,
         ..Default::default()
@@ -28,10 +29,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(&request, &refused(ErrorCode::UnsupportedVersion.code())).ready();
     }
 
-    let allowed = access.check(Operation::Read, ResourceType::Group, &asked.group_id);
-    if let Err(code) =
-        allowed.and_then(|()| check_topics(access, asked.subscribed_topic_names.iter().flatten()))
-    {
+    let topics = asked.subscribed_topic_names.iter().flatten();
+    let allowed = access
+        .check(Operation::Read, ResourceType::Group, &asked.group_id)
+        .and_then(|()| check_topics(access, topics));
+    if let Err(code) = allowed {
         return Reply::of(&request, &refused(code.code())).ready();
     }
 
@@ -49,7 +51,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         request: asked,
     };
 
-    let answer = ask(broker, (access, Operation::Read), &group, heartbeat).await;
+    let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::ConsumerHeartbeat(response)) => response,

@@ -1,6 +1,5 @@
 //! DeleteGroups: deletes groups without members, with their offsets. Each group has its own result.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
@@ -9,7 +8,7 @@ use milena_security::acl::{Access, Operation};
 use milena_wire::messages::delete_groups_request::DeleteGroupsRequest;
 use milena_wire::messages::delete_groups_response::{DeletableGroupResult, DeleteGroupsResponse};
 
-use super::{ask, refusal};
+use super::{ask, distinct, refusal};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
@@ -21,20 +20,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let ticket = request.ticket();
 
-    let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for group_id in asked
-        .groups_names
-        .iter()
-        .filter(|group_id| seen.insert(group_id.as_bytes().clone()))
-    {
-        let answer = ask(
-            broker,
-            (access, Operation::Delete),
-            group_id,
-            GroupRequest::DeleteGroup(group_id.clone()),
-        )
-        .await;
+    for group_id in distinct(&asked.groups_names) {
+        let delete = GroupRequest::DeleteGroup(group_id.clone());
+        let answer = ask(broker, access, Operation::Delete, group_id, delete).await;
         answers.push((group_id.detached(), answer));
     }
 
@@ -51,12 +40,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             });
         }
 
-        Reply::of(
-            ticket,
-            &DeleteGroupsResponse {
-                results,
-                ..Default::default()
-            },
-        )
+        let response = DeleteGroupsResponse {
+            results,
+            ..Default::default()
+        };
+        Reply::of(ticket, &response)
     })
 }

@@ -1,6 +1,5 @@
 //! DescribeGroups: the state and the members of classic groups.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
@@ -10,7 +9,7 @@ use milena_types::ErrorCode;
 use milena_wire::messages::describe_groups_request::DescribeGroupsRequest;
 use milena_wire::messages::describe_groups_response::{DescribeGroupsResponse, DescribedGroup};
 
-use super::{ask, refusal};
+use super::{ask, distinct, refusal};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
@@ -22,21 +21,14 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let ticket = request.ticket();
 
-    let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for group_id in asked
-        .groups
-        .iter()
-        .filter(|group_id| seen.insert(group_id.as_bytes().clone()))
-    {
+    for group_id in distinct(&asked.groups) {
         let describe = GroupRequest::DescribeGroup {
             version: request.version,
             group_id: group_id.clone(),
         };
-        answers.push((
-            group_id.detached(),
-            ask(broker, (access, Operation::Describe), group_id, describe).await,
-        ));
+        let answer = ask(broker, access, Operation::Describe, group_id, describe).await;
+        answers.push((group_id.detached(), answer));
     }
 
     let with_operations = asked.include_authorized_operations;
@@ -61,12 +53,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             groups.push(group);
         }
 
-        Reply::of(
-            ticket,
-            &DescribeGroupsResponse {
-                groups,
-                ..Default::default()
-            },
-        )
+        let response = DescribeGroupsResponse {
+            groups,
+            ..Default::default()
+        };
+        Reply::of(ticket, &response)
     })
 }

@@ -22,13 +22,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let ticket = request.ticket();
 
     let group = asked.group_id.clone();
-    let answer = ask(
-        broker,
-        (access, Operation::Read),
-        &group,
-        GroupRequest::Heartbeat(asked),
-    )
-    .await;
+    let heartbeat = GroupRequest::Heartbeat(asked);
+    let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
 
     Box::pin(async move {
         let response = match answer.await {

@@ -26,20 +26,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let ticket = request.ticket();
     let member_id = asked.member_id.detached();
 
-    let caller = caller(&request);
-    let entropy = broker.runtime.entropy.random();
     let group = asked.group_id.clone();
-    let answer = ask(
-        broker,
-        (access, Operation::Read),
-        &group,
-        GroupRequest::JoinGroup {
-            caller,
-            entropy,
-            request: asked,
-        },
-    )
-    .await;
+    let join = GroupRequest::JoinGroup {
+        caller: caller(&request),
+        entropy: broker.runtime.entropy.random(),
+        request: asked,
+    };
+    let answer = ask(broker, access, Operation::Read, &group, join).await;
 
     Box::pin(async move {
         let response = match answer.await {

@@ -25,7 +25,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         request: asked,
     };
 
-    let answer = ask(broker, (access, Operation::Read), &group, leave).await;
+    let answer = ask(broker, access, Operation::Read, &group, leave).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::LeaveGroup(response)) => response,

@@ -19,6 +19,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let ticket = request.ticket();
     let all = broker.coordinators.groups.all().await;
     let answers: Vec<_> = all

@@ -53,20 +53,26 @@ fn caller(request: &milena_rpc::Request) -> Caller {
 /// group. When this returns, the request is sent.
 async fn ask(
     broker: &Broker,
-    (access, operation): (&Access, Operation),
+    access: &Access,
+    operation: Operation,
     group: &str,
     request: Request,
 ) -> impl Future<Output = GroupAnswer> + Send + use<> {
     let snapshot = broker.snapshot().await;
+    let coordinators = &broker.coordinators.groups;
     let sent = match access.check(operation, ResourceType::Group, group) {
-        Ok(()) => Ok(broker
-            .coordinators
-            .groups
-            .ask(&snapshot, group, request)
-            .await),
+        Ok(()) => Ok(coordinators.ask(&snapshot, group, request).await),
         Err(code) => Err(code),
     };
     async move { sent?.await }
+}
+
+/// Each of `group_ids` once, in their order.
+fn distinct(group_ids: &[Str]) -> impl Iterator<Item = &Str> {
+    let mut seen = BTreeSet::new();
+    group_ids
+        .iter()
+        .filter(move |group_id| seen.insert(group_id.as_bytes()))
 }
 
 /// Whether the client may describe all of `topics`.
@@ -77,8 +83,12 @@ fn check_topics<'a>(
     if access.is_open() {
         return Ok(());
     }
-    let mut names = topics.collect::<BTreeSet<_>>().into_iter();
-    names.try_for_each(|name| access.check(Operation::Describe, ResourceType::Topic, name))
+
+    let names: BTreeSet<&Str> = topics.collect();
+    for name in names {
+        access.check(Operation::Describe, ResourceType::Topic, name)?;
+    }
+    Ok(())
 }
 
 /// The error code of an answer that is not the expected reply.

@@ -28,6 +28,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let ticket = request.ticket();
     let version = request.version;
     if let Err(code) = access.check(Operation::Read, ResourceType::Group, &asked.group_id) {
@@ -46,30 +47,24 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let named: Vec<Named> = asked.topics.iter().map(Named::of).collect();
     let group = asked.group_id.clone();
-    let answer = ask(
-        broker,
-        (access, Operation::Read),
-        &group,
-        GroupRequest::OffsetCommit {
-            version,
-            request: asked,
-        },
-    )
-    .await;
+    let commit = GroupRequest::OffsetCommit {
+        version,
+        request: asked,
+    };
+    let answer = ask(broker, access, Operation::Read, &group, commit).await;
 
     Box::pin(async move {
         match answer.await {
             Ok(GroupReply::OffsetCommit(response)) => {
-                response
-                    .topics
-                    .into_iter()
-                    .for_each(|topic| answered.add(topic));
+                for topic in response.topics {
+                    answered.add(topic);
+                }
             }
             other => {
                 let code = refusal(other);
-                named
-                    .into_iter()
-                    .for_each(|topic| answered.add(topic.all_with(code)));
+                for topic in named {
+                    answered.add(topic.all_with(code));
+                }
             }
         }
 
@@ -103,7 +98,6 @@ pub(super) fn resolve(
     } else {
         snapshot.allowed_topic_named(access, Operation::Read, &topic.name)
     };
-
     let known = match known {
         Ok(known) => known,
         Err(code) => {
@@ -111,6 +105,7 @@ pub(super) fn resolve(
             return false;
         }
     };
+
     topic.topic_id = known.id;
     if has_ids {
         topic.name = Str::from(&known.name);

@@ -24,6 +24,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
+
     let snapshot = broker.snapshot().await;
     let mut unknown = Vec::new();
     asked.topics.retain_mut(|topic| {
@@ -32,13 +33,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     });
 
     let group = asked.group_id.clone();
-    let answer = ask(
-        broker,
-        (access, Operation::Delete),
-        &group,
-        GroupRequest::OffsetDelete(asked),
-    )
-    .await;
+    let delete = GroupRequest::OffsetDelete(asked);
+    let answer = ask(broker, access, Operation::Delete, &group, delete).await;
 
     Box::pin(async move {
         let mut response = match answer.await {
@@ -65,6 +61,8 @@ fn take_unknown(
     topic: &mut OffsetDeleteRequestTopic,
 ) -> Option<OffsetDeleteResponseTopic> {
     let known = snapshot.allowed_topic_named(access, Operation::Read, &topic.name);
+    let code = known.err().unwrap_or(ErrorCode::UnknownTopicOrPartition);
+
     let mut partitions = Vec::new();
     topic.partitions.retain(|partition| {
         let index = PartitionIndex(partition.partition_index);
@@ -72,10 +70,7 @@ fn take_unknown(
         if !exists {
             partitions.push(OffsetDeleteResponsePartition {
                 partition_index: partition.partition_index,
-                error_code: known
-                    .err()
-                    .unwrap_or(ErrorCode::UnknownTopicOrPartition)
-                    .code(),
+                error_code: code.code(),
             });
         }
 
@@ -91,11 +86,11 @@ fn take_unknown(
 /// Adds the answers for unknown partitions. Kafka has each topic once.
 fn merge(response: &mut OffsetDeleteResponse, unknown: Vec<OffsetDeleteResponseTopic>) {
     for topic in unknown {
-        match response
+        let listed = response
             .topics
             .iter_mut()
-            .find(|known| known.name == topic.name)
-        {
+            .find(|known| known.name == topic.name);
+        match listed {
             Some(known) => known.partitions.extend(topic.partitions),
             None => response.topics.push(topic),
         }

@@ -30,75 +30,81 @@ const SEVERAL_GROUPS_SINCE: i16 = 8;
 /// The first version that identifies topics by their ids only (KIP-848).
 const TOPIC_IDS_SINCE: i16 = 10;
 
+/// A group whose coordinator has not answered yet.
+struct Pending<F> {
+    group_id: Str,
+    /// The answers for topics that are denied or unknown.
+    refused: Vec<OffsetFetchResponseTopics>,
+    /// The topics to list if the whole group fails. Only versions without an error code for the
+    /// group need them.
+    named: Vec<OffsetFetchRequestTopics>,
+    answer: F,
+}
+
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: OffsetFetchRequest = match request.decode() {
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let ticket = request.ticket();
     let version = request.version;
     let require_stable = asked.require_stable;
     let snapshot = broker.snapshot().await;
-    let mut answers = Vec::new();
-    let mut seen = BTreeSet::new();
 
     // each group and partition is answered once, so that a small request cannot cause a large
     // response
-    for mut group in groups(asked, version)
-        .into_iter()
-        .filter(|group| seen.insert(group.group_id.clone()))
-    {
-        let mut refused = Vec::new();
-        if let Some(topics) = &mut group.topics {
-            remove_repeated_partitions(topics);
+    let mut seen = BTreeSet::new();
+    let mut answers = Vec::new();
+    for mut group in groups(asked, version) {
+        if !seen.insert(group.group_id.clone()) {
+            continue;
         }
 
-        // before version 2, an error needs the partitions
-        let named = if version < GROUP_ERROR_SINCE {
-            group.topics.clone()
-        } else {
-            None
-        };
+        let mut refused = Vec::new();
+        let mut named = Vec::new();
         if let Some(topics) = &mut group.topics {
+            remove_repeated_partitions(topics);
+            if version < GROUP_ERROR_SINCE {
+                named = topics.clone();
+            }
             topics.retain_mut(|topic| resolve(&snapshot, access, topic, version, &mut refused));
         }
 
         let group_id = group.group_id.clone();
-        let answer = ask(
-            broker,
-            (access, Operation::Describe),
-            &group_id,
-            GroupRequest::OffsetFetch {
-                group,
-                require_stable,
-            },
-        )
-        .await;
-
-        answers.push((
-            group_id.detached(),
+        let fetch = GroupRequest::OffsetFetch {
+            group,
+            require_stable,
+        };
+        let answer = ask(broker, access, Operation::Describe, &group_id, fetch).await;
+        answers.push(Pending {
+            group_id: group_id.detached(),
             refused,
-            named.unwrap_or_default(),
+            named,
             answer,
-        ));
+        });
     }
 
     let broker = broker.clone();
     let access = access.clone();
     Box::pin(async move {
         let mut groups = Vec::new();
-        for (group_id, refused, named, answer) in answers {
-            let mut group = group_of(group_id, answer.await);
+        for pending in answers {
+            let mut group = group_of(pending.group_id, pending.answer.await);
             if group.error_code == ErrorCode::None.code() {
-                // for a request for all offsets
+                // A request for all offsets names no topics that could be checked before.
                 group.topics.retain(|topic| {
                     access.allows(Operation::Describe, ResourceType::Topic, &topic.name)
                 });
-                group.topics.extend(refused);
+                group.topics.extend(pending.refused);
             } else {
                 let code = group.error_code;
-                group.topics = named.iter().map(|topic| all_with(topic, code)).collect();
+                group.topics = pending
+                    .named
+                    .iter()
+                    .map(|topic| all_with(topic, code))
+                    .collect();
             }
 
             groups.push(group);
@@ -128,12 +134,14 @@ fn groups(asked: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGrou
     }
 
     let topics = asked.topics.map(|topics| {
-        let topics = topics.into_iter().map(|topic| OffsetFetchRequestTopics {
-            name: topic.name,
-            partition_indexes: topic.partition_indexes,
-            ..Default::default()
-        });
-        topics.collect()
+        topics
+            .into_iter()
+            .map(|topic| OffsetFetchRequestTopics {
+                name: topic.name,
+                partition_indexes: topic.partition_indexes,
+                ..Default::default()
+            })
+            .collect()
     });
 
     vec![OffsetFetchRequestGroup {
@@ -228,26 +236,31 @@ fn response(mut groups: Vec<OffsetFetchResponseGroup>, version: i16) -> OffsetFe
         };
     }
 
-    let OffsetFetchResponseGroup {
-        topics, error_code, ..
-    } = groups.pop().unwrap_or_default();
-    let partition = |of: OffsetFetchResponsePartitions| OffsetFetchResponsePartition {
-        partition_index: of.partition_index,
-        committed_offset: of.committed_offset,
-        committed_leader_epoch: of.committed_leader_epoch,
-        metadata: of.metadata,
-        error_code: of.error_code,
-        ..Default::default()
-    };
+    let group = groups.pop().unwrap_or_default();
 
-    let topics = topics.into_iter().map(|topic| OffsetFetchResponseTopic {
-        name: topic.name,
-        partitions: topic.partitions.into_iter().map(partition).collect(),
-        ..Default::default()
-    });
+    let topics = group
+        .topics
+        .into_iter()
+        .map(|topic| OffsetFetchResponseTopic {
+            name: topic.name,
+            partitions: topic.partitions.into_iter().map(old_partition).collect(),
+            ..Default::default()
+        });
     OffsetFetchResponse {
         topics: topics.collect(),
-        error_code,
+        error_code: group.error_code,
+        ..Default::default()
+    }
+}
+
+/// `partition` in the form of the versions with one group.
+fn old_partition(partition: OffsetFetchResponsePartitions) -> OffsetFetchResponsePartition {
+    OffsetFetchResponsePartition {
+        partition_index: partition.partition_index,
+        committed_offset: partition.committed_offset,
+        committed_leader_epoch: partition.committed_leader_epoch,
+        metadata: partition.metadata,
+        error_code: partition.error_code,
         ..Default::default()
     }
 }

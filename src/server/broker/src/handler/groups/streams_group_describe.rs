@@ -1,6 +1,5 @@
 //! StreamsGroupDescribe: the topology, the members and the tasks of streams groups.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use milena_group::{Reply as GroupReply, Request as GroupRequest};
@@ -12,7 +11,7 @@ use milena_wire::messages::streams_group_describe_response::{
     DescribedGroup, StreamsGroupDescribeResponse,
 };
 
-use super::{ask, check_topics, is_enabled, refusal};
+use super::{ask, check_topics, distinct, is_enabled, refusal};
 use crate::broker::Broker;
 use crate::handler::undecodable;
 
@@ -34,25 +33,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let is_enabled = is_enabled(broker, "streams", "streams.version").await;
 
-    let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
     let mut groups = Vec::new();
-    for group_id in asked
-        .group_ids
-        .iter()
-        .filter(|group_id| seen.insert(group_id.as_bytes().clone()))
-    {
+    for group_id in distinct(&asked.group_ids) {
         if is_enabled {
             let describe = GroupRequest::StreamsDescribe(group_id.clone());
-            answers.push((
-                group_id.clone(),
-                ask(broker, (access, Operation::Describe), group_id, describe).await,
-            ));
+            let answer = ask(broker, access, Operation::Describe, group_id, describe).await;
+            answers.push((group_id.clone(), answer));
         } else {
-            groups.push(refused(
-                group_id.clone(),
-                ErrorCode::UnsupportedVersion.code(),
-            ));
+            let error_code = ErrorCode::UnsupportedVersion.code();
+            groups.push(refused(group_id.clone(), error_code));
         }
     }
 
@@ -79,13 +69,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             groups.push(group);
         }
 
-        Reply::of(
-            ticket,
-            &StreamsGroupDescribeResponse {
-                groups,
-                ..Default::default()
-            },
-        )
+        let response = StreamsGroupDescribeResponse {
+            groups,
+            ..Default::default()
+        };
+        Reply::of(ticket, &response)
     })
 }
 

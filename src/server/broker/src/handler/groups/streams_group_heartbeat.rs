@@ -8,6 +8,7 @@ use milena_rpc::{Reply, ReplyFuture, Request};
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, TopicName};
+use milena_wire::Str;
 use milena_wire::messages::streams_group_heartbeat_request::StreamsGroupHeartbeatRequest;
 use milena_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
 
@@ -25,6 +26,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let refused = |error_code| StreamsGroupHeartbeatResponse {
         error_code,
         ..Default::default()
@@ -46,7 +48,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         request: Box::new(asked),
     };
 
-    let answer = ask(broker, (access, Operation::Read), &group, heartbeat).await;
+    let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
     let access = access.clone();
     let requester = requester(&request);
     Box::pin(async move {
@@ -60,15 +62,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             .filter(|name| check_creation(&access, name).is_err())
             .collect();
         if !denied.is_empty() {
-            let named = denied[..denied.len().min(NAMED_MAX)].join(", ");
-            let more = if denied.len() > NAMED_MAX {
-                " and others"
-            } else {
-                ""
-            };
-            reply.explain_missing_topics(&format!(
-                "Unauthorized to CREATE on topics {named}{more}."
-            ));
+            reply.explain_missing_topics(&denial_message(&denied));
         } else if !reply.missing_topics.is_empty()
             && let Some(reason) = creation
                 .begin_as_given(requester, &reply.missing_topics)
@@ -81,32 +75,44 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     })
 }
 
+/// The status for internal topics that the client may not create.
+fn denial_message(denied: &[&str]) -> String {
+    let named = denied[..denied.len().min(NAMED_MAX)].join(", ");
+    let more = if denied.len() > NAMED_MAX {
+        " and others"
+    } else {
+        ""
+    };
+    format!("Unauthorized to CREATE on topics {named}{more}.")
+}
+
 /// Whether the client may describe all topics of the topology. As in Kafka, an invalid topology is
 /// reported first.
 fn check_topology(access: &Access, asked: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
-    let topics = || {
-        asked
-            .topology
-            .iter()
-            .flat_map(|topology| &topology.subtopologies)
-            .flat_map(|part| {
-                let internal = part
-                    .repartition_source_topics
-                    .iter()
-                    .chain(&part.state_changelog_topics);
-                part.source_topics
-                    .iter()
-                    .chain(&part.repartition_sink_topics)
-                    .chain(internal.map(|topic| &topic.name))
-            })
+    let Err(code) = check_topics(access, topics_of(asked)) else {
+        return Ok(());
     };
 
-    check_topics(access, topics()).map_err(|code| {
-        let is_invalid = topics().any(|name| is_internal(name) || TopicName::new(name).is_err());
-        if is_invalid {
-            ErrorCode::StreamsInvalidTopology
-        } else {
-            code
-        }
-    })
+    if topics_of(asked).any(|name| is_internal(name) || TopicName::new(name).is_err()) {
+        return Err(ErrorCode::StreamsInvalidTopology);
+    }
+    Err(code)
+}
+
+/// All topics that the topology in a heartbeat reads or writes.
+fn topics_of(heartbeat: &StreamsGroupHeartbeatRequest) -> impl Iterator<Item = &Str> {
+    heartbeat
+        .topology
+        .iter()
+        .flat_map(|topology| &topology.subtopologies)
+        .flat_map(|part| {
+            let internal = part
+                .repartition_source_topics
+                .iter()
+                .chain(&part.state_changelog_topics);
+            part.source_topics
+                .iter()
+                .chain(&part.repartition_sink_topics)
+                .chain(internal.map(|topic| &topic.name))
+        })
 }

@@ -26,25 +26,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let has_protocol = asked.protocol_type.is_some() && asked.protocol_name.is_some();
     if request.version >= PROTOCOL_SINCE && !has_protocol {
-        let error_code = ErrorCode::InconsistentGroupProtocol.code();
-        return Reply::of(
-            ticket,
-            &SyncGroupResponse {
-                error_code,
-                ..Default::default()
-            },
-        )
-        .ready();
+        let response = SyncGroupResponse {
+            error_code: ErrorCode::InconsistentGroupProtocol.code(),
+            ..Default::default()
+        };
+        return Reply::of(ticket, &response).ready();
     }
 
     let group = asked.group_id.clone();
-    let answer = ask(
-        broker,
-        (access, Operation::Read),
-        &group,
-        GroupRequest::SyncGroup(asked),
-    )
-    .await;
+    let sync = GroupRequest::SyncGroup(asked);
+    let answer = ask(broker, access, Operation::Read, &group, sync).await;
 
     Box::pin(async move {
         let response = match answer.await {

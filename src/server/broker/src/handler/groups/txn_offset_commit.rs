@@ -44,31 +44,29 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Ok(asked) => asked,
         Err(error) => return undecodable(&error),
     };
+
     let ticket = request.ticket();
     let version = request.version;
     let snapshot = broker.snapshot().await;
-    let mut answered = Answered::default();
     let mut commit = commit_of(&asked);
-    let allowed = access.check(
-        Operation::Write,
-        ResourceType::TransactionalId,
-        &asked.transactional_id,
-    );
-    if let Err(code) =
-        allowed.and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id))
-    {
+
+    let transactional_id = &asked.transactional_id;
+    let allowed = access
+        .check(
+            Operation::Write,
+            ResourceType::TransactionalId,
+            transactional_id,
+        )
+        .and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id));
+    if let Err(code) = allowed {
         return Reply::of(ticket, &response_of(all_refused(&commit, code))).ready();
     }
 
-    commit.topics.retain_mut(|topic| {
-        resolve(
-            &snapshot,
-            access,
-            topic,
-            version >= TOPIC_IDS_SINCE,
-            &mut answered,
-        )
-    });
+    let mut answered = Answered::default();
+    let has_ids = version >= TOPIC_IDS_SINCE;
+    commit
+        .topics
+        .retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut answered));
 
     let named: Vec<Named> = commit.topics.iter().map(Named::of).collect();
     let broker = broker.clone();
@@ -76,20 +74,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         if !named.is_empty() {
             match ask(&broker, &snapshot, &asked, commit, version).await {
                 Ok(GroupReply::OffsetCommit(response)) => {
-                    response
-                        .topics
-                        .into_iter()
-                        .for_each(|topic| answered.add(topic));
+                    for topic in response.topics {
+                        answered.add(topic);
+                    }
                 }
                 other => {
-                    let code = told(
-                        other.err().unwrap_or(ErrorCode::UnknownServerError),
-                        version,
-                    )
-                    .code();
-                    named
-                        .into_iter()
-                        .for_each(|topic| answered.add(topic.all_with(code)));
+                    let code = other.err().unwrap_or(ErrorCode::UnknownServerError);
+                    let error_code = for_client(code, version).code();
+                    for topic in named {
+                        answered.add(topic.all_with(error_code));
+                    }
                 }
             }
         }
@@ -126,12 +120,12 @@ async fn ask(
     let (partition, _) = snapshot
         .partition_of(topic, index.get())
         .map_err(|_| ErrorCode::NotCoordinator)?;
+
     let batch = TransactionalBatch {
         producer_id,
         epoch,
         first_sequence: Sequence(0),
     };
-
     let (verification, is_confirmed) = partition.begin_offsets_verification(&batch).await?;
     if !is_confirmed {
         let question = AddPartitionsToTxnTransaction {
@@ -152,11 +146,11 @@ async fn ask(
             .transaction_requests
             .add_partitions(snapshot, question)
             .await?;
+
         let results = result
             .topic_results
             .first()
             .and_then(|topic| topic.results_by_partition.first());
-
         let code = results.and_then(|result| ErrorCode::from_wire(result.partition_error_code));
         match code.unwrap_or(ErrorCode::UnknownServerError) {
             ErrorCode::None => {}
@@ -186,11 +180,11 @@ async fn ask(
 
 /// The code for the client. It retries `COORDINATOR_LOAD_IN_PROGRESS` without looking for another
 /// coordinator.
-fn told(code: ErrorCode, version: i16) -> ErrorCode {
+fn for_client(code: ErrorCode, version: i16) -> ErrorCode {
     match code {
         ErrorCode::NetworkException
         | ErrorCode::ConcurrentTransactions
-        | ErrorCode::NotEnoughReplicas => told(ErrorCode::CoordinatorLoadInProgress, version),
+        | ErrorCode::NotEnoughReplicas => for_client(ErrorCode::CoordinatorLoadInProgress, version),
         ErrorCode::CoordinatorLoadInProgress if version < LOADING_SINCE => {
             ErrorCode::CoordinatorNotAvailable
         }
@@ -203,7 +197,8 @@ fn told(code: ErrorCode, version: i16) -> ErrorCode {
 
 /// The request in the form of an ordinary commit.
 fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
-    let topics = asked.topics.iter().map(|topic| {
+    let mut topics = Vec::new();
+    for topic in &asked.topics {
         let partitions = topic
             .partitions
             .iter()
@@ -215,13 +210,13 @@ fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
                 ..Default::default()
             });
 
-        OffsetCommitRequestTopic {
+        topics.push(OffsetCommitRequestTopic {
             name: topic.name.clone(),
             topic_id: topic.topic_id,
             partitions: partitions.collect(),
             ..Default::default()
-        }
-    });
+        });
+    }
 
     OffsetCommitRequest {
         group_id: asked.group_id.clone(),
@@ -229,33 +224,33 @@ fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
         member_id: asked.member_id.clone(),
         group_instance_id: asked.group_instance_id.clone(),
         retention_time_ms: -1,
-        topics: topics.collect(),
+        topics,
         ..Default::default()
     }
 }
 
 fn response_of(response: OffsetCommitResponse) -> TxnOffsetCommitResponse {
-    let topics = response.topics.into_iter().map(|topic| {
-        let partitions =
-            topic
-                .partitions
-                .into_iter()
-                .map(|partition| TxnOffsetCommitResponsePartition {
-                    partition_index: partition.partition_index,
-                    error_code: partition.error_code,
-                    ..Default::default()
-                });
+    let mut topics = Vec::new();
+    for topic in response.topics {
+        let mut partitions = Vec::new();
+        for partition in topic.partitions {
+            partitions.push(TxnOffsetCommitResponsePartition {
+                partition_index: partition.partition_index,
+                error_code: partition.error_code,
+                ..Default::default()
+            });
+        }
 
-        TxnOffsetCommitResponseTopic {
+        topics.push(TxnOffsetCommitResponseTopic {
             name: topic.name,
             topic_id: topic.topic_id,
-            partitions: partitions.collect(),
+            partitions,
             ..Default::default()
-        }
-    });
+        });
+    }
 
     TxnOffsetCommitResponse {
-        topics: topics.collect(),
+        topics,
         ..Default::default()
     }
 }

@@ -9,34 +9,44 @@ use milena_wire::messages::produce_request::TopicProduceData;
 /// topic.
 pub(super) type Place = (u32, u32);
 
+/// One mention of a partition in a request. Those of the same partition sort in the order of the
+/// request.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Mention {
+    /// The rank of the topic, and the index of the partition.
+    partition: (u32, i32),
+    place: Place,
+}
+
 /// The positions of partitions that occur again later, in the order of the request. The usual
 /// request, with one topic and its partitions in order, needs no allocation.
 pub(super) fn superseded(topics: &[TopicProduceData]) -> Vec<Place> {
     let ranks = ranks(topics);
-    let named = || {
+    let mentions = || {
         topics.iter().enumerate().flat_map(|(topic, data)| {
             let rank = ranks.get(topic).copied().unwrap_or(0);
             let partitions = data.partition_data.iter().enumerate();
-            partitions.map(move |(at, data)| (rank, data.index, (topic as u32, at as u32)))
+            partitions.map(move |(position, data)| Mention {
+                partition: (rank, data.index),
+                place: (topic as u32, position as u32),
+            })
         })
     };
 
-    let name = |(rank, index, _): &(u32, i32, Place)| (*rank, *index);
-    if named().is_sorted_by(|one, next| name(one) < name(next)) {
+    if mentions().is_sorted_by(|first, second| first.partition < second.partition) {
         return Vec::new();
     }
 
-    let mut named: Vec<_> = named().collect();
-    named.sort_unstable();
+    let mut mentions: Vec<Mention> = mentions().collect();
+    mentions.sort_unstable();
 
-    let mut superseded: Vec<Place> = named
-        .windows(2)
-        .filter(|pair| name(&pair[0]) == name(&pair[1]))
-        .map(|pair| {
-            always!(pair[0].2 < pair[1].2, "the last one counts");
-            pair[0].2
-        })
-        .collect();
+    let mut superseded = Vec::new();
+    for pair in mentions.windows(2) {
+        if pair[0].partition == pair[1].partition {
+            always!(pair[0].place < pair[1].place, "the last one counts");
+            superseded.push(pair[0].place);
+        }
+    }
     superseded.sort_unstable();
     superseded
 }
@@ -58,9 +68,9 @@ fn ranks(topics: &[TopicProduceData]) -> Vec<u32> {
     let mut ranks = vec![0; topics.len()];
     let mut rank = 0;
     for pair in order.windows(2) {
-        let one = pair[0] as usize;
+        let previous = pair[0] as usize;
         let next = pair[1] as usize;
-        rank += u32::from(key(&topics[one]) != key(&topics[next]));
+        rank += u32::from(key(&topics[previous]) != key(&topics[next]));
         ranks[next] = rank;
     }
 

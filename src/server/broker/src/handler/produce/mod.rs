@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use milena_batch::check_form;
+use milena_batch::{Batch, check_form};
 use milena_metadata::Topic;
 use milena_probe::{always, buggify, sometimes};
 use milena_replica::{AckWait, Acknowledgement, Acks, UnknownAcks};
@@ -22,7 +22,7 @@ use milena_types::internal_topics::is_internal;
 use milena_types::{ErrorCode, Instant, PartitionIndex};
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest};
 use milena_wire::messages::produce_response::{ProduceResponse, TopicProduceResponse};
-use milena_wire::{Records, Str};
+use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::broker::Broker;
 use crate::fetch::purgatory::{Expired, Kind};
@@ -40,6 +40,9 @@ use transactions::{check_transactional_id, verify};
 /// The most topics and partitions in one request, which is more than any broker leads. Each takes
 /// at least 4 bytes in the request and 200 in the response.
 const PARTITIONS_MAX: usize = 100_000;
+
+/// The first version that allows zstd (KIP-110).
+const ZSTD_SINCE: i16 = 7;
 
 const NO_RECORDS: &str = "The request holds no records for the partition: they are null.";
 const INTERNAL: &str = "Records of internal topics are written by the brokers, not by clients.";
@@ -120,13 +123,14 @@ async fn append_all(
     let mut verified = verify(broker, access, &snapshot, &produce, version).await;
     let superseded = superseded(&produce.topic_data);
     let mut superseded = superseded.iter().peekable();
+
     let mut response = ProduceResponse::default();
     let mut pending = Vec::new();
     let mut messages = MessageBudget::new();
     let mut budget = WorkBudget::new();
     let has_transaction = produce.transactional_id.is_some();
 
-    for (at, topic) in (0..).zip(produce.topic_data) {
+    for (topic_position, topic) in (0..).zip(produce.topic_data) {
         // copied, so that the memory of the request is freed before the reply waits
         let name = Str::copy_from(&topic.name);
         let mut answers = TopicProduceResponse {
@@ -134,22 +138,26 @@ async fn append_all(
             topic_id: topic.topic_id,
             ..Default::default()
         };
-        let of = if version >= 13 {
+        let allowed = if version >= TOPIC_IDS_SINCE {
             snapshot.allowed_topic_of_id(access, Operation::Write, topic.topic_id)
         } else {
             snapshot.allowed_topic_named(access, Operation::Write, &topic.name)
         };
 
-        for (nth, data) in (0..).zip(&topic.partition_data) {
-            if superseded.next_if_eq(&&(at, nth)).is_some() {
+        for (position, data) in (0..).zip(&topic.partition_data) {
+            if superseded
+                .next_if_eq(&&(topic_position, position))
+                .is_some()
+            {
                 sometimes!("a request named a partition twice");
                 continue;
             }
 
             budget.next_partition(&broker.runtime).await;
-            let appended = match verified.remove(&(at as usize, nth as usize)).transpose() {
+            let verdict = verified.remove(&(topic_position as usize, position as usize));
+            let appended = match verdict.transpose() {
                 Err(refused) => Err(refused),
-                Ok(_) if !is_admin && acks.is_ok() && is_of_internal_topic(of, data.index) => {
+                Ok(_) if !is_admin && acks.is_ok() && is_of_internal_topic(allowed, data.index) => {
                     Err(Refused::because(ErrorCode::InvalidTopicException, INTERNAL))
                 }
                 Ok(verification) => {
@@ -159,7 +167,7 @@ async fn append_all(
                         has_transaction,
                         verification,
                     };
-                    append(broker, &snapshot, of, data, rules, &mut budget).await
+                    append(broker, &snapshot, allowed, data, rules, &mut budget).await
                 }
             };
 
@@ -191,9 +199,12 @@ async fn append_all(
 }
 
 /// Whether partition `index` exists and belongs to an internal topic.
-fn is_of_internal_topic(of: Result<&Topic, ErrorCode>, index: i32) -> bool {
-    let is_partition = |topic: &Topic| topic.partition(PartitionIndex(index)).is_some();
-    of.is_ok_and(|topic| is_internal(topic.name.as_str()) && is_partition(topic))
+fn is_of_internal_topic(topic: Result<&Topic, ErrorCode>, index: i32) -> bool {
+    let Ok(topic) = topic else {
+        return false;
+    };
+
+    is_internal(topic.name.as_str()) && topic.partition(PartitionIndex(index)).is_some()
 }
 
 fn check_size(produce: &ProduceRequest) -> Result<(), String> {
@@ -224,7 +235,7 @@ fn records_of(data: &PartitionProduceData) -> Result<Bytes, Refused> {
 async fn append(
     broker: &Broker,
     snapshot: &Snapshot,
-    of: Result<&Topic, ErrorCode>,
+    topic: Result<&Topic, ErrorCode>,
     data: &PartitionProduceData,
     AppendRules {
         version,
@@ -234,11 +245,10 @@ async fn append(
     }: AppendRules,
     budget: &mut WorkBudget,
 ) -> Result<(Arc<Partition>, Appended), Refused> {
-    let (partition, settings) = snapshot.partition_of(of?, data.index)?;
+    let topic = topic?;
+    let (partition, settings) = snapshot.partition_of(topic, data.index)?;
     let records = records_of(data)?;
-
-    // zstd is allowed since version 7 (KIP-110)
-    let rules = settings.produce_rules(broker.runtime.clock.wall(), version >= 7);
+    let rules = settings.produce_rules(broker.runtime.clock.wall(), version >= ZSTD_SINCE);
 
     // the topic first and then the batch's form, as in Kafka
     let Ok(acks) = acks else {
@@ -248,17 +258,14 @@ async fn append(
 
     let appended = async {
         let batches = broker.validators.validate(records, rules, budget).await?;
-        if !has_transaction
-            && batches
-                .iter()
-                .any(|batch| batch.header.attributes.is_transactional())
-        {
+        let is_transactional = |batch: &Batch| batch.header.attributes.is_transactional();
+        if !has_transaction && batches.iter().any(is_transactional) {
             return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
         }
 
         broker
             .schemas
-            .check(of?.name.as_str(), &settings, &batches)
+            .check(topic.name.as_str(), &settings, &batches)
             .await?;
         partition.append(batches, acks, verification).await
     };
@@ -271,22 +278,19 @@ async fn append(
 
 /// With acks=0 there is no reply. Kafka closes the connection after an error.
 fn unacknowledged(response: &ProduceResponse) -> Reply {
-    let answers = response
+    let error_code = response
         .responses
         .iter()
-        .flat_map(|topic| &topic.partition_responses);
-
-    match answers
+        .flat_map(|topic| &topic.partition_responses)
         .map(|answer| answer.error_code)
-        .find(|code| *code != ErrorCode::None.code())
-    {
-        None => Reply::Nothing,
-        Some(code) => {
-            let name = ErrorCode::from_wire(code).map_or("unknown", ErrorCode::name);
-            Reply::Close {
-                reason: format!("a produce with acks=0 failed: {name}"),
-            }
-        }
+        .find(|code| *code != ErrorCode::None.code());
+    let Some(code) = error_code else {
+        return Reply::Nothing;
+    };
+
+    let name = ErrorCode::from_wire(code).map_or("unknown", ErrorCode::name);
+    Reply::Close {
+        reason: format!("a produce with acks=0 failed: {name}"),
     }
 }
 
@@ -298,23 +302,25 @@ async fn await_acknowledgements(
     deadline: Instant,
     response: &mut ProduceResponse,
 ) {
-    while let Some(one) = pending.pop() {
-        match acknowledged(broker, &one, deadline).await {
-            Ok(code) => set_error(response, one.place, code),
+    while let Some(last) = pending.pop() {
+        let code = match acknowledged(broker, &last, deadline).await {
+            Ok(code) => code,
             Err(Expired) => {
                 sometimes!("a produce timed out before its acknowledgement");
-                set_error(response, one.place, ErrorCode::RequestTimedOut);
+                ErrorCode::RequestTimedOut
             }
-        }
+        };
+        set_error(response, last.place, code);
     }
 }
 
 async fn acknowledged(
     broker: &Broker,
-    one: &Pending,
+    pending: &Pending,
     deadline: Instant,
 ) -> Result<ErrorCode, Expired> {
-    if let Acknowledgement::Done(code) = one.partition.acknowledgement(one.wait).await {
+    let partition = &pending.partition;
+    if let Acknowledgement::Done(code) = partition.acknowledgement(pending.wait).await {
         return Ok(code);
     }
 
@@ -326,11 +332,11 @@ async fn acknowledged(
     };
     let waiting = broker
         .purgatory
-        .add(Kind::Replication, vec![one.partition.id], deadline)
+        .add(Kind::Replication, vec![partition.id], deadline)
         .await;
 
     loop {
-        if let Acknowledgement::Done(code) = one.partition.acknowledgement(one.wait).await {
+        if let Acknowledgement::Done(code) = partition.acknowledgement(pending.wait).await {
             return Ok(code);
         }
         waiting.changed().await?;

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 
 use milena_batch::BatchHeader;
-use milena_metadata::Topic;
 use milena_probe::sometimes;
 use milena_security::acl::{Access, Operation, ResourceType};
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId};
@@ -14,7 +13,7 @@ use milena_wire::messages::add_partitions_to_txn_request::{
 };
 use milena_wire::messages::add_partitions_to_txn_response::AddPartitionsToTxnResult;
 use milena_wire::messages::produce_request::{PartitionProduceData, ProduceRequest};
-use milena_wire::{Records, Str};
+use milena_wire::{Records, Str, TOPIC_IDS_SINCE};
 
 use crate::broker::Broker;
 use crate::partition::refused::Refused;
@@ -64,9 +63,10 @@ pub(super) fn check_transactional_id(
         return Ok(());
     }
 
-    denied.map_or(Err(ErrorCode::TransactionalIdAuthorizationFailed), |id| {
-        access.check(Operation::Write, ResourceType::TransactionalId, &id)
-    })
+    match denied {
+        Some(id) => access.check(Operation::Write, ResourceType::TransactionalId, &id),
+        None => Err(ErrorCode::TransactionalIdAuthorizationFailed),
+    }
 }
 
 /// Verifies the transactional batches of a request, all of them with one question.
@@ -84,31 +84,32 @@ pub(super) async fn verify(
 
     let mut begun = Vec::new();
     let mut producer = None;
-    for (at, topic) in produce.topic_data.iter().enumerate() {
-        let of = if version >= 13 {
+    for (topic_position, topic) in produce.topic_data.iter().enumerate() {
+        let known = if version >= TOPIC_IDS_SINCE {
             snapshot.topic_of_id(topic.topic_id)
         } else {
             snapshot.topic_named(&topic.name)
         };
 
         // the append rejects unknown and denied topics
-        let is_allowed =
-            |of: &&Topic| access.allows(Operation::Write, ResourceType::Topic, of.name.as_str());
-        let Some(of) = of.ok().filter(is_allowed) else {
+        let Ok(known) = known else {
             continue;
         };
+        if !access.allows(Operation::Write, ResourceType::Topic, known.name.as_str()) {
+            continue;
+        }
 
-        for (nth, data) in topic.partition_data.iter().enumerate() {
+        for (position, data) in topic.partition_data.iter().enumerate() {
             let Some(batch) = transactional_batch(data) else {
                 continue;
             };
-            let Ok((partition, _)) = snapshot.partition_of(of, data.index) else {
+            let Ok((partition, _)) = snapshot.partition_of(known, data.index) else {
                 continue;
             };
 
-            let place = (at, nth);
-            let own = (batch.producer_id, batch.epoch);
-            if *producer.get_or_insert(own) != own {
+            let place = (topic_position, position);
+            let batch_producer = (batch.producer_id, batch.epoch);
+            if *producer.get_or_insert(batch_producer) != batch_producer {
                 let refused =
                     Refused::because(ErrorCode::InvalidProducerIdMapping, SEVERAL_PRODUCERS);
                 verified.insert(place, Err(refused));
@@ -117,23 +118,24 @@ pub(super) async fn verify(
 
             match partition.begin_verification(&batch).await {
                 Ok(None) => {}
-                Ok(Some(verification)) => {
-                    let topic = Str::from(&of.name);
-                    begun.push(Begun {
-                        place,
-                        topic,
-                        index: data.index,
-                        verification,
-                    });
+                Ok(Some(verification)) => begun.push(Begun {
+                    place,
+                    topic: Str::from(&known.name),
+                    index: data.index,
+                    verification,
+                }),
+                Err(code) => {
+                    verified.insert(place, Err(code.into()));
                 }
-                Err(code) => drop(verified.insert(place, Err(code.into()))),
             }
         }
     }
 
-    if let Some(producer) = producer.filter(|_| !begun.is_empty()) {
-        let is_added = version >= ADDS_PARTITIONS_SINCE;
-        let question = question(transactional_id, producer, &begun, !is_added);
+    if let Some(producer) = producer
+        && !begun.is_empty()
+    {
+        let verify_only = version < ADDS_PARTITIONS_SINCE;
+        let question = question(transactional_id, producer, &begun, verify_only);
         let answer = broker
             .coordinators
             .transaction_requests
@@ -177,9 +179,9 @@ fn question(
 ) -> AddPartitionsToTxnTransaction {
     let mut topics: Vec<AddPartitionsToTxnTopic> = Vec::new();
     for Begun { topic, index, .. } in begun {
-        match topics.last_mut().filter(|last| last.name == *topic) {
-            Some(last) => last.partitions.push(*index),
-            None => topics.push(AddPartitionsToTxnTopic {
+        match topics.last_mut() {
+            Some(last) if last.name == *topic => last.partitions.push(*index),
+            _ => topics.push(AddPartitionsToTxnTopic {
                 name: topic.clone(),
                 partitions: vec![*index],
                 ..Default::default()

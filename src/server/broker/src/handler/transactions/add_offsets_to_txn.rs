@@ -27,14 +27,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         error_code: code.code(),
         ..Default::default()
     };
-    let allowed = access.check(
-        Operation::Write,
-        ResourceType::TransactionalId,
-        &asked.transactional_id,
-    );
-    if let Err(code) =
-        allowed.and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id))
-    {
+
+    let transactional_id = &asked.transactional_id;
+    let allowed = access
+        .check(
+            Operation::Write,
+            ResourceType::TransactionalId,
+            transactional_id,
+        )
+        .and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id));
+    if let Err(code) = allowed {
         return Reply::of(ticket, &refused(code)).ready();
     }
 
@@ -53,7 +55,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         partition,
     };
 
-    let answer = ask(broker, (access, Operation::Write), &id, add).await;
+    let answer = ask(broker, access, Operation::Write, &id, add).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(TransactionReply::AddOffsets(response)) => response,

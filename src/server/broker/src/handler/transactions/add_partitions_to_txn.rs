@@ -65,10 +65,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             version,
             transaction: transaction.clone(),
         };
-        answers.push(Ok((
-            transaction,
-            ask(broker, (access, Operation::Write), &id, add).await,
-        )));
+        let answer = ask(broker, access, Operation::Write, &id, add).await;
+        answers.push(Ok((transaction, answer)));
     }
 
     Box::pin(async move {
@@ -93,26 +91,26 @@ fn check(
     access: &Access,
     transaction: &AddPartitionsToTxnTransaction,
 ) -> Option<AddPartitionsToTxnResult> {
-    if let Err(code) = access.check(
-        Operation::Write,
-        ResourceType::TransactionalId,
-        &transaction.transactional_id,
-    ) {
+    let id = &transaction.transactional_id;
+    if let Err(code) = access.check(Operation::Write, ResourceType::TransactionalId, id) {
         return Some(refused(transaction, code));
     }
 
-    // as in Kafka, no ACL lets a client add an internal topic
-    let is_denied = |name: &&str| {
-        is_internal(name)
-            || access
-                .check(Operation::Write, ResourceType::Topic, name)
-                .is_err()
-    };
+    let mut denied = BTreeSet::new();
+    if !access.is_open() {
+        for topic in &transaction.topics {
+            // As in Kafka, no ACL lets a client add an internal topic.
+            let name = topic.name.as_str();
+            if is_internal(name)
+                || access
+                    .check(Operation::Write, ResourceType::Topic, name)
+                    .is_err()
+            {
+                denied.insert(name);
+            }
+        }
+    }
 
-    let names = transaction.topics.iter().map(|topic| topic.name.as_str());
-    let denied: BTreeSet<&str> = names
-        .filter(|name| !access.is_open() && is_denied(name))
-        .collect();
     refuse_partitions(transaction, |name, index| {
         if denied.contains(name) {
             ErrorCode::TopicAuthorizationFailed
@@ -123,10 +121,10 @@ fn check(
 }
 
 fn exists(image: &Image, topic: &str, index: i32) -> ErrorCode {
-    match image
+    let partition = image
         .topic(topic)
-        .and_then(|topic| topic.partition(PartitionIndex(index)))
-    {
+        .and_then(|topic| topic.partition(PartitionIndex(index)));
+    match partition {
         Some(_) => ErrorCode::None,
         None => ErrorCode::UnknownTopicOrPartition,
     }

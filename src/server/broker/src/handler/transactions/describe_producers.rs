@@ -49,6 +49,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     Reply::of(&request, &response).ready()
 }
 
+/// An error code, and its message if it has one.
 type Failure = (ErrorCode, Option<String>);
 
 /// The name first and then the permission, as in Kafka.

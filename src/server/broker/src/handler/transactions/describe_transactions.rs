@@ -25,16 +25,14 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for id in asked
-        .transactional_ids
-        .iter()
-        .filter(|id| seen.insert(id.as_bytes().clone()))
-    {
+    for id in &asked.transactional_ids {
+        if !seen.insert(id.as_bytes()) {
+            continue;
+        }
+
         let describe = TransactionRequest::DescribeTransaction(id.detached());
-        answers.push((
-            id.detached(),
-            ask(broker, (access, Operation::Describe), id, describe).await,
-        ));
+        let answer = ask(broker, access, Operation::Describe, id, describe).await;
+        answers.push((id.detached(), answer));
     }
 
     let access = access.clone();
@@ -43,8 +41,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         for (transactional_id, answer) in answers {
             transaction_states.push(match answer.await {
                 Ok(TransactionReply::DescribeTransaction(mut state)) => {
-                    state.topics.retain(|of| {
-                        access.allows(Operation::Describe, ResourceType::Topic, &of.topic)
+                    state.topics.retain(|data| {
+                        access.allows(Operation::Describe, ResourceType::Topic, &data.topic)
                     });
                     state
                 }
@@ -56,12 +54,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             });
         }
 
-        Reply::of(
-            ticket,
-            &DescribeTransactionsResponse {
-                transaction_states,
-                ..Default::default()
-            },
-        )
+        let response = DescribeTransactionsResponse {
+            transaction_states,
+            ..Default::default()
+        };
+        Reply::of(ticket, &response)
     })
 }

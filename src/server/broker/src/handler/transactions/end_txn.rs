@@ -20,18 +20,12 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
     let ticket = request.ticket();
 
-    let version = request.version;
     let id = asked.transactional_id.clone();
-    let answer = ask(
-        broker,
-        (access, Operation::Write),
-        &id,
-        TransactionRequest::EndTxn {
-            version,
-            request: asked,
-        },
-    )
-    .await;
+    let end = TransactionRequest::EndTxn {
+        version: request.version,
+        request: asked,
+    };
+    let answer = ask(broker, access, Operation::Write, &id, end).await;
 
     Box::pin(async move {
         let response = match answer.await {

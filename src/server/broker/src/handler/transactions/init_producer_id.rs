@@ -41,14 +41,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
 
     let ticket = request.ticket();
-    let version = request.version;
     let init = TransactionRequest::InitProducerId {
-        version,
+        version: request.version,
         request: asked,
         new_producer_id: id,
     };
 
-    let answer = ask(broker, (access, Operation::Write), &transactional_id, init).await;
+    let answer = ask(broker, access, Operation::Write, &transactional_id, init).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(TransactionReply::InitProducerId(response)) => response,

@@ -20,17 +20,15 @@ use crate::coordinators::TransactionAnswer;
 /// that id. When this returns, the request is sent.
 async fn ask(
     broker: &Broker,
-    (access, operation): (&Access, Operation),
+    access: &Access,
+    operation: Operation,
     transactional_id: &str,
     request: Request,
 ) -> impl Future<Output = TransactionAnswer> + Send + use<> {
     let snapshot = broker.snapshot().await;
+    let coordinators = &broker.coordinators.transactions;
     let sent = match access.check(operation, ResourceType::TransactionalId, transactional_id) {
-        Ok(()) => Ok(broker
-            .coordinators
-            .transactions
-            .ask(&snapshot, transactional_id, request)
-            .await),
+        Ok(()) => Ok(coordinators.ask(&snapshot, transactional_id, request).await),
         Err(code) => Err(code),
     };
     async move { sent?.await }

@@ -9,6 +9,7 @@ use milena_runtime::Lane;
 use milena_runtime::sync::oneshot;
 use milena_security::acl::{Access, Operation};
 use milena_types::{ErrorCode, PartitionIndex, TopicName, TopicPartition};
+use milena_wire::Str;
 use milena_wire::messages::write_txn_markers_request::{WritableTxnMarker, WriteTxnMarkersRequest};
 use milena_wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -27,6 +28,19 @@ const COMMIT_WAIT: Duration = Duration::from_millis(500);
 /// and the coordinator sends them again.
 const WRITES_MAX: usize = 10_000;
 
+/// The writes of one marker.
+struct MarkerWrites {
+    producer_id: i64,
+    topics: Vec<(Str, Vec<PartitionWrite>)>,
+}
+
+/// The write of a marker to one partition.
+struct PartitionWrite {
+    index: i32,
+    /// Where the result will arrive, or why nothing is written.
+    result: Result<oneshot::Receiver<ErrorCode>, ErrorCode>,
+}
+
 /// Writes all markers at the same time, and answers when they are committed.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
     let asked: WriteTxnMarkersRequest = match request.decode() {
@@ -39,62 +53,32 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     // the markers of brokers
     let is_operator =
         !access.allows_cluster(Operation::ClusterAction) && access.allows_cluster(Operation::Alter);
-    let allowed = access.check_cluster(if is_operator {
+    let operation = if is_operator {
         Operation::Alter
     } else {
         Operation::ClusterAction
-    });
+    };
+    let allowed = access.check_cluster(operation);
+
     let mut left = WRITES_MAX;
-    let begun: Vec<_> = asked
-        .markers
-        .iter()
-        .map(|marker| begin(broker, allowed, marker, &mut left))
-        .collect();
+    let mut begun = Vec::new();
+    for marker in &asked.markers {
+        begun.push(begin(broker, allowed, marker, &mut left));
+    }
 
     Box::pin(async move {
         let mut markers = Vec::new();
-        for (producer_id, topics) in begun {
-            let mut results = Vec::new();
-            for (name, partitions) in topics {
-                let mut of_topic = WritableTxnMarkerTopicResult {
-                    name,
-                    ..Default::default()
-                };
-
-                for (partition_index, written) in partitions {
-                    let code = match written {
-                        Ok(result) => result.await.unwrap_or(ErrorCode::UnknownServerError),
-                        Err(code) => code,
-                    };
-                    sometimes!("a marker of another broker was refused", code.is_error());
-                    of_topic.partitions.push(WritableTxnMarkerPartitionResult {
-                        partition_index,
-                        error_code: code.code(),
-                        ..Default::default()
-                    });
-                }
-
-                results.push(of_topic);
-            }
-
-            markers.push(WritableTxnMarkerResult {
-                producer_id,
-                topics: results,
-                ..Default::default()
-            });
+        for writes in begun {
+            markers.push(finish(writes).await);
         }
 
-        Reply::of(
-            ticket,
-            &WriteTxnMarkersResponse {
-                markers,
-                ..Default::default()
-            },
-        )
+        let response = WriteTxnMarkersResponse {
+            markers,
+            ..Default::default()
+        };
+        Reply::of(ticket, &response)
     })
 }
-
-type Written = (i32, Result<oneshot::Receiver<ErrorCode>, ErrorCode>);
 
 /// Begins to write a marker to its partitions, if that is `allowed` and as long as writes are
 /// `left`.
@@ -103,38 +87,78 @@ fn begin(
     allowed: Result<(), ErrorCode>,
     marker: &WritableTxnMarker,
     left: &mut usize,
-) -> (i64, Vec<(milena_wire::Str, Vec<Written>)>) {
+) -> MarkerWrites {
     let new = new_marker(marker);
     let deadline = broker.coordinators.marker_writer.deadline(COMMIT_WAIT);
-    let topics = marker.topics.iter().map(|topic| {
-        let name = TopicName::new(&topic.name);
-        let partitions = topic.partition_indexes.iter().map(|index| {
-            if let Err(code) = allowed {
-                return (*index, Err(code));
-            }
-            let Ok(name) = &name else {
-                return (*index, Err(ErrorCode::UnknownTopicOrPartition));
-            };
-            if *left == 0 {
-                return (*index, Err(ErrorCode::RequestTimedOut));
-            }
 
-            *left -= 1;
-            let (sender, receiver) = oneshot::channel();
-            let partition = TopicPartition {
-                topic: name.clone(),
-                partition: PartitionIndex(*index),
+    let mut begin_write = |topic: Option<&TopicName>, index: i32| {
+        allowed?;
+        let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        if *left == 0 {
+            return Err(ErrorCode::RequestTimedOut);
+        }
+        *left -= 1;
+
+        let (sender, receiver) = oneshot::channel();
+        let partition = TopicPartition {
+            topic: topic.clone(),
+            partition: PartitionIndex(index),
+        };
+        let writer = broker.coordinators.marker_writer.clone();
+        broker
+            .runtime
+            .spawn(Lane::Data, "write-marker", async move {
+                // the client may have closed its connection
+                let _ = sender.send(writer.write(&partition, &new, deadline).await);
+            });
+        Ok(receiver)
+    };
+
+    let mut topics = Vec::new();
+    for topic in &marker.topics {
+        let name = TopicName::new(&topic.name).ok();
+        let mut partitions = Vec::new();
+        for &index in &topic.partition_indexes {
+            let result = begin_write(name.as_ref(), index);
+            partitions.push(PartitionWrite { index, result });
+        }
+        topics.push((topic.name.detached(), partitions));
+    }
+
+    MarkerWrites {
+        producer_id: marker.producer_id,
+        topics,
+    }
+}
+
+/// Waits for the results of all writes of a marker.
+async fn finish(writes: MarkerWrites) -> WritableTxnMarkerResult {
+    let mut topics = Vec::new();
+    for (name, partition_writes) in writes.topics {
+        let mut partitions = Vec::new();
+        for write in partition_writes {
+            let code = match write.result {
+                Ok(result) => result.await.unwrap_or(ErrorCode::UnknownServerError),
+                Err(code) => code,
             };
-            let writer = broker.coordinators.marker_writer.clone();
-            broker
-                .runtime
-                .spawn(Lane::Data, "write-marker", async move {
-                    // the client may have closed its connection
-                    let _ = sender.send(writer.write(&partition, &new, deadline).await);
-                });
-            (*index, Ok(receiver))
+            sometimes!("a marker of another broker was refused", code.is_error());
+            partitions.push(WritableTxnMarkerPartitionResult {
+                partition_index: write.index,
+                error_code: code.code(),
+                ..Default::default()
+            });
+        }
+
+        topics.push(WritableTxnMarkerTopicResult {
+            name,
+            partitions,
+            ..Default::default()
         });
-        (topic.name.detached(), partitions.collect())
-    });
-    (marker.producer_id, topics.collect())
+    }
+
+    WritableTxnMarkerResult {
+        producer_id: writes.producer_id,
+        topics,
+        ..Default::default()
+    }
 }
