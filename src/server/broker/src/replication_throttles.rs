@@ -72,13 +72,10 @@ impl Throttles {
 
 impl Throttle {
     fn new(runtime: &Runtime) -> Throttle {
-        let none = (
-            f64::INFINITY,
-            Budget::new(f64::INFINITY, runtime.clock.now()),
-        );
+        let budget = Budget::new(f64::INFINITY, runtime.clock.now());
         Throttle {
             runtime: runtime.clone(),
-            rate: runtime.shared(none),
+            rate: runtime.shared((f64::INFINITY, budget)),
         }
     }
 
@@ -86,9 +83,10 @@ impl Throttle {
     async fn set(&self, bytes_per_second: f64) {
         let now = self.runtime.clock.now();
         self.rate
-            .with(|rate| {
-                if rate.0 != bytes_per_second {
-                    *rate = (bytes_per_second, Budget::new(bytes_per_second, now));
+            .with(|(rate, budget)| {
+                if *rate != bytes_per_second {
+                    *rate = bytes_per_second;
+                    *budget = Budget::new(bytes_per_second, now);
                 }
             })
             .await;

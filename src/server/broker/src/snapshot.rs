@@ -46,18 +46,19 @@ pub type Found = (Arc<Partition>, Arc<TopicConfig>);
 impl Snapshot {
     /// Whether the logs of all partitions with a replica on `node`, which is this one, are open.
     pub fn holds_all_of(&self, node: NodeId) -> bool {
-        let is_online = |id| matches!(self.hosted.get(&id), Some(Hosted::Online(_)));
-        self.image.topics().all(|topic| {
-            let own = topic
-                .partitions
-                .iter()
-                .filter(|(_, partition)| partition.replicas.contains(&node));
-            own.map(|(index, _)| TopicIdPartition {
-                topic_id: topic.id,
-                partition: *index,
-            })
-            .all(is_online)
-        })
+        for topic in self.image.topics() {
+            for (index, registered) in &topic.partitions {
+                let id = TopicIdPartition {
+                    topic_id: topic.id,
+                    partition: *index,
+                };
+                let is_online = matches!(self.hosted.get(&id), Some(Hosted::Online(_)));
+                if registered.replicas.contains(&node) && !is_online {
+                    return false;
+                }
+            }
+        }
+        true
     }
 
     /// The topic called `name`, or `UNKNOWN_TOPIC_OR_PARTITION`. Requests look up a topic once for
@@ -108,19 +109,20 @@ impl Snapshot {
     /// log could not be opened.
     pub fn partition_of(&self, topic: &Topic, index: i32) -> Result<Found, ErrorCode> {
         let partition = PartitionIndex(index);
-        topic
-            .partition(partition)
-            .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        if topic.partition(partition).is_none() {
+            return Err(ErrorCode::UnknownTopicOrPartition);
+        }
 
         let settings = self
             .settings
             .get(&topic.id)
             .expect("every topic of the image has settings");
 
-        match self.hosted.get(&TopicIdPartition {
+        let id = TopicIdPartition {
             topic_id: topic.id,
             partition,
-        }) {
+        };
+        match self.hosted.get(&id) {
             Some(Hosted::Online(partition)) => Ok((partition.clone(), settings.clone())),
             Some(Hosted::Offline { .. }) => Err(ErrorCode::KafkaStorageError),
             None => Err(ErrorCode::NotLeaderOrFollower),

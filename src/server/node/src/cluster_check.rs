@@ -41,16 +41,13 @@ pub(crate) async fn check(
             .any(|own| own.host == server.host && own.port == server.port)
     };
 
+    let servers = config.quorum.servers();
+    let others = servers.iter().filter(|server| !is_own(server));
+
     let mut stranger = None;
-    for server in config
-        .quorum
-        .servers()
-        .iter()
-        .filter(|server| !is_own(server))
-        .take(ASKED_MAX)
-    {
-        let asked = cluster_of(runtime, config, &properties.cluster_id, server, security);
-        match runtime.timeout(PATIENCE, asked).await {
+    for server in others.take(ASKED_MAX) {
+        let cluster = cluster_of(runtime, config, &properties.cluster_id, server, security);
+        match runtime.timeout(PATIENCE, cluster).await {
             Ok(Ok(cluster)) if cluster == properties.cluster_id => return Ok(()),
             Ok(Ok(cluster)) => stranger = Some((server.clone(), cluster)),
             Ok(Err(error)) => {
@@ -89,31 +86,31 @@ async fn cluster_of(
     };
 
     let client = RpcClient::connect_with(runtime, &server.host, server.port, &rpc).await?;
-    let speaks = client.versions().of_peer(ApiKey::ApiVersions);
-    if speaks.is_some_and(|versions| versions.contains(&MEANT_FOR_SINCE)) {
-        let asked = ApiVersionsRequest {
+
+    let versions = client.versions().of_peer(ApiKey::ApiVersions);
+    if versions.is_some_and(|versions| versions.contains(&MEANT_FOR_SINCE)) {
+        let request = ApiVersionsRequest {
             client_software_name: Str::from("milena"),
             client_software_version: Str::from(env!("CARGO_PKG_VERSION")),
             cluster_id: Some(Str::copy_from(own)),
             ..Default::default()
         };
-        let told = client.call_at(MEANT_FOR_SINCE, &asked).await?;
-        if told.error_code == ErrorCode::None.code() {
+        let response = client.call_at(MEANT_FOR_SINCE, &request).await?;
+        if response.error_code == ErrorCode::None.code() {
             return Ok(own.to_owned());
         }
     }
 
-    let asked = DescribeClusterRequest {
+    let request = DescribeClusterRequest {
         endpoint_type: CONTROLLERS,
         ..Default::default()
     };
-
-    let told = client.call(&asked).await?;
-    if told.error_code == ErrorCode::None.code() {
-        Ok(told.cluster_id.to_string())
-    } else {
-        Err(RpcError::Refused {
-            error: ErrorCode::from_wire(told.error_code).unwrap_or(ErrorCode::UnknownServerError),
-        })
+    let response = client.call(&request).await?;
+    if response.error_code != ErrorCode::None.code() {
+        let error =
+            ErrorCode::from_wire(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
+        return Err(RpcError::Refused { error });
     }
+
+    Ok(response.cluster_id.to_string())
 }

@@ -59,8 +59,9 @@ pub(crate) fn start(
             initial_credentials: bootstrap.credentials,
         },
     };
+
     let controller = Controller::start(runtime, config.node_id, member.metalog.clone(), settings);
-    let own = ServiceConfig {
+    let service_config = ServiceConfig {
         cluster_id: properties.cluster_id.clone(),
         node_id: config.node_id,
         settings: config.settings.clone(),
@@ -69,7 +70,7 @@ pub(crate) fn start(
 
     ControllerService::new(
         runtime,
-        own,
+        service_config,
         controller,
         member.metalog.clone(),
         member.port.clone(),
@@ -100,7 +101,7 @@ pub(crate) async fn bootstrap(
         || security
             .listeners
             .values()
-            .any(|it| it.protocol() != SecurityProtocol::Plaintext);
+            .any(|listener| listener.protocol() != SecurityProtocol::Plaintext);
 
     if is_secured || !milena_metalog::holds_records(disk).await? {
         for record in milena_metalog::bootstrap_records(disk).await? {
@@ -150,7 +151,8 @@ pub(crate) fn channel(
 
 /// Registers the controller in this process with the active controller.
 pub(crate) fn register(
-    (runtime, member): (&Runtime, &Member),
+    runtime: &Runtime,
+    member: &Member,
     channel: &Channel,
     config: &ServerConfig,
     advertised: &[Listener],
@@ -197,18 +199,18 @@ impl OwnController {
             patience: config.request_timeout,
         }
     }
+}
 
-    /// Waits for `answer` up to the request timeout, because a disk may hang forever. The request
-    /// itself is not cancelled.
-    async fn in_time<T, E>(
-        runtime: Runtime,
-        patience: Duration,
-        answer: impl Future<Output = Result<T, E>>,
-    ) -> Result<T, NoController> {
-        match runtime.timeout(patience, answer).await {
-            Ok(Ok(answered)) => Ok(answered),
-            Ok(Err(_)) | Err(_) => Err(NoController),
-        }
+/// Waits for `answer` up to the request timeout, because a disk may hang forever. The request
+/// itself is not cancelled.
+async fn in_time<T, E>(
+    runtime: Runtime,
+    patience: Duration,
+    answer: impl Future<Output = Result<T, E>>,
+) -> Result<T, NoController> {
+    match runtime.timeout(patience, answer).await {
+        Ok(Ok(answered)) => Ok(answered),
+        Ok(Err(_)) | Err(_) => Err(NoController),
     }
 }
 
@@ -217,9 +219,7 @@ impl ControllerPort for OwnController {
         let own = self.own.clone();
         let runtime = self.runtime.clone();
         let patience = self.patience;
-        Box::pin(
-            async move { OwnController::in_time(runtime, patience, own.call(request, None)).await },
-        )
+        Box::pin(async move { in_time(runtime, patience, own.call(request, None)).await })
     }
 
     fn send_for(
@@ -230,9 +230,9 @@ impl ControllerPort for OwnController {
         let own = self.own.clone();
         let runtime = self.runtime.clone();
         let patience = self.patience;
-        Box::pin(async move {
-            OwnController::in_time(runtime, patience, own.call(request, Some(requester))).await
-        })
+        Box::pin(
+            async move { in_time(runtime, patience, own.call(request, Some(requester))).await },
+        )
     }
 
     fn pass_on(
@@ -242,9 +242,7 @@ impl ControllerPort for OwnController {
         let own = self.own.clone();
         let runtime = self.runtime.clone();
         let patience = self.patience;
-        Box::pin(
-            async move { OwnController::in_time(runtime, patience, own.answer(request)).await },
-        )
+        Box::pin(async move { in_time(runtime, patience, own.answer(request)).await })
     }
 }
 
@@ -258,10 +256,9 @@ pub(crate) struct AnyController {
 
 impl AnyController {
     pub(crate) fn new(channel: Channel, config: &ServerConfig) -> AnyController {
-        let heartbeat_patience = config.broker_session_timeout / 2;
         AnyController {
             channel,
-            heartbeat_patience,
+            heartbeat_patience: config.broker_session_timeout / 2,
             patience: config.request_timeout,
         }
     }

@@ -172,7 +172,7 @@ impl NodeDirectories {
     pub fn metadata(&self) -> &NodeDirectory {
         self.usable
             .iter()
-            .find(|one| one.role.metadata)
+            .find(|directory| directory.role.metadata)
             .expect("the metadata directory is usable")
     }
 }
@@ -184,6 +184,14 @@ pub(crate) struct Mounted {
     pub(crate) disk: Arc<dyn Disk>,
     /// `None` if the directory is new.
     pub(crate) properties: Option<MetaProperties>,
+}
+
+/// The one of `mounted` that is for the metadata log. [`mount_all`] fails without it.
+fn metadata_directory(mounted: &[Mounted]) -> &Mounted {
+    mounted
+        .iter()
+        .find(|directory| directory.role.metadata)
+        .expect("the metadata directory is usable")
 }
 
 /// The checked and locked directories of a node. Nothing in them was changed.
@@ -200,10 +208,8 @@ pub async fn check_all(
     let (mounted, offline) = mount_all(runtime, config).await?;
     agree(&mounted, config.node_id)?;
     find_metadata(&mounted).await?;
-    let metadata = mounted
-        .iter()
-        .find(|one| one.role.metadata)
-        .expect("the metadata directory is usable");
+
+    let metadata = metadata_directory(&mounted);
     if metadata.properties.is_none() && !config.quorum.is_own {
         return Err(DirectoryError::NotFormatted {
             path: metadata.path.clone(),
@@ -216,11 +222,7 @@ pub async fn check_all(
 impl CheckedDirectories {
     /// The properties of the directory with the metadata log; `None` if it is new.
     pub fn properties(&self) -> Option<&MetaProperties> {
-        self.mounted
-            .iter()
-            .find(|one| one.role.metadata)?
-            .properties
-            .as_ref()
+        metadata_directory(&self.mounted).properties.as_ref()
     }
 
     /// Formats the new directories and returns all. A single node starts its own cluster, with
@@ -246,32 +248,34 @@ pub(crate) async fn mount_all(
     runtime: &Runtime,
     config: &ServerConfig,
 ) -> Result<(Vec<Mounted>, Vec<String>), DirectoryError> {
-    let mut mounted = Vec::new();
+    // The metadata log is in one of `log.dirs`, or has a directory without partitions.
+    let metadata = &config.metadata_log_dir;
+    let metadata_only = (!config.log_dirs.contains(metadata)).then_some(metadata);
+
     let mut offline = Vec::new();
     let mut wanted = Vec::new();
-    let metadata = &config.metadata_log_dir;
-    let own = (!config.log_dirs.contains(metadata)).then_some(metadata);
-    for path in config.log_dirs.iter().chain(own) {
+    for path in config.log_dirs.iter().chain(metadata_only) {
         let role = Role {
             metadata: path == metadata,
-            partitions: own != Some(path),
+            partitions: metadata_only != Some(path),
         };
 
         // check all directories before locking any, because locking creates a file
-        match look(runtime, path).await {
+        match inspect(runtime, path).await {
             Ok(()) => wanted.push((path, role)),
             Err(error) => leave_out(path, role, error, &mut offline)?,
         }
     }
 
+    let mut mounted = Vec::new();
     for (path, role) in wanted {
         match mount(runtime, path, role).await {
-            Ok(one) => mounted.push(one),
+            Ok(directory) => mounted.push(directory),
             Err(error) => leave_out(path, role, error, &mut offline)?,
         }
     }
 
-    if !mounted.iter().any(|one| one.role.partitions) {
+    if !mounted.iter().any(|directory| directory.role.partitions) {
         return Err(DirectoryError::NoneLeft(offline.join(", ")));
     }
 
@@ -286,11 +290,13 @@ fn leave_out(
     error: DirectoryError,
     offline: &mut Vec<String>,
 ) -> Result<(), DirectoryError> {
-    let disk = matches!(
+    let is_disk_problem = matches!(
         error,
-        DirectoryError::Unusable { .. } | DirectoryError::Empty { .. }
-    ) || matches!(error, DirectoryError::BadProperties(LogError::Io { .. }));
-    if role.metadata || !disk {
+        DirectoryError::Unusable { .. }
+            | DirectoryError::Empty { .. }
+            | DirectoryError::BadProperties(LogError::Io { .. })
+    );
+    if role.metadata || !is_disk_problem {
         return Err(error);
     }
 
@@ -300,13 +306,21 @@ fn leave_out(
     Ok(())
 }
 
-async fn look(runtime: &Runtime, path: &str) -> Result<(), DirectoryError> {
-    let unusable = |error: io::Error| DirectoryError::Unusable {
+fn unusable(path: &str, error: io::Error) -> DirectoryError {
+    DirectoryError::Unusable {
         path: path.to_owned(),
         error,
-    };
-    let before = runtime.storage.peek(path).await.map_err(unusable)?;
-    refuse_foreign(path, before.as_deref().unwrap_or_default())
+    }
+}
+
+/// Checks the content of the directory at `path` without changing it.
+async fn inspect(runtime: &Runtime, path: &str) -> Result<(), DirectoryError> {
+    let entries = runtime
+        .storage
+        .peek(path)
+        .await
+        .map_err(|error| unusable(path, error))?;
+    refuse_foreign(path, entries.as_deref().unwrap_or_default())
 }
 
 async fn mount(runtime: &Runtime, path: &str, role: Role) -> Result<Mounted, DirectoryError> {
@@ -318,20 +332,15 @@ async fn mount(runtime: &Runtime, path: &str, role: Role) -> Result<Mounted, Dir
             io::ErrorKind::ResourceBusy => DirectoryError::InUse {
                 path: path.to_owned(),
             },
-            _ => DirectoryError::Unusable {
-                path: path.to_owned(),
-                error,
-            },
+            _ => unusable(path, error),
         })?;
 
     let properties = MetaProperties::read(&disk).await?;
     if properties.is_some() {
         // the process that wrote the file may have been killed before its name was durable
-        let unusable = |error| DirectoryError::Unusable {
-            path: path.to_owned(),
-            error,
-        };
-        disk.sync_dir("").await.map_err(unusable)?;
+        disk.sync_dir("")
+            .await
+            .map_err(|error| unusable(path, error))?;
     }
 
     Ok(Mounted {
@@ -345,45 +354,41 @@ async fn mount(runtime: &Runtime, path: &str, role: Role) -> Result<Mounted, Dir
 /// Checks that all directories belong to the same node and cluster, and that none is a copy.
 /// Changes nothing.
 fn agree(mounted: &[Mounted], node: NodeId) -> Result<(), DirectoryError> {
-    let formatted = || {
-        mounted
-            .iter()
-            .filter_map(|one| Some((one.path.clone(), one.properties.as_ref()?)))
-    };
+    let mut formatted = Vec::new();
+    for directory in mounted {
+        if let Some(properties) = &directory.properties {
+            formatted.push((directory.path.clone(), properties));
+        }
+    }
 
-    if let Some((path, owner)) = formatted().find(|(_, properties)| properties.node_id != node) {
+    if let Some((path, owner)) = formatted
+        .iter()
+        .find(|(_, properties)| properties.node_id != node)
+    {
         return Err(DirectoryError::OtherNode {
-            path,
+            path: path.clone(),
             owner: owner.node_id,
             node,
         });
     }
 
-    let metadata = mounted
-        .iter()
-        .find(|one| one.role.metadata)
-        .expect("the metadata directory is usable");
-
+    let metadata = metadata_directory(mounted);
     let mut ids: BTreeMap<DirectoryId, String> = BTreeMap::new();
-    for (path, properties) in formatted() {
+    for (path, properties) in formatted {
         let Some(own) = &metadata.properties else {
-            let other = path;
-            let cluster = properties.cluster_id.clone();
             return Err(DirectoryError::NoMetadata {
                 path: metadata.path.clone(),
-                other,
-                cluster,
+                other: path,
+                cluster: properties.cluster_id.clone(),
             });
         };
 
         if own.cluster_id != properties.cluster_id {
-            let metadata = metadata.path.clone();
-            let cluster = own.cluster_id.clone();
             return Err(DirectoryError::OtherCluster {
                 path,
                 owner: properties.cluster_id.clone(),
-                metadata,
-                cluster,
+                metadata: metadata.path.clone(),
+                cluster: own.cluster_id.clone(),
             });
         }
 
@@ -406,34 +411,25 @@ fn agree(mounted: &[Mounted], node: NodeId) -> Result<(), DirectoryError> {
 /// Checks that the metadata log is not in the wrong directory. Changes nothing.
 async fn find_metadata(mounted: &[Mounted]) -> Result<(), DirectoryError> {
     let mut other = None;
-    for one in mounted {
-        let entries = match one.disk.list("").await {
+    for directory in mounted {
+        let entries = match directory.disk.list("").await {
             Ok(entries) => entries,
-            Err(error) if one.role.metadata => {
-                return Err(DirectoryError::Unusable {
-                    path: one.path.clone(),
-                    error,
-                });
-            }
+            Err(error) if directory.role.metadata => return Err(unusable(&directory.path, error)),
             // errors of other directories are handled when they are used
             Err(_) => continue,
         };
 
-        match entries.iter().any(|entry| entry.name == METADATA_LOG) {
-            true if one.role.metadata => return Ok(()),
-            true => other = Some(one.path.clone()),
-            false => {}
+        if entries.iter().any(|entry| entry.name == METADATA_LOG) {
+            if directory.role.metadata {
+                return Ok(());
+            }
+            other = Some(directory.path.clone());
         }
     }
 
-    let metadata = mounted
-        .iter()
-        .find(|one| one.role.metadata)
-        .expect("the metadata directory is usable");
-
     match other {
         Some(other) => Err(DirectoryError::MetadataElsewhere {
-            path: metadata.path.clone(),
+            path: metadata_directory(mounted).path.clone(),
             other,
         }),
         None => Ok(()),
@@ -450,10 +446,7 @@ async fn format_new(
     endpoint: Option<Endpoint>,
     offline: &mut Vec<String>,
 ) -> Result<Vec<NodeDirectory>, DirectoryError> {
-    let metadata = mounted
-        .iter()
-        .find(|one| one.role.metadata)
-        .expect("the metadata directory is usable");
+    let metadata = metadata_directory(&mounted);
     let has_run =
         metadata.properties.is_some() && milena_metalog::holds_records(&metadata.disk).await?;
 
@@ -461,20 +454,18 @@ async fn format_new(
         Some(properties) => identify(runtime, &metadata.disk, properties.clone()).await?,
         None => {
             format(runtime, &metadata.disk, node, endpoint).await?;
-            let vanished = || DirectoryError::Unusable {
-                path: metadata.path.clone(),
-                error: io::Error::new(
+            let Some(properties) = MetaProperties::read(&metadata.disk).await? else {
+                let vanished = io::Error::new(
                     io::ErrorKind::NotFound,
                     "meta.properties disappeared after it was written",
-                ),
+                );
+                return Err(unusable(&metadata.path, vanished));
             };
-            MetaProperties::read(&metadata.disk)
-                .await?
-                .ok_or_else(vanished)?
+            properties
         }
     };
 
-    let mut taken = Vec::new();
+    let mut usable = Vec::new();
     for Mounted {
         path,
         role,
@@ -482,54 +473,42 @@ async fn format_new(
         properties,
     } in mounted
     {
-        let properties = match properties {
-            _ if role.metadata => own.clone(),
-            Some(properties) => match identify(runtime, &disk, properties).await {
-                Ok(properties) => properties,
-                Err(error) => {
-                    leave_out(&path, role, error, offline)?;
-                    continue;
-                }
-            },
+        let prepared = match properties {
+            _ if role.metadata => Ok(own.clone()),
+            Some(properties) => identify(runtime, &disk, properties).await,
             None if has_run => {
                 sometimes!(
                     "a node that had run before started without a log directory that was empty"
                 );
-                let error = DirectoryError::Empty {
+                Err(DirectoryError::Empty {
                     path: path.clone(),
                     cluster: own.cluster_id.clone(),
-                };
-                leave_out(&path, role, error, offline)?;
-                continue;
+                })
             }
             None => {
                 let properties = MetaProperties {
                     directory_id: random(runtime),
                     ..own.clone()
                 };
-
-                if let Err(error) = properties.write(&disk).await {
-                    let error = DirectoryError::Unusable {
-                        path: path.clone(),
-                        error,
-                    };
-                    leave_out(&path, role, error, offline)?;
-                    continue;
+                match properties.write(&disk).await {
+                    Ok(()) => Ok(properties),
+                    Err(error) => Err(unusable(&path, error)),
                 }
-
-                properties
             }
         };
 
-        taken.push(NodeDirectory {
-            disk,
-            properties,
-            role,
-        });
+        match prepared {
+            Ok(properties) => usable.push(NodeDirectory {
+                disk,
+                properties,
+                role,
+            }),
+            Err(error) => leave_out(&path, role, error, offline)?,
+        }
     }
 
-    if taken.iter().any(|taken| taken.role.partitions) {
-        Ok(taken)
+    if usable.iter().any(|directory| directory.role.partitions) {
+        Ok(usable)
     } else {
         Err(DirectoryError::NoneLeft(offline.join(", ")))
     }
@@ -550,23 +529,18 @@ async fn identify(
         directory_id: random(runtime),
         ..properties
     };
-    let unusable = |error| DirectoryError::Unusable {
-        path: disk.path().to_owned(),
-        error,
-    };
-    properties.write(disk).await.map_err(unusable)?;
+    properties
+        .write(disk)
+        .await
+        .map_err(|error| unusable(disk.path(), error))?;
     Ok(properties)
 }
 
 /// Whether the directory at `path` is formatted.
 pub(crate) async fn is_formatted(runtime: &Runtime, path: &str) -> bool {
-    let entries = runtime
-        .storage
-        .peek(path)
-        .await
-        .ok()
-        .flatten()
-        .unwrap_or_default();
+    let Ok(Some(entries)) = runtime.storage.peek(path).await else {
+        return false;
+    };
     entries.iter().any(|entry| entry.name == META_PROPERTIES)
 }
 
@@ -581,14 +555,14 @@ fn refuse_foreign(path: &str, entries: &[Entry]) -> Result<(), DirectoryError> {
         return Ok(());
     }
 
-    let ours = |name: &str| {
+    let is_expected = |name: &str| {
         [METADATA_LOG, "lost+found", ".lock"].contains(&name)
             || [META_PROPERTIES, BOOTSTRAP_RECORDS]
                 .iter()
                 .any(|written| name.starts_with(written))
     };
 
-    match entries.iter().find(|entry| !ours(&entry.name)) {
+    match entries.iter().find(|entry| !is_expected(&entry.name)) {
         None => Ok(()),
         Some(entry) => Err(DirectoryError::Foreign {
             path: path.to_owned(),

@@ -161,7 +161,7 @@ impl Formatting {
 pub async fn format(
     runtime: &Runtime,
     config: &ServerConfig,
-    asked: Formatting,
+    formatting: Formatting,
 ) -> Result<FormatOutcome, FormatError> {
     let Formatting {
         cluster_id,
@@ -169,7 +169,7 @@ pub async fn format(
         mut levels,
         users,
         ignore,
-    } = asked;
+    } = formatting;
     let cluster_id = cluster_id.as_str();
 
     // a single node has no listener for controllers, and is formatted by hand only to get its first
@@ -180,6 +180,7 @@ pub async fn format(
         Format::Standalone | Format::Configured if is_alone => Format::Alone,
         other => other,
     };
+
     if users.len() > MAX_USERS {
         return Err(FormatError::Request(format!(
             "--add-scram can be given at most {MAX_USERS} times"
@@ -197,57 +198,45 @@ pub async fn format(
 
     let has_voters = data_directory::is_formatted(runtime, &config.metadata_log_dir).await;
     check(config, cluster_id, &format, has_voters).map_err(FormatError::Request)?;
-    let (mounted, offline) = data_directory::mount_all(runtime, config).await?;
-    if let Some(path) = offline.first().filter(|_| !ignore) {
+
+    let (mut mounted, offline) = data_directory::mount_all(runtime, config).await?;
+    if !ignore && let Some(path) = offline.first() {
         return Err(FormatError::Request(format!(
             "the data directory {path} cannot be used"
         )));
     }
-
     agree(&mounted, config, cluster_id, ignore)?;
+
     let voters = voters(runtime, config, format);
-    let own = voters
+    let voter_directory = voters
         .iter()
         .find(|voter| voter.key.id == config.node_id)
         .map(|voter| voter.key.directory);
+
+    // The metadata log comes first: if formatting is interrupted after it, the next start formats
+    // the rest.
+    mounted.retain(|directory| directory.properties.is_none());
+    mounted.sort_by_key(|directory| !directory.role.metadata);
+
     let mut formatted = Vec::new();
-
-    // the metadata log first: if formatting is interrupted after it, the next start formats the
-    // rest
-    let (first, rest): (Vec<Mounted>, Vec<Mounted>) =
-        mounted.into_iter().partition(|one| one.role.metadata);
-    let new = first
-        .into_iter()
-        .chain(rest)
-        .filter(|one| one.properties.is_none());
-
     for Mounted {
         path, role, disk, ..
-    } in new
+    } in mounted
     {
-        let directory_id = own
-            .filter(|_| role.metadata)
-            .unwrap_or_else(|| random(runtime));
+        let directory_id = match voter_directory {
+            Some(id) if role.metadata => id,
+            _ => random(runtime),
+        };
         let node_id = config.node_id;
         let cluster_id = cluster_id.to_owned();
 
         if role.metadata {
-            // as in Kafka, features at level 0 are not stored
-            let named = levels.iter().filter(|(_, level)| *level > 0);
-            let credential = |user: &AddScram| user.to_record(|| runtime.entropy.next_u64());
-            let credentials = users
-                .iter()
-                .map(credential)
-                .map(MetadataRecord::UserScramCredential);
-
-            let voters = voters.clone();
-            let bootstrap_records = named.map(record).chain(credentials).collect();
             let form = MetaFormat {
                 node_id,
                 cluster_id,
                 directory_id,
-                voters,
-                bootstrap_records,
+                voters: voters.clone(),
+                bootstrap_records: bootstrap_records(runtime, &levels, &users),
             };
             milena_metalog::format(runtime, &disk, form).await?;
         } else {
@@ -302,26 +291,38 @@ pub async fn format_new(
     } else {
         Format::Configured
     };
-    format(
-        runtime,
-        config,
-        Formatting {
-            users,
-            ..Formatting::of_the_rest(cluster_id, first)
-        },
-    )
-    .await
-    .map(drop)
+
+    let formatting = Formatting {
+        users,
+        ..Formatting::of_the_rest(cluster_id, first)
+    };
+    format(runtime, config, formatting).await?;
+    Ok(())
 }
 
-fn record((name, level): &(String, i16)) -> MetadataRecord {
-    let name = Str::copy_from(name);
-    let feature_level = *level;
-    MetadataRecord::FeatureLevel(FeatureLevelRecord {
-        name,
-        feature_level,
-        ..Default::default()
-    })
+/// The records that a new cluster starts with.
+fn bootstrap_records(
+    runtime: &Runtime,
+    levels: &[(String, i16)],
+    users: &[AddScram],
+) -> Vec<MetadataRecord> {
+    let mut records = Vec::new();
+    for (name, level) in levels {
+        // As in Kafka, features at level 0 are not stored.
+        if *level > 0 {
+            records.push(MetadataRecord::FeatureLevel(FeatureLevelRecord {
+                name: Str::copy_from(name),
+                feature_level: *level,
+                ..Default::default()
+            }));
+        }
+    }
+
+    for user in users {
+        let credential = user.to_record(|| runtime.entropy.next_u64());
+        records.push(MetadataRecord::UserScramCredential(credential));
+    }
+    records
 }
 
 /// `has_voters`: the directory of the metadata log is already formatted, so the initial voters are
@@ -340,6 +341,10 @@ fn check(
 
     let is_controller = config.roles.controller;
     let is_static = !config.quorum.voters.is_empty();
+    let has_port = config
+        .advertised_controllers
+        .first()
+        .is_some_and(|own| own.endpoint.port != 0);
 
     match format {
         Format::Standalone if !is_controller => Err("--standalone is for controllers, but this node is not one".to_owned()),
@@ -354,7 +359,7 @@ fn check(
              metadata log, or omit --standalone, --initial-controllers and --no-initial-controllers"
                 .to_owned(),
         ),
-        Format::Standalone if config.advertised_controllers.first().is_none_or(|own| own.endpoint.port == 0) => Err(
+        Format::Standalone if !has_port => Err(
             "a controller needs a port for one of controller.listener.names in listeners".to_owned(),
         ),
         Format::InitialControllers(all) => check_initial(all).and_then(|()| check_own(all, config)),
@@ -364,7 +369,10 @@ fn check(
 
 /// Checks that this node listens for controllers at its address in `all`.
 fn check_own(all: &[InitialController], config: &ServerConfig) -> Result<(), String> {
-    let Some(own) = all.iter().find(|one| one.id == config.node_id) else {
+    let Some(own) = all
+        .iter()
+        .find(|controller| controller.id == config.node_id)
+    else {
         return Ok(());
     };
 
@@ -388,13 +396,15 @@ fn check_initial(all: &[InitialController]) -> Result<(), String> {
         return Err("--initial-controllers is empty".to_owned());
     }
 
-    for (index, one) in all.iter().enumerate() {
+    for (index, controller) in all.iter().enumerate() {
         let is_same = |other: &&InitialController| {
-            other.id == one.id || other.endpoint == one.endpoint || other.directory == one.directory
+            other.id == controller.id
+                || other.endpoint == controller.endpoint
+                || other.directory == controller.directory
         };
         if let Some(other) = all[..index].iter().find(is_same) {
             return Err(format!(
-                "--initial-controllers: {other} and {one} must not have the same node id, address or directory id"
+                "--initial-controllers: {other} and {controller} must not have the same node id, address or directory id"
             ));
         }
     }
@@ -459,14 +469,16 @@ fn voters(runtime: &Runtime, config: &ServerConfig, format: Format) -> Vec<Voter
         }
         Format::InitialControllers(all) => {
             let name = controller_listener(config);
-            let at = |one: &InitialController| milena_metalog::Endpoint {
-                name: name.clone(),
-                host: one.endpoint.host.clone(),
-                port: one.endpoint.port,
-            };
-            all.iter()
-                .map(|one| voter(one.id, one.directory, at(one)))
-                .collect()
+            let mut voters = Vec::new();
+            for controller in all {
+                let endpoint = milena_metalog::Endpoint {
+                    name: name.clone(),
+                    host: controller.endpoint.host,
+                    port: controller.endpoint.port,
+                };
+                voters.push(voter(controller.id, controller.directory, endpoint));
+            }
+            voters
         }
         Format::Alone => {
             let reached = config

@@ -49,11 +49,11 @@ impl Listeners {
         config: &ServerConfig,
     ) -> Result<Listeners, StartError> {
         let mut brokers = Vec::new();
-        let mut controllers = Vec::new();
         for listener in config.broker_listeners() {
             brokers.push(listen(runtime, listener.clone()).await?);
         }
 
+        let mut controllers = Vec::new();
         for listener in config.controller_listeners() {
             controllers.push(listen(runtime, listener.clone()).await?);
         }
@@ -112,14 +112,14 @@ pub(crate) fn endpoint(listener: &Listener) -> milena_metalog::Endpoint {
 
 fn with_ports(advertised: &[Listener], bound: &[BoundListener]) -> Vec<Listener> {
     let mut advertised = advertised.to_vec();
-    for listener in advertised
-        .iter_mut()
-        .filter(|listener| listener.endpoint.port == 0)
-    {
-        let own = bound
-            .iter()
-            .find(|bound| bound.config.name == listener.name);
-        listener.endpoint.port = own.map_or(0, |bound| bound.address().port());
+    for listener in &mut advertised {
+        if listener.endpoint.port == 0
+            && let Some(own) = bound
+                .iter()
+                .find(|bound| bound.config.name == listener.name)
+        {
+            listener.endpoint.port = own.address().port();
+        }
     }
 
     advertised
@@ -128,10 +128,8 @@ fn with_ports(advertised: &[Listener], bound: &[BoundListener]) -> Vec<Listener>
 /// The canonical name of this machine, if it resolves to an address of this machine.
 async fn own_name(runtime: &Runtime, config: &ServerConfig) -> Result<String, StartError> {
     let is_alone = config.quorum.is_own;
-    let found = match runtime
-        .timeout(NAME_LOOKUP_TIMEOUT, runtime.network.host_name())
-        .await
-    {
+    let lookup = runtime.network.host_name();
+    let found = match runtime.timeout(NAME_LOOKUP_TIMEOUT, lookup).await {
         Ok(found) => found,
         Err(_) => Err(io::ErrorKind::TimedOut.into()),
     };

@@ -68,40 +68,49 @@ impl Node {
         security::check_open_listeners(&config, &listeners)?;
         let advertised = listeners.advertised(runtime, &config).await?;
         let quotas = shared_limits(runtime, &config).await?;
-        let own = advertised
+
+        let own_endpoints = advertised
             .controllers
             .iter()
             .map(listeners::endpoint)
             .collect::<Vec<_>>();
 
         // no node connects to a single controller, but voters must have an endpoint (KIP-853)
-        let named = own
+        let voter_endpoint = own_endpoints
             .first()
             .cloned()
             .or_else(|| advertised.brokers.first().map(listeners::endpoint));
+
         let checked = data_directory::check_all(runtime, &config).await?;
         let cluster_id = checked
             .properties()
             .map(|properties| properties.cluster_id.as_str());
         let security = NodeSecurity::load(runtime, &config, cluster_id).await?;
 
-        if let Some(properties) = checked
-            .properties()
-            .filter(|_| quorum::has_other_controllers(&config))
+        if let Some(properties) = checked.properties()
+            && quorum::has_other_controllers(&config)
         {
-            cluster_check::check(runtime, &config, properties, &own, &security.controller)
-                .await
-                .map_err(StartError::WrongCluster)?;
+            cluster_check::check(
+                runtime,
+                &config,
+                properties,
+                &own_endpoints,
+                &security.controller,
+            )
+            .await
+            .map_err(StartError::WrongCluster)?;
         }
 
-        let mut all = checked.prepare(runtime, &config, named).await?;
-        let properties = all.metadata().properties.clone();
-        let loaded = load(runtime, &mut all).await?;
-        let metadata = loaded.iter().find(|directory| directory.role().metadata);
-        let metadata = metadata.expect("without the metadata log's directory none is loaded");
-        let at = (metadata.disk(), metadata.points());
+        let mut directories = checked.prepare(runtime, &config, voter_endpoint).await?;
+        let properties = directories.metadata().properties.clone();
+        let loaded = load(runtime, &mut directories).await?;
+
+        let metadata = loaded
+            .iter()
+            .find(|directory| directory.role().metadata)
+            .expect("without the metadata log's directory none is loaded");
         let bootstrap = if config.roles.controller {
-            controllers::bootstrap(at.0, &config).await?
+            controllers::bootstrap(metadata.disk(), &config).await?
         } else {
             controllers::Bootstrap::default()
         };
@@ -109,9 +118,10 @@ impl Node {
         let member = quorum::start(
             runtime,
             &config,
-            at,
+            metadata.disk(),
+            metadata.points(),
             &properties,
-            own,
+            own_endpoints,
             security.controller.clone(),
         )
         .await?;
@@ -121,14 +131,15 @@ impl Node {
             .controller
             .then(|| controllers::start(runtime, &member, &config, &properties, bootstrap));
 
-        let own = (controller.as_ref(), advertised.controllers.as_slice());
-        let way = security.stores.guard(way(
+        let port = controller_port(
             runtime,
             &config,
             &member,
-            own,
+            controller.as_ref(),
+            &advertised.controllers,
             security.controller.clone(),
-        ));
+        );
+        let port = security.stores.guard(port);
 
         let controllers = match &controller {
             Some(service) => {
@@ -149,9 +160,9 @@ impl Node {
         };
 
         if !listeners.brokers.is_empty() {
-            let directories = LogDirectories::new(runtime, loaded, all.offline);
+            let directories = LogDirectories::new(runtime, loaded, directories.offline);
             let broker = node
-                .start_broker(runtime, &config, directories, way)
+                .start_broker(runtime, &config, directories, port)
                 .await?;
             node.serve_clients(runtime, &config, broker, listeners.brokers, quotas)
                 .await;
@@ -193,6 +204,7 @@ impl Node {
         quotas: ConnectionQuotas,
     ) {
         self.reloading = self.security.stores.follow(&broker).await;
+
         let service = with_service_principals(Arc::new(BrokerService(broker.clone())), config);
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
         let shared = limits(config, Lane::Data, quotas);
@@ -202,7 +214,8 @@ impl Node {
             bound,
             &service,
             &shared,
-            (&self.security, &credentials),
+            &self.security,
+            &credentials,
         );
 
         self.broker = Some(broker);
@@ -298,26 +311,25 @@ impl Node {
 
 /// The broker's connection to the active controller. If there are other controllers, this also
 /// registers the node's own controller.
-fn way(
+fn controller_port(
     runtime: &Runtime,
     config: &ServerConfig,
     member: &Member,
-    (own, advertised): (Option<&Arc<ControllerService>>, &[Listener]),
+    own: Option<&Arc<ControllerService>>,
+    advertised: &[Listener],
     security: ClientSecurity,
 ) -> Arc<dyn ControllerPort> {
-    match own {
-        Some(own) if !member.in_company => {
-            Arc::new(OwnController::new(runtime, own.clone(), config))
-        }
-        own => {
-            let channel =
-                controllers::channel(runtime, config, &member.metalog, own.cloned(), security);
-            if own.is_some() {
-                controllers::register((runtime, member), &channel, config, advertised);
-            }
-            Arc::new(AnyController::new(channel, config))
-        }
+    if let Some(own) = own
+        && !member.has_peers
+    {
+        return Arc::new(OwnController::new(runtime, own.clone(), config));
     }
+
+    let channel = controllers::channel(runtime, config, &member.metalog, own.cloned(), security);
+    if own.is_some() {
+        controllers::register(runtime, member, &channel, config, advertised);
+    }
+    Arc::new(AnyController::new(channel, config))
 }
 
 /// Accepts connections from controllers, brokers and tools.
@@ -345,7 +357,8 @@ fn serve_controllers(
         bound,
         &service.served(),
         &limits,
-        (security, &service.credentials()),
+        security,
+        &service.credentials(),
     )
 }
 
@@ -356,10 +369,13 @@ fn serve(
     bound: Vec<listeners::BoundListener>,
     service: &Arc<dyn Service>,
     limits: &Limits,
-    (security, credentials): (&NodeSecurity, &Arc<dyn Credentials>),
+    security: &NodeSecurity,
+    credentials: &Arc<dyn Credentials>,
 ) -> Vec<Server> {
     let is_shared = bound.len() > 1;
-    let serve = |bound: listeners::BoundListener| {
+
+    let mut servers = Vec::new();
+    for bound in bound {
         let name = bound.config.name.as_str();
         let limits = Limits {
             max_connections: config.connections.max_of(name),
@@ -369,28 +385,29 @@ fn serve(
         };
 
         let security = security.of_listener(config, name, credentials);
-        milena_rpc::serve_secured(
+        let server = milena_rpc::serve_secured(
             runtime,
             name,
             bound.listener,
             service.clone(),
             limits,
             security,
-        )
-    };
-    bound.into_iter().map(serve).collect()
+        );
+        servers.push(server);
+    }
+    servers
 }
 
 /// Reads the checkpoints of the directories. A directory with an error is skipped, unless it has
 /// the metadata log.
 async fn load(runtime: &Runtime, all: &mut NodeDirectories) -> Result<Vec<LogDirectory>, LogError> {
     let mut loaded = Vec::new();
-    for one in &all.usable {
-        match load_one(runtime, one).await {
+    for usable in &all.usable {
+        match load_one(runtime, usable).await {
             Ok(directory) => loaded.push(directory),
-            Err(error) if one.role.metadata => return Err(error),
+            Err(error) if usable.role.metadata => return Err(error),
             Err(error) => {
-                let directory = one.disk.path();
+                let directory = usable.disk.path();
                 tracing::error!(directory, %error, "log directory left out; its partitions are offline");
                 all.offline.push(directory.to_owned());
             }
@@ -420,15 +437,16 @@ async fn start_in_task(
     controller: Arc<dyn ControllerPort>,
     metalog: &MetaLog,
 ) -> Result<Arc<Broker>, String> {
-    let (started, told) = oneshot::channel();
-    let own = runtime.clone();
+    let (sender, receiver) = oneshot::channel();
+    let task_runtime = runtime.clone();
     let metalog = metalog.clone();
     runtime.spawn(Lane::Data, "broker-start", async move {
-        let broker = Broker::start(&own, config, directories, controller, &metalog).await;
+        let broker = Broker::start(&task_runtime, config, directories, controller, &metalog).await;
         // the receiver is gone if the metadata log has failed
-        let _ = started.send(broker);
+        let _ = sender.send(broker);
     });
-    told.await.expect("the task always sends a result")
+
+    receiver.await.expect("the task always sends a result")
 }
 
 /// The connection limits for all listeners of clients and brokers together.
@@ -444,16 +462,16 @@ async fn shared_limits(
         rate: connections.rate,
     };
 
-    for (host, most) in &connections.overrides {
+    for (host, max) in &connections.overrides {
         let unknown = |error| {
             StartError::NotYet(format!(
                 "max.connections.per.ip.overrides has an unknown host {host}: {error}"
             ))
         };
         let addresses = runtime.network.resolve(host).await.map_err(unknown)?;
-        limits
-            .overrides
-            .extend(addresses.into_iter().map(|address| (address, *most)));
+        for address in addresses {
+            limits.overrides.insert(address, *max);
+        }
     }
 
     Ok(ConnectionQuotas::new(runtime, limits))

@@ -26,7 +26,7 @@ pub(crate) struct Member {
     /// The connection to other replicas, unused by a single node.
     pub(crate) port: RpcPort,
     /// Whether the node communicates with other nodes.
-    pub(crate) in_company: bool,
+    pub(crate) has_peers: bool,
 }
 
 /// Whether the node communicates with other nodes: it is not a controller, or has a listener for
@@ -48,7 +48,8 @@ pub(crate) fn controller_listener(config: &ServerConfig) -> String {
 pub(crate) async fn start(
     runtime: &Runtime,
     config: &ServerConfig,
-    (disk, points): (&Arc<dyn Disk>, &RecoveryPoints),
+    disk: &Arc<dyn Disk>,
+    points: &RecoveryPoints,
     properties: &MetaProperties,
     own: Vec<Endpoint>,
     security: ClientSecurity,
@@ -60,21 +61,18 @@ pub(crate) async fn start(
         port_config(config, &properties.cluster_id, security),
     );
 
-    if !has_other_controllers(config) {
-        let metalog = MetaLog::start(runtime, disk, points, committer, log_config).await?;
-        return Ok(Member {
-            metalog,
-            port,
-            in_company: false,
-        });
-    }
+    let has_peers = has_other_controllers(config);
+    let metalog = if has_peers {
+        let peers = peers(config, port.clone(), own);
+        MetaLog::join(runtime, disk, points, committer, log_config, peers).await?
+    } else {
+        MetaLog::start(runtime, disk, points, committer, log_config).await?
+    };
 
-    let peers = peers(config, port.clone(), own);
-    let metalog = MetaLog::join(runtime, disk, points, committer, log_config, peers).await?;
     Ok(Member {
         metalog,
         port,
-        in_company: true,
+        has_peers,
     })
 }
 
@@ -116,7 +114,7 @@ fn port_config(config: &ServerConfig, cluster_id: &str, security: ClientSecurity
 fn peers(config: &ServerConfig, port: RpcPort, own: Vec<Endpoint>) -> Peers {
     let quorum = &config.quorum;
     let listener = controller_listener(config);
-    let at = |endpoint: &milena_config::Endpoint| Endpoint {
+    let named = |endpoint: &milena_config::Endpoint| Endpoint {
         name: listener.clone(),
         host: endpoint.host.clone(),
         port: endpoint.port,
@@ -127,7 +125,7 @@ fn peers(config: &ServerConfig, port: RpcPort, own: Vec<Endpoint>) -> Peers {
             id: voter.id,
             directory: Uuid::ZERO,
         },
-        endpoints: vec![at(&voter.endpoint)],
+        endpoints: vec![named(&voter.endpoint)],
         kraft_versions: KRAFT_VERSIONS,
     };
 
@@ -135,7 +133,7 @@ fn peers(config: &ServerConfig, port: RpcPort, own: Vec<Endpoint>) -> Peers {
         port: Arc::new(port),
         endpoints: own,
         configured: quorum.voters.iter().map(voter).collect(),
-        bootstrap: quorum.servers().iter().map(at).collect(),
+        bootstrap: quorum.servers().iter().map(named).collect(),
         timeouts: Timeouts {
             election: quorum.election_timeout,
             election_backoff_max: quorum.election_backoff_max,

@@ -66,20 +66,24 @@ impl ConfigRules for TopicRules {
             own: &BTreeMap::new(),
             cluster,
         };
-        let all = describe_topic(&self.settings, overrides, dynamic).into_iter();
 
-        let entry = |described: milena_config::Described| TopicConfigEntry {
-            sensitive: described.is_sensitive(),
-            source: described.source,
-            // the value as it was given, as in Kafka's answer to CreateTopics
-            value: overrides
-                .get(described.name.as_ref())
-                .cloned()
-                .or(described.value),
-            name: described.name.into_owned(),
-        };
-        all.filter(|described| described.key.is_some_and(|key| !key.is_internal()))
-            .map(entry)
-            .collect()
+        let mut entries = Vec::new();
+        for described in describe_topic(&self.settings, overrides, dynamic) {
+            if described.key.is_none_or(|key| key.is_internal()) {
+                continue;
+            }
+
+            entries.push(TopicConfigEntry {
+                sensitive: described.is_sensitive(),
+                source: described.source,
+                // the value as it was given, as in Kafka's answer to CreateTopics
+                value: overrides
+                    .get(described.name.as_ref())
+                    .cloned()
+                    .or(described.value),
+                name: described.name.into_owned(),
+            });
+        }
+        entries
     }
 }

@@ -28,27 +28,22 @@ impl NodeSasl {
     ) -> Result<NodeSasl, SettingsError> {
         let security = &config.security;
         let controller = controller_listener(config);
-        let mut all: Vec<(&str, &SaslSettings)> = Vec::new();
-        for (name, listener) in &security.listeners {
-            all.extend(
-                listener
-                    .sasl
-                    .iter()
-                    .map(|settings| (name.as_str(), settings)),
-            );
-        }
-        all.extend(
-            security
-                .controller
-                .sasl
-                .iter()
-                .map(|settings| (controller.as_str(), settings)),
-        );
 
-        let without_entry = all
-            .into_iter()
-            .filter(|(_, settings)| !settings.values.contains_key(JAAS));
-        let readers: Vec<&str> = without_entry.map(|(listener, _)| listener).collect();
+        // A mechanism without its own `sasl.jaas.config` reads the file.
+        let mut readers: Vec<&str> = Vec::new();
+        for (name, listener) in &security.listeners {
+            for settings in &listener.sasl {
+                if !settings.values.contains_key(JAAS) {
+                    readers.push(name);
+                }
+            }
+        }
+        if let Some(settings) = &security.controller.sasl
+            && !settings.values.contains_key(JAAS)
+        {
+            readers.push(&controller);
+        }
+
         let jaas = match &security.jaas_file {
             Some(path) if !readers.is_empty() => Some(read_jaas(runtime, path, &readers).await?),
             _ => None,
@@ -66,6 +61,7 @@ impl NodeSasl {
             salt_seed,
             keys: None,
         };
+
         Ok(NodeSasl {
             runtime: runtime.clone(),
             jaas,
@@ -87,9 +83,10 @@ impl NodeSasl {
 
         let mut parts = self.parts.clone();
         if let Some(key_set) = KeySetSettings::of_listener(listener, &mechanisms)? {
-            let keys = milena_oauth::load_key_set(&self.runtime, key_set).await;
-            parts.keys =
-                Some(keys.map_err(|error| SettingsError(format!("listener {listener}: {error}")))?);
+            let keys = milena_oauth::load_key_set(&self.runtime, key_set)
+                .await
+                .map_err(|error| SettingsError(format!("listener {listener}: {error}")))?;
+            parts.keys = Some(keys);
         }
 
         let server = SaslServer::new(listener, &mechanisms, parts)?;
@@ -106,10 +103,8 @@ impl NodeSasl {
         settings: &SaslSettings,
         listener: &str,
     ) -> Result<SaslClient, SettingsError> {
-        milena_oauth::attach(
-            &self.runtime,
-            SaslClient::of_listener(&self.with_jaas(settings), listener)?,
-        )
+        let client = SaslClient::of_listener(&self.with_jaas(settings), listener)?;
+        milena_oauth::attach(&self.runtime, client)
     }
 
     fn with_jaas(&self, settings: &SaslSettings) -> SaslSettings {
@@ -136,6 +131,7 @@ async fn read_jaas(
         .map_err(|error| wrong(format!("cannot be read: {error}")))?;
     let text = String::from_utf8(bytes).map_err(|_| wrong("is not UTF-8".to_owned()))?;
     let jaas = Jaas::parse(&text).map_err(|error| wrong(format!("is not valid: {error}")))?;
+
     if let Some(listener) = listeners
         .iter()
         .find(|listener| jaas.has_placeholder(Some(listener)))

@@ -43,7 +43,7 @@ impl NodeSecurity {
             .values()
             .any(|listener| !listener.sasl.is_empty());
 
-        // SCRAM derives the salts of unknown users from it, so it must not be guessable
+        // SCRAM derives the salts of unknown users from the seed, so it must not be guessable.
         let seed = match cluster_id {
             None if has_sasl => runtime.entropy.uuid().to_string(),
             known => known.unwrap_or_default().to_owned(),
@@ -51,6 +51,7 @@ impl NodeSecurity {
         let sasl = NodeSasl::new(runtime, config, &seed)
             .await
             .map_err(refused)?;
+
         let mut security = NodeSecurity {
             inter_broker: ClientSecurity::default(),
             controller: ClientSecurity::default(),
@@ -74,10 +75,8 @@ impl NodeSecurity {
             }
 
             if !listener.sasl.is_empty() {
-                security.sasl.insert(
-                    name.clone(),
-                    sasl.server(&listener.sasl, name).await.map_err(refused)?,
-                );
+                let server = sasl.server(&listener.sasl, name).await.map_err(refused)?;
+                security.sasl.insert(name.clone(), server);
             }
         }
 
@@ -87,7 +86,8 @@ impl NodeSecurity {
                 .client(
                     runtime,
                     &sasl,
-                    (between_brokers.as_str(), &usable),
+                    between_brokers,
+                    &usable,
                     TlsConnector::between_nodes,
                 )
                 .await?;
@@ -97,16 +97,22 @@ impl NodeSecurity {
                 .client(
                     runtime,
                     &sasl,
-                    (&name, &settings.controller),
+                    &name,
+                    &settings.controller,
                     TlsConnector::new,
                 )
                 .await?;
         } else {
             // a single node connects to itself only to validate schema ids, so it starts without a
             // login
-            let to_brokers = (between_brokers.as_str(), &settings.inter_broker);
             let to_itself = security
-                .client(runtime, &sasl, to_brokers, TlsConnector::pinned)
+                .client(
+                    runtime,
+                    &sasl,
+                    between_brokers,
+                    &settings.inter_broker,
+                    TlsConnector::pinned,
+                )
                 .await;
             security.inter_broker = to_itself.unwrap_or_default();
         }
@@ -119,7 +125,8 @@ impl NodeSecurity {
         &mut self,
         runtime: &Runtime,
         sasl: &NodeSasl,
-        (name, settings): (&str, &ClientSecuritySettings),
+        name: &str,
+        settings: &ClientSecuritySettings,
         connector: fn(milena_config::TlsSettings) -> TlsConnector,
     ) -> Result<ClientSecurity, StartError> {
         let tls = settings.tls.clone().map(connector);
@@ -131,14 +138,11 @@ impl NodeSecurity {
                 .add_connector(name, settings.protocol(), tls.clone());
         }
 
-        let login = settings
-            .sasl
-            .as_ref()
-            .map(|settings| sasl.client(settings, name));
-        Ok(ClientSecurity::new(
-            tls,
-            login.transpose().map_err(refused)?,
-        ))
+        let login = match &settings.sasl {
+            Some(login) => Some(sasl.client(login, name).map_err(refused)?),
+            None => None,
+        };
+        Ok(ClientSecurity::new(tls, login))
     }
 
     /// How the listener `name` authenticates its clients.
@@ -160,7 +164,7 @@ impl NodeSecurity {
             credentials: credentials.clone(),
             max_receive_bytes: settings.sasl_max_receive_size,
             max_reauth: mechanisms
-                .filter_map(|one| Some((one.mechanism.clone(), one.max_reauth?)))
+                .filter_map(|settings| Some((settings.mechanism.clone(), settings.max_reauth?)))
                 .collect(),
         };
 
@@ -178,14 +182,11 @@ impl NodeSecurity {
 /// connect to.
 fn without_missing_login(config: &ServerConfig, sasl: &NodeSasl) -> ClientSecuritySettings {
     let mut settings = config.security.inter_broker.clone();
-    let with_password = settings
-        .sasl
-        .as_ref()
-        .filter(|login| login.mechanism != "OAUTHBEARER");
-    let missing = with_password
-        .and_then(|login| sasl.client(login, &config.inter_broker_listener_name).err());
-
-    if let Some(missing) = missing.filter(|_| config.quorum.is_own) {
+    if let Some(login) = &settings.sasl
+        && login.mechanism != "OAUTHBEARER"
+        && let Err(missing) = sasl.client(login, &config.inter_broker_listener_name)
+        && config.quorum.is_own
+    {
         tracing::warn!(
             "this broker cannot log in to other brokers, so none should join it: {missing}"
         );
@@ -208,20 +209,16 @@ pub(crate) fn check_open_listeners(
     config: &ServerConfig,
     bound: &Listeners,
 ) -> Result<(), StartError> {
-    let authenticates = |name| {
-        config
-            .security
-            .listeners
-            .get(name)
-            .is_some_and(|one| one.authenticates())
-    };
-
-    let all = bound.brokers.iter().chain(&bound.controllers);
-    let reachable = all.filter(|bound| !bound.address().ip().to_canonical().is_loopback());
-    let open: Vec<String> = reachable
-        .filter(|bound| !authenticates(&bound.config.name))
-        .map(|bound| format!("{} ({})", bound.config.name, bound.address()))
-        .collect();
+    let mut open = Vec::new();
+    for listener in bound.brokers.iter().chain(&bound.controllers) {
+        let name = &listener.config.name;
+        let address = listener.address();
+        let settings = config.security.listeners.get(name);
+        let authenticates = settings.is_some_and(|settings| settings.authenticates());
+        if !authenticates && !address.ip().to_canonical().is_loopback() {
+            open.push(format!("{name} ({address})"));
+        }
+    }
     if open.is_empty() {
         return Ok(());
     }

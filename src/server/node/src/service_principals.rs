@@ -17,8 +17,8 @@ use milena_wire::{ApiKey, Str};
 /// The names of the services.
 pub(crate) const NAMES: [&str; 3] = ["registry", "connect", "sql"];
 
-/// `service`, at which the services of other nodes have their own principals. Without an authorizer
-/// that is `service`.
+/// Wraps `service`, so that the services of other nodes have their own principals. Without an
+/// authorizer it is returned as it is.
 pub(crate) fn with_service_principals(
     service: Arc<dyn Service>,
     config: &ServerConfig,
@@ -27,13 +27,11 @@ pub(crate) fn with_service_principals(
         return service;
     };
 
-    let listener = config.inter_broker_listener_name.clone();
-    let super_users = authorizer.super_users.clone();
     Arc::new(Named {
         inner: service,
         proof: Proof::Broker {
-            listener,
-            super_users,
+            listener: config.inter_broker_listener_name.clone(),
+            super_users: authorizer.super_users.clone(),
         },
     })
 }
@@ -74,10 +72,16 @@ impl Proof {
             } => {
                 let named = client_id.strip_prefix(SERVICE_CLIENT_ID)?.split_once(':')?;
                 let is_super_user = super_users.iter().any(|user| user == principal.as_str());
-                (is_super_user && connection.listener == *listener && !connection.identity.is_token)
-                    .then_some(named)?
+                let is_broker = is_super_user
+                    && connection.listener == *listener
+                    && !connection.identity.is_token;
+                if !is_broker {
+                    return None;
+                }
+                named
             }
         };
+
         (connection.is_authenticated && NAMES.contains(&name)).then_some((name, rest))
     }
 }

@@ -49,11 +49,10 @@ pub fn user_listener(config: &ServerConfig) -> Option<(&str, &ListenerSecuritySe
 fn broker_listeners(
     config: &ServerConfig,
 ) -> impl Iterator<Item = (&str, &ListenerSecuritySettings)> {
-    let settings = |name: &str| config.security.listeners.get_key_value(name);
-    config
-        .broker_listeners()
-        .filter_map(move |it| settings(&it.name))
-        .map(|(name, it)| (name.as_str(), it))
+    config.broker_listeners().filter_map(|listener| {
+        let (name, settings) = config.security.listeners.get_key_value(&listener.name)?;
+        Some((name.as_str(), settings))
+    })
 }
 
 /// How the node's broker connects to other brokers. The error is one sentence.
@@ -70,19 +69,18 @@ pub async fn inter_broker_security(
     let login = settings
         .sasl
         .as_ref()
-        .map(|login| sasl.client(login, &config.inter_broker_listener_name));
-    let login = login.transpose().map_err(|error| error.to_string())?;
-    Ok(ClientSecurity::new(
-        settings.tls.clone().map(TlsConnector::between_nodes),
-        login,
-    ))
+        .map(|login| sasl.client(login, &config.inter_broker_listener_name))
+        .transpose()
+        .map_err(|error| error.to_string())?;
+
+    let tls = settings.tls.clone().map(TlsConnector::between_nodes);
+    Ok(ClientSecurity::new(tls, login))
 }
 
 /// A secret of 256 bits.
 pub fn new_secret(runtime: &Runtime) -> Secret {
-    Secret::new(String::from_iter(
-        (0..4).map(|_| format!("{:016x}", runtime.entropy.next_u64())),
-    ))
+    let words = (0..4).map(|_| format!("{:016x}", runtime.entropy.next_u64()));
+    Secret::new(String::from_iter(words))
 }
 
 /// The loopback listeners of a node.
@@ -112,10 +110,9 @@ impl ServiceListeners {
                 max_frame_bytes: config.socket_request_max_bytes,
                 ..Limits::default()
             };
-            let failure_delay = config.security.failed_authentication_delay;
             let security = ListenerSecurity {
                 sasl: Some(sasl),
-                failure_delay,
+                failure_delay: config.security.failed_authentication_delay,
                 ..ListenerSecurity::default()
             };
             Ok::<_, String>(milena_rpc::serve_secured(
@@ -129,14 +126,16 @@ impl ServiceListeners {
         // under the name of the inter-broker listener, so that metadata has addresses that this
         // machine can reach
         let services = serve(&config.inter_broker_listener_name, named, logins(&secrets)?).await?;
-        let of_users = user_listener(config)
-            .filter(|_| config.http.authentication != HttpAuthentication::None);
+
         let credentials: Arc<dyn Credentials> = Arc::new(BrokerCredentials(broker.clone()));
-        let sasl_of = |name| node.security.of_listener(config, name, &credentials).sasl;
-        let users = match of_users.and_then(|(name, _)| Some((name, sasl_of(name)?))) {
-            Some((name, sasl)) => Some(serve(name, service, sasl).await?),
-            None => None,
-        };
+        let mut users = None;
+        if config.http.authentication != HttpAuthentication::None
+            && let Some((name, _)) = user_listener(config)
+            && let Some(sasl) = node.security.of_listener(config, name, &credentials).sasl
+        {
+            users = Some(serve(name, service, sasl).await?);
+        }
+
         Ok(ServiceListeners {
             secrets,
             services,
@@ -156,7 +155,9 @@ impl ServiceListeners {
 
     /// Closes the listeners, and waits for their connections to end.
     pub async fn stop(self) {
-        Server::stop_all([self.services].into_iter().chain(self.users).collect()).await;
+        let mut servers = vec![self.services];
+        servers.extend(self.users);
+        Server::stop_all(servers).await;
     }
 }
 
@@ -168,6 +169,7 @@ fn logins(secrets: &BTreeMap<&str, Secret>) -> Result<SaslListener, String> {
             .map(|(name, secret)| format!(" user_{name}=\"{}\"", secret.expose())),
     );
     let jaas = format!("org.apache.kafka.common.security.plain.PlainLoginModule required{users};");
+
     let properties = [
         ("security.protocol", "SASL_PLAINTEXT"),
         ("sasl.mechanism", "PLAIN"),
@@ -177,6 +179,7 @@ fn logins(secrets: &BTreeMap<&str, Secret>) -> Result<SaslListener, String> {
         BTreeMap::from_iter(properties.map(|(key, value)| (key.to_owned(), value.to_owned())));
     let settings =
         ClientSecuritySettings::from_properties(&properties).map_err(|error| error.to_string())?;
+
     let server = SaslServer::new("SERVICES", settings.sasl.as_slice(), ServerParts::default());
     Ok(SaslListener {
         server: server.map_err(|error| error.to_string())?,

@@ -112,10 +112,10 @@ impl TlsStores {
     }
 
     fn overrides(&self, snapshot: &Snapshot) -> Overrides {
-        let of = |resource| snapshot.image.overrides(&resource).clone();
+        let overrides_of = |resource| snapshot.image.overrides(&resource).clone();
         Overrides {
-            own: of(ConfigResource::broker(self.node)),
-            cluster: of(ConfigResource::cluster()),
+            own: overrides_of(ConfigResource::broker(self.node)),
+            cluster: overrides_of(ConfigResource::cluster()),
         }
     }
 
@@ -139,14 +139,14 @@ impl TlsStores {
         self.applied
             .with_now(|applied| applied.clone_from(&overrides));
 
-        let settings = |listener: &str, protocol| {
-            let settings = self.settings_of(&overrides, listener, protocol);
-            settings
-                .inspect_err(|error| {
-                    tracing::error!(listener, "the earlier TLS stores stay in use: {error}")
-                })
-                .ok()
-        };
+        let settings =
+            |listener: &str, protocol| match self.settings_of(&overrides, listener, protocol) {
+                Ok(settings) => Some(settings),
+                Err(error) => {
+                    tracing::error!(listener, "the earlier TLS stores stay in use: {error}");
+                    None
+                }
+            };
 
         for (listener, protocol, acceptor) in &self.acceptors {
             if let Some(settings) = settings(listener, *protocol) {
@@ -166,52 +166,45 @@ impl TlsStores {
     /// The keys that `request` names for this broker, and its configuration afterwards.
     fn changed_by(&self, request: &Request) -> Option<(Vec<String>, Overrides)> {
         let is_own = |kind: i8, name: &Str| kind == BROKER && name.parse() == Ok(self.node.get());
-        let pair =
-            |name: &Str, value: Option<&Str>| (name.to_string(), value.map(ToString::to_string));
-        let (changes, replaces): (Vec<_>, bool) = match request {
+
+        // Each key with its new value, or with `None` if it is deleted.
+        let mut changes = Vec::new();
+        match request {
             Request::AlterConfigs(request) => {
                 let own = request
                     .resources
                     .iter()
-                    .find(|one| is_own(one.resource_type, &one.resource_name))?;
-
-                let configs = own.configs.iter();
-                let changes = configs.map(|one| {
-                    pair(
-                        &one.name,
-                        one.value
-                            .as_ref()
-                            .filter(|_| one.config_operation != DELETE),
-                    )
-                });
-                (changes.collect(), false)
+                    .find(|resource| is_own(resource.resource_type, &resource.resource_name))?;
+                for config in &own.configs {
+                    let value = match config.config_operation {
+                        DELETE => None,
+                        _ => config.value.as_ref(),
+                    };
+                    changes.push((&config.name, value));
+                }
             }
             Request::ReplaceConfigs(request) => {
                 let own = request
                     .resources
                     .iter()
-                    .find(|one| is_own(one.resource_type, &one.resource_name))?;
-
-                (
-                    own.configs
-                        .iter()
-                        .map(|one| pair(&one.name, one.value.as_ref()))
-                        .collect(),
-                    true,
-                )
+                    .find(|resource| is_own(resource.resource_type, &resource.resource_name))?;
+                for config in &own.configs {
+                    changes.push((&config.name, config.value.as_ref()));
+                }
             }
             _ => return None,
-        };
+        }
 
         let mut after = self.applied.with_now(|applied| applied.clone());
         let mut named = Vec::new();
-        if replaces {
+        if matches!(request, Request::ReplaceConfigs(_)) {
             named.extend(std::mem::take(&mut after.own).into_keys());
         }
 
         for (name, value) in changes {
+            let name = name.to_string();
             match value {
-                Some(value) => after.own.insert(name.clone(), value),
+                Some(value) => after.own.insert(name.clone(), value.to_string()),
                 None => after.own.remove(&name),
             };
             named.push(name);
@@ -241,6 +234,7 @@ impl TlsStores {
     }
 }
 
+/// Checks changes of this node's stores before they reach the controller.
 struct Guard {
     controller: Arc<dyn ControllerPort>,
     stores: TlsStores,
@@ -268,6 +262,7 @@ impl ControllerPort for Guard {
             let mut trial = controller
                 .send_for(validate_only(request.clone()), requester.clone())
                 .await?;
+
             let mut results = results(&mut trial.reply);
             let is_allowed = results
                 .iter()
@@ -320,20 +315,20 @@ impl ResourceResult<'_> {
 }
 
 fn results(reply: &mut Reply) -> Vec<ResourceResult<'_>> {
-    macro_rules! of {
+    macro_rules! results_of {
         ($response:expr) => {
-            $response.responses.iter_mut().map(|one| ResourceResult {
-                kind: one.resource_type,
-                name: &one.resource_name,
-                code: &mut one.error_code,
-                message: &mut one.error_message,
+            $response.responses.iter_mut().map(|result| ResourceResult {
+                kind: result.resource_type,
+                name: &result.resource_name,
+                code: &mut result.error_code,
+                message: &mut result.error_message,
             })
         };
     }
 
     match reply {
-        Reply::AlterConfigs(response) => of!(response).collect(),
-        Reply::ReplaceConfigs(response) => of!(response).collect(),
+        Reply::AlterConfigs(response) => results_of!(response).collect(),
+        Reply::ReplaceConfigs(response) => results_of!(response).collect(),
         _ => Vec::new(),
     }
 }

@@ -28,7 +28,9 @@ pub(crate) async fn take_all(directories: &LogDirectories) -> Option<BrokerEpoch
         }
 
         match taken {
-            Ok(epoch) if directory.role().partitions => drop(epochs.insert(epoch)),
+            Ok(epoch) if directory.role().partitions => {
+                epochs.insert(epoch);
+            }
             Ok(_) => {}
             Err(error) => {
                 directory.fail(&format!("taking the clean-shutdown file away: {error}"));
@@ -54,44 +56,44 @@ pub(crate) async fn write_all(
     directories: &LogDirectories,
     epoch: BrokerEpoch,
 ) -> Result<(), String> {
-    let mut first = Ok(());
-    for directory in directories
-        .all()
-        .iter()
-        .filter(|directory| !directory.has_failed())
-    {
-        let written = write_in(directory, epoch).await;
-        first = first.and(
-            written
-                .map_err(|(what, error)| format!("{}: {what}: {error}", directory.disk().path())),
-        );
-    }
+    let mut outcome = Ok(());
+    for directory in directories.all() {
+        if directory.has_failed() {
+            continue;
+        }
 
-    first
+        let written = write_in(directory, epoch).await;
+        outcome = outcome.and(written);
+    }
+    outcome
 }
 
-async fn write_in(
-    directory: &LogDirectory,
-    epoch: BrokerEpoch,
-) -> Result<(), (&'static str, io::Error)> {
-    let flushed = directory.points().flush().await;
-    flushed.map_err(|error| ("writing the recovery points", error))?;
-    let flushed = directory.high_watermarks().flush().await;
-    flushed.map_err(|error| ("writing the high watermarks", error))?;
+async fn write_in(directory: &LogDirectory, epoch: BrokerEpoch) -> Result<(), String> {
+    let failed =
+        |what: &str, error: io::Error| format!("{}: {what}: {error}", directory.disk().path());
+
+    if let Err(error) = directory.points().flush().await {
+        return Err(failed("writing the recovery points", error));
+    }
+    if let Err(error) = directory.high_watermarks().flush().await {
+        return Err(failed("writing the high watermarks", error));
+    }
+
     let written = write(directory.disk(), epoch).await;
-    written.map_err(|error| ("writing the clean-shutdown file", error))
+    written.map_err(|error| failed("writing the clean-shutdown file", error))
 }
 
 async fn take(disk: &Arc<dyn Disk>) -> io::Result<Option<BrokerEpoch>> {
-    let text = checkpoint::read_text(disk, FILE).await;
-    match text {
+    let epoch = match checkpoint::read_text(disk, FILE).await {
         Ok(None) => return Ok(None),
+        Ok(Some(text)) => parse(&text),
         // an unreadable file proves nothing, and is deleted too
-        Ok(Some(_)) | Err(_) => disk.remove(FILE).await?,
-    }
+        Err(_) => None,
+    };
 
+    disk.remove(FILE).await?;
     disk.sync_dir("").await?;
-    Ok(text.ok().flatten().as_deref().and_then(parse))
+    Ok(epoch)
 }
 
 async fn write(disk: &Arc<dyn Disk>, epoch: BrokerEpoch) -> io::Result<()> {
@@ -102,11 +104,8 @@ async fn write(disk: &Arc<dyn Disk>, epoch: BrokerEpoch) -> io::Result<()> {
 fn parse(text: &str) -> Option<BrokerEpoch> {
     let compact: String = text.chars().filter(|c| !c.is_whitespace()).collect();
     let number = compact.strip_prefix(BEFORE)?.strip_suffix(AFTER)?;
-    number
-        .parse()
-        .ok()
-        .filter(|epoch| *epoch >= 0)
-        .map(BrokerEpoch)
+    let epoch: i64 = number.parse().ok()?;
+    (epoch >= 0).then_some(BrokerEpoch(epoch))
 }
 
 #[cfg(test)]

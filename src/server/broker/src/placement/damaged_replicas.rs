@@ -22,8 +22,9 @@ fn can_step_back(
     blocks_followers: bool,
     can_lead: impl Fn(NodeId) -> bool,
 ) -> bool {
-    let others = |of: &[NodeId]| {
-        of.iter()
+    let others = |replicas: &[NodeId]| {
+        replicas
+            .iter()
             .filter(|replica| **replica != node && can_lead(**replica))
             .count()
     };
@@ -39,19 +40,17 @@ pub(crate) fn steps_back(
     registration: &Registration,
     now: &Snapshot,
 ) -> bool {
-    let (is_damaged, blocks_followers, has_lost_records) = partition.state.with_now(|state| {
-        let blocks_followers =
-            state.repair == Repair::BlocksFollowers && registration.leader == Some(node);
-        (
-            state.view().is_damaged(),
-            blocks_followers,
-            state.completeness.has_lost_records(),
-        )
-    });
-    if has_lost_records || !is_damaged {
-        return has_lost_records;
+    let (is_damaged, repair, completeness) = partition
+        .state
+        .with_now(|state| (state.view().is_damaged(), state.repair, state.completeness));
+    if completeness.has_lost_records() {
+        return true;
+    }
+    if !is_damaged {
+        return false;
     }
 
+    let blocks_followers = repair == Repair::BlocksFollowers && registration.leader == Some(node);
     let settings = now.settings.get(&partition.id.topic_id);
     let min = settings
         .and_then(|settings| usize::try_from(settings.min_insync_replicas).ok())

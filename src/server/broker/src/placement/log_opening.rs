@@ -83,38 +83,8 @@ impl LogOpening {
     /// Opens or creates the log.
     pub(crate) async fn open(&self, wanted: WantedLog) -> Hosted {
         let settings = self.settings.with(&wanted.settings, wanted.id.partition);
-        match self.find_and_open(&wanted, settings.log).await {
-            Ok(Opened {
-                directory,
-                log,
-                is_recreated,
-                is_gone,
-            }) => {
-                let mut partition = Partition::new(
-                    &self.runtime,
-                    &self.services,
-                    wanted.name,
-                    log,
-                    settings,
-                    &directory,
-                );
-
-                let is_lost =
-                    is_gone && wanted.replica.has_other_replicas && wanted.replica.is_eligible;
-                sometimes!("a log that the metadata lists was missing", is_lost);
-
-                partition
-                    .state
-                    .with(|state| {
-                        if is_lost {
-                            state.completeness = Completeness::LogLost;
-                        }
-                    })
-                    .await;
-
-                partition.is_recreated = is_recreated;
-                Hosted::Online(Arc::new(partition))
-            }
+        let opened = match self.find_and_open(&wanted, settings.log).await {
+            Ok(opened) => opened,
             Err(OutOfService {
                 reason, can_retry, ..
             }) => {
@@ -122,9 +92,33 @@ impl LogOpening {
                     "a partition whose log could not be opened was taken out of service alone"
                 );
                 tracing::error!(partition = %wanted.name, reason, "partition out of service");
-                Hosted::Offline { can_retry }
+                return Hosted::Offline { can_retry };
             }
-        }
+        };
+
+        let mut partition = Partition::new(
+            &self.runtime,
+            &self.services,
+            wanted.name,
+            opened.log,
+            settings,
+            &opened.directory,
+        );
+        partition.is_recreated = opened.is_recreated;
+
+        let is_lost =
+            opened.is_gone && wanted.replica.has_other_replicas && wanted.replica.is_eligible;
+        sometimes!("a log that the metadata lists was missing", is_lost);
+        partition
+            .state
+            .with(|state| {
+                if is_lost {
+                    state.completeness = Completeness::LogLost;
+                }
+            })
+            .await;
+
+        Hosted::Online(Arc::new(partition))
     }
 
     async fn find_and_open(
@@ -154,20 +148,19 @@ impl LogOpening {
             );
         }
 
-        opened.map(|(log, is_created)| {
-            let should_exist = is_created && !wanted.replica.is_new;
-            let is_gone = should_exist && (was_missing || directory.is_new());
+        let (log, is_created) = opened?;
+        let should_exist = is_created && !wanted.replica.is_new;
+        let is_gone = should_exist && (was_missing || directory.is_new());
 
-            // a replica that can lead and has no trace of a log never had one: its disk failed
-            // before the log was created
-            let can_lead = wanted.replica.is_eligible || wanted.replica.is_last_resort;
-            let is_recreated = should_exist && (is_gone || !can_lead);
-            Opened {
-                directory,
-                log,
-                is_recreated,
-                is_gone,
-            }
+        // a replica that can lead and has no trace of a log never had one: its disk failed
+        // before the log was created
+        let can_lead = wanted.replica.is_eligible || wanted.replica.is_last_resort;
+        let is_recreated = should_exist && (is_gone || !can_lead);
+        Ok(Opened {
+            directory,
+            log,
+            is_recreated,
+            is_gone,
         })
     }
 
@@ -180,7 +173,9 @@ impl LogOpening {
             match directory.disk().list(&dir).await {
                 Ok(entries) => {
                     found.push(directory.id());
-                    copies.extend(copied::is_marked(&entries).then_some(directory.id()));
+                    if copied::is_marked(&entries) {
+                        copies.push(directory.id());
+                    }
                 }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {
@@ -223,8 +218,7 @@ impl LogOpening {
 
         let online = self.directories.online_ids();
         let is_any_offline = self.directories.is_any_offline();
-        let placed = place(&found, wanted.replica, &online, is_any_offline);
-        let placed = placed.map_err(|error| {
+        let placed = place(&found, wanted.replica, &online, is_any_offline).map_err(|error| {
             OutOfService::permanent(explain(error, |id| by_id(id).disk().path()))
         })?;
         for other in found.into_iter().filter(|id| Some(*id) != placed) {
@@ -241,10 +235,8 @@ impl LogOpening {
                 were records on this node, the disk was replaced, or the directory was deleted or removed from log.dirs");
         }
 
-        let none = || OutOfService::permanent("no log directory is online".to_owned());
-        self.directories
-            .place(wanted.replica.assigned)
-            .ok_or_else(none)
+        let placed = self.directories.place(wanted.replica.assigned);
+        placed.ok_or_else(|| OutOfService::permanent("no log directory is online".to_owned()))
     }
 
     /// The log, and whether it was created now.
@@ -303,11 +295,11 @@ impl LogOpening {
 /// What an operator must do.
 fn explain<'a>(error: PlacementError, path: impl Fn(DirectoryId) -> &'a str) -> String {
     match error {
-        PlacementError::TwoCopies(one, other) => {
-            let one = path(one);
-            let other = path(other);
+        PlacementError::TwoCopies(first, second) => {
+            let first = path(first);
+            let second = path(second);
             format!(
-                "it is in `{one}` and in `{other}`: move the wrong one away, and start the node again"
+                "it is in `{first}` and in `{second}`: move the wrong one away, and start the node again"
             )
         }
         PlacementError::MaybeOutdated(copy) => {

@@ -52,9 +52,11 @@ impl ReplicaMetadata {
         let assigned = reported.map(resolve);
         let is_not_serving =
             assigned != reported || reported.is_some_and(|id| NOT_SERVING.contains(&id));
+
         let is_led_elsewhere = registration.leader.is_some_and(|leader| leader != node);
         let is_eligible = registration.isr.contains(&node) || registration.elr.contains(&node);
         let is_out_of_sync = is_led_elsewhere && !is_eligible;
+
         ReplicaMetadata {
             assigned,
             is_new,
@@ -101,19 +103,17 @@ pub(crate) fn place(
             );
             Err(PlacementError::MaybeOffline)
         }
-        [one] if is_named_offline && !replica.is_out_of_sync => {
-            Err(PlacementError::MaybeOutdated(*one))
+        [only] if is_named_offline && !replica.is_out_of_sync => {
+            Err(PlacementError::MaybeOutdated(*only))
         }
-        [one] => Ok(Some(*one)),
+        [only] => Ok(Some(*only)),
         // a log that was created while the old one was offline is named in the metadata only after
         // it has caught up with a leader
-        [one, other, ..] => {
-            match named.filter(|id| replica.has_other_replicas && found.contains(id)) {
-                Some(named) => Ok(Some(named)),
-                None if replica.is_out_of_sync => Ok(Some(*one)),
-                None => Err(PlacementError::TwoCopies(*one, *other)),
-            }
-        }
+        [first, second, ..] => match named {
+            Some(named) if replica.has_other_replicas && found.contains(&named) => Ok(Some(named)),
+            _ if replica.is_out_of_sync => Ok(Some(*first)),
+            _ => Err(PlacementError::TwoCopies(*first, *second)),
+        },
     }
 }
 

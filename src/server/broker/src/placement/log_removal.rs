@@ -27,32 +27,22 @@ impl LogRemoval {
     /// Deletes the log in `dir`, which is not open, from all log directories if it belongs to the
     /// topic `id`. A log whose topic cannot be read is left alone.
     pub(crate) async fn delete_unopened(&self, dir: &str, id: TopicId) {
-        for directory in self
-            .directories
-            .all()
-            .iter()
-            .filter(|directory| !directory.has_failed())
-        {
-            let disk = directory.disk();
-            let points = directory.points();
+        for directory in self.directories.all() {
+            if directory.has_failed() {
+                continue;
+            }
 
-            if disk
-                .list(dir)
-                .await
-                .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
-            {
+            let disk = directory.disk();
+            let listed = disk.list(dir).await;
+            if listed.is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
                 continue;
             }
 
             match what_is(disk, dir).await {
                 Ok(RootEntry::Log(owner)) if owner != id => {}
                 Ok(RootEntry::Log(_) | RootEntry::Unfinished) => {
-                    directory.forget_log(dir);
                     self.directories.uncount_log(directory);
-
-                    if let Err(error) =
-                        delete_dir(disk, points, dir, self.unique(), self.delay_ms).await
-                    {
+                    if let Err(error) = self.delete_later(directory, dir).await {
                         directory.fail(&error.to_string());
                     }
                 }
@@ -84,6 +74,7 @@ impl LogRemoval {
         dir: &str,
     ) -> Result<(), LogError> {
         directory.forget_log(dir);
+
         delete_dir(
             directory.disk(),
             directory.points(),

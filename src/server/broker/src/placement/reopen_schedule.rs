@@ -33,9 +33,8 @@ impl ReopenSchedule {
 
     /// A log could not be opened.
     pub(crate) fn failed(&mut self, now: Instant) {
-        self.next = self
-            .next
-            .min(now.after(exponential_backoff(FIRST, LONGEST, self.tries)));
+        let backoff = exponential_backoff(FIRST, LONGEST, self.tries);
+        self.next = self.next.min(now.after(backoff));
     }
 
     /// The time has come; `has_logs`: there are logs to try.

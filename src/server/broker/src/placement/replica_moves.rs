@@ -105,15 +105,14 @@ impl ReplicaMoves {
         self.under_way.with_now(|under_way| under_way.is_empty())
     }
 
-    /// The next move.
+    /// The move that is due first.
     async fn next(&self) -> Option<(TopicIdPartition, Move)> {
-        let by_time = |(id, one): &(TopicIdPartition, Move)| (one.retry_at, *id);
         self.under_way
             .with(|under_way| {
-                under_way
+                let (id, first) = under_way
                     .iter()
-                    .map(|(id, one)| (*id, *one))
-                    .min_by_key(by_time)
+                    .min_by_key(|(id, known)| (known.retry_at, **id))?;
+                Some((*id, *first))
             })
             .await
     }
@@ -126,9 +125,12 @@ impl ReplicaMoves {
         update: impl FnOnce(&mut Move) + Send,
     ) -> bool {
         self.under_way
-            .with(|under_way| {
-                let known = under_way.get_mut(&id).filter(|known| known.to == to);
-                known.map(update).is_some()
+            .with(|under_way| match under_way.get_mut(&id) {
+                Some(known) if known.to == to => {
+                    update(known);
+                    true
+                }
+                _ => false,
             })
             .await
     }
@@ -166,28 +168,29 @@ pub(crate) struct ReplicaMover {
 impl ReplicaMover {
     /// Starts the task.
     pub(crate) fn start(self) {
-        self.runtime
-            .clone()
-            .spawn(Lane::Data, "move-replicas", async move {
-                while !self.registration.is_stopping() {
-                    let Some((id, next)) = self.moves.next().await else {
-                        self.moves.added.notified().await;
-                        continue;
-                    };
+        let runtime = self.runtime.clone();
+        runtime.spawn(Lane::Data, "move-replicas", async move { self.run().await });
+    }
 
-                    let wait = next.retry_at.since(self.runtime.clock.now());
-                    if wait > Duration::ZERO {
-                        // a new move can come before it
-                        self.runtime.sleep(wait.min(RETRY)).await;
-                        continue;
-                    }
+    async fn run(&self) {
+        while !self.registration.is_stopping() {
+            let Some((id, next)) = self.moves.next().await else {
+                self.moves.added.notified().await;
+                continue;
+            };
 
-                    match self.copy(id, next.to).await {
-                        Ok(()) => self.moves.remove(id, next.to).await,
-                        Err(reason) => self.retry_later(id, next, &reason).await,
-                    }
-                }
-            });
+            let wait = next.retry_at.since(self.runtime.clock.now());
+            if wait > Duration::ZERO {
+                // a new move can come before it
+                self.runtime.sleep(wait.min(RETRY)).await;
+                continue;
+            }
+
+            match self.copy(id, next.to).await {
+                Ok(()) => self.moves.remove(id, next.to).await,
+                Err(reason) => self.retry_later(id, next, &reason).await,
+            }
+        }
     }
 
     async fn retry_later(&self, id: TopicIdPartition, failed: Move, reason: &str) {
@@ -207,15 +210,18 @@ impl ReplicaMover {
             "a replica is not in the other log directory yet; trying again"
         );
 
-        let until =
-            self.runtime
-                .clock
-                .now()
-                .after(exponential_backoff(RETRY, RETRY_MAX, failed.failures));
-        let retry = |one: &mut Move| (one.failures, one.retry_at) = (failed.failures + 1, until);
-        self.moves.update(id, failed.to, retry).await;
+        let backoff = exponential_backoff(RETRY, RETRY_MAX, failed.failures);
+        let retry_at = self.runtime.clock.now().after(backoff);
+        self.moves
+            .update(id, failed.to, |known| {
+                known.failures = failed.failures + 1;
+                known.retry_at = retry_at;
+            })
+            .await;
     }
 
+    /// Moves the replica `id` to the directory `to`. It also succeeds if there is nothing to move
+    /// any more.
     async fn copy(&self, id: TopicIdPartition, to: DirectoryId) -> Result<(), String> {
         let hosted = self.metadata.snapshot().await.hosted.get(&id).cloned();
         let Some(Hosted::Online(partition)) = hosted else {
@@ -231,10 +237,12 @@ impl ReplicaMover {
             .online()
             .find(|directory| directory.id() == to)
             .cloned();
-        let Some(destination) = destination.filter(|_| from.id() != to && !from.has_failed())
-        else {
+        let Some(destination) = destination else {
             return Ok(());
         };
+        if from.id() == to || from.has_failed() {
+            return Ok(());
+        }
 
         check_space(&partition, &destination).await?;
         let copy = LogCopy::create(&self.removal, &partition, &from, destination).await;
@@ -283,7 +291,10 @@ impl ReplicaMover {
                 let log = copy.log.as_ref().expect("the copy is open");
                 let log_end = log.log_end_offset().offset();
                 let bytes = log.size();
-                let progress = |one: &mut Move| (one.log_end, one.bytes) = (log_end, bytes);
+                let progress = |known: &mut Move| {
+                    known.log_end = log_end;
+                    known.bytes = bytes;
+                };
                 let is_wanted = self
                     .moves
                     .update(partition.id, copy.destination.id(), progress)
@@ -326,18 +337,23 @@ impl ReplicaMover {
         let Some(log) = writer.as_mut() else {
             return Ok(Switch::Done);
         };
+
         partition.until_synced().await;
         let from = partition.directory();
         if from.has_failed() {
             return Ok(Switch::Done);
         }
-        if copy.append(&log.view(), partition).await?.1 {
+
+        let (_, more) = copy.append(&log.view(), partition).await?;
+        if more {
             return Ok(Switch::Behind);
         }
+
         let start = log.log_start_offset();
         let end = log.log_end_offset();
         let mut new = copy.log.take().expect("it is open");
-        // records that were deleted meanwhile must not be served again
+
+        // Records that were deleted meanwhile must not be served again.
         new.raise_start(start.offset(), end.offset())
             .await
             .map_err(text)?;
@@ -348,6 +364,7 @@ impl ReplicaMover {
             ));
         }
         new.close().await.map_err(text)?;
+
         let dir = partition.name.to_string();
         let config = *log.config();
         let disk = copy.destination.disk();
@@ -367,22 +384,25 @@ impl ReplicaMover {
             }
             Err(error) => Err(error),
         };
+
         partition
             .place
             .with(|place| *place = Arc::new(copy.destination.clone()))
             .await;
         self.directories.count_log(&copy.destination);
         partition.services.directory_reports.add(partition.id, ());
+
         match opened {
             Ok((mut new, _)) if new.log_end_offset() == end => {
                 new.become_successor_of(log);
-                let high_watermark = partition.state.with(|state| {
-                    state.show(new.view());
-                    state.replica.high_watermark().offset()
-                });
-                copy.destination
-                    .high_watermarks()
-                    .set(&dir, high_watermark.await);
+                let high_watermark = partition
+                    .state
+                    .with(|state| {
+                        state.show(new.view());
+                        state.replica.high_watermark().offset()
+                    })
+                    .await;
+                copy.destination.high_watermarks().set(&dir, high_watermark);
                 *log = new;
             }
             Ok((new, _)) => copy.destination.fail(&format!(
@@ -391,16 +411,19 @@ impl ReplicaMover {
             )),
             Err(error) => copy.destination.fail(&error.to_string()),
         }
+
         if copy.destination.has_failed() {
             // the next start finds both, or only the original
             return Ok(Switch::Done);
         }
+
         self.removal.delete_now(&from, &dir).await;
         if !from.has_failed()
             && let Err(error) = copied::unmark(disk, &dir).await
         {
             copy.destination.fail(&error.to_string());
         }
+
         sometimes!("a replica went to another log directory");
         tracing::info!(partition = %partition.name, from = from.disk().path(), to = disk.path(), "moved to another log directory");
         Ok(Switch::Done)
@@ -417,13 +440,11 @@ async fn check_space(partition: &Partition, destination: &LogDirectory) -> Resul
         .map_err(|error| error.to_string())?
         .free;
 
-    let is_full = free <= size || destination.points().reserve().is_released();
-    let path = destination.disk().path();
-    if is_full {
-        Err(format!("`{path}` has no room for its {size} bytes"))
-    } else {
-        Ok(())
+    if free <= size || destination.points().reserve().is_released() {
+        let path = destination.disk().path();
+        return Err(format!("`{path}` has no room for its {size} bytes"));
     }
+    Ok(())
 }
 
 /// A copy of a log in another log directory.
@@ -457,11 +478,13 @@ impl LogCopy {
 
         let dir = partition.name.to_string();
         copied::unmark(from.disk(), &dir).await?;
+
         let name = names::last_name_of(&dir, removal.unique(), names::FUTURE_DIR_SUFFIX);
         let disk = destination.disk();
         let points = destination.points();
         let log = Log::create_with(disk, points, &name, partition.id.topic_id, config).await?;
         copied::mark(disk, &name).await?;
+
         Ok(Some(LogCopy {
             log: Some(log),
             destination,
@@ -500,14 +523,12 @@ impl LogCopy {
             .map_err(|error| error.to_string())?;
         let bytes = slice.bytes().await.map_err(|error| error.to_string())?;
         let len = bytes.len();
-        let now = partition.runtime.clock.wall();
-        let chunks = chunks(
-            bytes,
-            log.config().segment_bytes as usize,
-            LeaderEpoch(i32::MAX),
-        );
 
-        for chunk in chunks.map_err(|error| error.to_string())? {
+        let now = partition.runtime.clock.wall();
+        let segment_bytes = log.config().segment_bytes as usize;
+        let chunks = chunks(bytes, segment_bytes, LeaderEpoch(i32::MAX))
+            .map_err(|error| error.to_string())?;
+        for chunk in chunks {
             log.append_as_follower(chunk, now)
                 .await
                 .map_err(|error| error.to_string())?;
@@ -542,9 +563,13 @@ impl LogCopy {
 /// there (KIP-101).
 fn is_prefix(copy: &Log, view: &LogView) -> bool {
     let end = copy.log_end_offset().offset();
-    let reaches = |epoch| {
-        view.end_offset_for_epoch(epoch)
-            .is_some_and(|(known, known_end)| known == epoch && known_end >= end)
+    if end > view.log_end_offset.offset() {
+        return false;
+    }
+    let Some(epoch) = copy.latest_epoch() else {
+        return true;
     };
-    end <= view.log_end_offset.offset() && copy.latest_epoch().is_none_or(reaches)
+
+    view.end_offset_for_epoch(epoch)
+        .is_some_and(|(known, known_end)| known == epoch && known_end >= end)
 }

@@ -44,17 +44,20 @@ impl StrayLogs<'_> {
     async fn clean_up_directory(&self, log_directory: &LogDirectory) -> Result<(), LogError> {
         let disk = log_directory.disk();
         let points = log_directory.points();
-        let mut partitions = 0;
         let surveyed = survey(disk).await?;
-        let directories = surveyed
-            .iter()
-            .filter(|(_, found)| *found != RootEntry::StrayFile);
-        let existing: BTreeSet<String> = directories.map(|(dir, _)| dir.clone()).collect();
-        let removed: BTreeSet<String> = surveyed
-            .iter()
-            .filter_map(|(dir, found)| removed_log(dir, *found))
-            .collect();
 
+        let mut existing = BTreeSet::new();
+        let mut removed = BTreeSet::new();
+        for (dir, found) in &surveyed {
+            if *found != RootEntry::StrayFile {
+                existing.insert(dir.clone());
+            }
+            if let Some(original) = removed_log(dir, *found) {
+                removed.insert(original);
+            }
+        }
+
+        let mut partitions = 0;
         let mut stray_files = Vec::new();
         for (dir, found) in surveyed {
             let directory = disk.path();
@@ -164,10 +167,12 @@ impl StrayLogs<'_> {
 
 /// The original name of a log that was deleted or set aside.
 fn removed_log(dir: &str, found: RootEntry) -> Option<String> {
-    let is_removed = matches!(found, RootEntry::Deleted | RootEntry::Stray);
-    dir.rsplit_once('.')
-        .filter(|_| is_removed)
-        .map(|(name, _)| name.to_owned())
+    if !matches!(found, RootEntry::Deleted | RootEntry::Stray) {
+        return None;
+    }
+
+    let (name, _) = dir.rsplit_once('.')?;
+    Some(name.to_owned())
 }
 
 /// Removes logs that do not exist from all checkpoints, so that a later log of the same name does
@@ -215,14 +220,11 @@ async fn forget_missing(
 
     match written {
         // on a full disk the next checkpoint corrects them
-        Err(error) if !is_no_space(&error) => {
-            let what = "forgetting logs that are not there failed";
-            Err(LogError::Io {
-                dir: disk.path().to_owned(),
-                what,
-                error,
-            })
-        }
+        Err(error) if !is_no_space(&error) => Err(LogError::Io {
+            dir: disk.path().to_owned(),
+            what: "forgetting logs that are not there failed",
+            error,
+        }),
         _ => Ok(()),
     }
 }

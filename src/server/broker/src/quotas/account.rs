@@ -30,12 +30,11 @@ impl Account {
         client: Client,
         connection: &Arc<ConnectionInfo>,
     ) -> Account {
-        let spent = quotas.runtime.shared(Duration::ZERO);
         Account {
             quotas: quotas.clone(),
             client,
             connection: connection.clone(),
-            spent,
+            spent: quotas.runtime.shared(Duration::ZERO),
         }
     }
 
@@ -77,12 +76,12 @@ impl Account {
         };
         self.mute(for_mutations);
 
-        let own = for_bytes.max(for_time);
-        Reply::Send(if own > for_mutations {
-            throttle_time::with(ticket, response, own)
+        let longest = for_bytes.max(for_time);
+        if longest > for_mutations {
+            Reply::Send(throttle_time::with(ticket, response, longest))
         } else {
-            response
-        })
+            Reply::Send(response)
+        }
     }
 
     /// Runs `work`, and counts the time during which it occupies a thread. Waits cost nothing.
@@ -122,11 +121,11 @@ impl Account {
             return FetchVerdict::Send(for_time);
         };
 
-        match self
+        let verdict = self
             .quotas
             .usage
-            .with_now(|usage| usage.fetch(&limit, bytes, now))
-        {
+            .with_now(|usage| usage.fetch(&limit, bytes, now));
+        match verdict {
             FetchVerdict::Send(for_bytes) => FetchVerdict::Send(self.mute(for_bytes).max(for_time)),
             FetchVerdict::Withhold(for_bytes) => {
                 FetchVerdict::Withhold(self.mute(for_bytes).max(for_time))
@@ -142,11 +141,11 @@ impl Account {
         let bytes =
             HEADER_BYTES + request.client_id.as_deref().map_or(0, str::len) + request.body.len();
         let now = self.quotas.runtime.clock.now();
-        self.mute(
-            self.quotas
-                .usage
-                .with_now(|usage| usage.produce(&limit, bytes, now)),
-        )
+        let time = self
+            .quotas
+            .usage
+            .with_now(|usage| usage.produce(&limit, bytes, now));
+        self.mute(time)
     }
 
     fn charge_time(&self) -> Duration {
@@ -156,20 +155,16 @@ impl Account {
 
         let spent = self.spent.with_now(|spent| *spent);
         let now = self.quotas.runtime.clock.now();
-        self.mute(
-            self.quotas
-                .usage
-                .with_now(|usage| usage.request(&limit, spent, now)),
-        )
+        let time = self
+            .quotas
+            .usage
+            .with_now(|usage| usage.request(&limit, spent, now));
+        self.mute(time)
     }
 
     fn limit(&self, kind: Kind) -> Option<Limit> {
-        self.quotas
-            .metadata
-            .snapshot_now()
-            .image
-            .client_quotas()
-            .limit(kind, &self.client)
+        let snapshot = self.quotas.metadata.snapshot_now();
+        snapshot.image.client_quotas().limit(kind, &self.client)
     }
 
     /// Starts no request of the connection for `time`, which it returns.

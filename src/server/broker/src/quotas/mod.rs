@@ -56,10 +56,10 @@ impl Quotas {
     /// The account for the fetch of a consumer; `None` if nothing is charged.
     #[inline]
     pub(crate) fn consumer_account(&self, request: &Request) -> Option<Account> {
-        self.metadata
-            .has_quotas()
-            .then(|| self.open(request))
-            .flatten()
+        if !self.metadata.has_quotas() {
+            return None;
+        }
+        self.open(request)
     }
 
     fn open(&self, request: &Request) -> Option<Account> {
@@ -68,25 +68,16 @@ impl Quotas {
             connection.identity.principal.name(),
             request.client_id.as_deref().unwrap_or(""),
         );
-        let is_limited = self
-            .metadata
-            .snapshot_now()
-            .image
-            .client_quotas()
-            .has_limit(&client);
+        let snapshot = self.metadata.snapshot_now();
+        let is_limited = snapshot.image.client_quotas().has_limit(&client);
         (is_limited && connection.is_authenticated).then(|| Account::new(self, client, connection))
     }
 
     /// Counts a new connection from `address`. Fails with the time after which to close it, if the
     /// address is above its `connection_creation_rate`.
     pub(crate) fn admits(&self, address: IpAddr) -> Result<(), Duration> {
-        let Some(limit) = self
-            .metadata
-            .snapshot_now()
-            .image
-            .client_quotas()
-            .connection_rate(address)
-        else {
+        let snapshot = self.metadata.snapshot_now();
+        let Some(limit) = snapshot.image.client_quotas().connection_rate(address) else {
             return Ok(());
         };
 

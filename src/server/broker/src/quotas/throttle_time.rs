@@ -17,14 +17,16 @@ pub(super) fn of(ticket: Ticket, response: &Response) -> Duration {
 /// `response` with this throttle time; unchanged if its API or version has no such field.
 pub(super) fn with(ticket: Ticket, response: Response, time: Duration) -> Response {
     let millis = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
-    edit(ticket, &response, Some(millis))
-        .and_then(|(_, edited)| edited)
-        .unwrap_or(response)
+    match edit(ticket, &response, Some(millis)) {
+        Some((_, Some(edited))) => edited,
+        _ => response,
+    }
 }
 
 /// The throttle time of a response, and the response with the new one.
 type Edited = (i32, Option<Response>);
 
+/// Decodes `response` as an `M` and reads its `field`. With a `new` value, also encodes it again.
 fn edit_as<M: Message>(
     ticket: Ticket,
     response: &Response,
@@ -33,13 +35,15 @@ fn edit_as<M: Message>(
 ) -> Option<Edited> {
     let mut message: M = milena_wire::decode(body(ticket, response)?, ticket.version).ok()?;
     let old = *field(&mut message);
-    let edited = new.and_then(|new| {
-        *field(&mut message) = new;
-        Response::of(ticket, &message).ok()
-    });
-    Some((old, edited))
+    let Some(new) = new else {
+        return Some((old, None));
+    };
+
+    *field(&mut message) = new;
+    Some((old, Response::of(ticket, &message).ok()))
 }
 
+/// The bytes of `response` after its header; `None` if some of them are in files.
 fn body(ticket: Ticket, response: &Response) -> Option<Bytes> {
     let mut joined = BytesMut::with_capacity(response.len());
     for piece in &response.pieces {
@@ -59,9 +63,11 @@ macro_rules! responses_with_throttle_time {
     ($($key:ident => $module:ident::$message:ident,)*) => {
         fn edit(ticket: Ticket, response: &Response, new: Option<i32>) -> Option<Edited> {
             match ticket.key {
-                $(ApiKey::$key => edit_as::<messages::$module::$message>(ticket, response, new, |message| {
-                    &mut message.throttle_time_ms
-                }),)*
+                $(ApiKey::$key => {
+                    edit_as::<messages::$module::$message>(ticket, response, new, |message| {
+                        &mut message.throttle_time_ms
+                    })
+                })*
                 _ => None,
             }
         }

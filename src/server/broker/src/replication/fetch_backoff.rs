@@ -23,26 +23,26 @@ struct Delay {
 pub(crate) struct FetchBackoff(BTreeMap<TopicIdPartition, Delay>);
 
 impl FetchBackoff {
-    /// Notes an error for `partition` at `now`, in the leader epoch `epoch`. `most` is the longest
+    /// Notes an error for `partition` at `now`, in the leader epoch `epoch`. `max` is the longest
     /// delay.
     pub(crate) fn failed(
         &mut self,
         partition: TopicIdPartition,
         epoch: LeaderEpoch,
         now: Instant,
-        most: Duration,
+        max: Duration,
     ) {
-        let known = self.0.get(&partition).filter(|delay| delay.epoch == epoch);
-        let failures = known.map_or(0, |delay| delay.failures.saturating_add(1));
-        let until = now.after(exponential_backoff(FIRST, most, failures));
-        self.0.insert(
-            partition,
-            Delay {
-                until,
-                epoch,
-                failures,
-            },
-        );
+        let failures = match self.0.get(&partition) {
+            Some(delay) if delay.epoch == epoch => delay.failures.saturating_add(1),
+            _ => 0,
+        };
+
+        let delay = Delay {
+            until: now.after(exponential_backoff(FIRST, max, failures)),
+            epoch,
+            failures,
+        };
+        self.0.insert(partition, delay);
     }
 
     /// Notes that a fetch of `partition` succeeded.

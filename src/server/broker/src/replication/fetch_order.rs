@@ -24,14 +24,14 @@ impl FetchOrder {
     /// other partitions.
     pub(crate) fn sort<T>(&mut self, all: &mut [T], id: impl Fn(&T) -> TopicIdPartition) {
         let mut last_records = BTreeMap::new();
-        for one in all.iter() {
-            if let Some(at) = self.last_records.get(&id(one)) {
-                last_records.insert(id(one), *at);
+        for partition in all.iter().map(&id) {
+            if let Some(&turn) = self.last_records.get(&partition) {
+                last_records.insert(partition, turn);
             }
         }
 
         self.last_records = last_records;
-        all.sort_by_key(|one| self.last_records.get(&id(one)).copied().unwrap_or(0));
+        all.sort_by_key(|item| self.last_records.get(&id(item)).copied().unwrap_or(0));
     }
 }
 

@@ -8,7 +8,9 @@ use milena_config::ReplicationConfig;
 use milena_probe::{always, sometimes};
 use milena_replica::{EpochEnd, FetchAnswer, NextFetch};
 use milena_rpc::{FetchSession, RpcClient, RpcError, SessionRequest, forgotten_topics};
-use milena_types::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicIdPartition, TopicPartition};
+use milena_types::{
+    ErrorCode, LeaderEpoch, NodeId, Offset, PartitionIndex, TopicIdPartition, TopicPartition,
+};
 use milena_wire::messages::fetch_request::{
     FetchPartition, FetchRequest, FetchTopic, ReplicaState,
 };
@@ -87,22 +89,22 @@ pub(crate) async fn fetch(
     let by_id = version >= TOPIC_IDS_SINCE;
     let wanted = partitions
         .iter()
-        .map(|one| (one.partition.id, one.position))
+        .map(|wanted| (wanted.partition.id, wanted.position))
         .collect();
 
     // older versions cannot name the partitions to remove from a session
-    let mut news = if by_id {
+    let mut changes = if by_id {
         session.next_request(wanted)
     } else {
         SessionRequest::without_session(wanted)
     };
 
-    if news.is_whole() {
+    if changes.is_whole() {
         // within a session the leader changes the order itself
-        order.sort(&mut news.wanted, |(id, _)| *id);
+        order.sort(&mut changes.wanted, |(id, _)| *id);
     }
 
-    let request = request(follower, partitions, &news, version);
+    let request = request(follower, partitions, &changes, version);
     let response = client.call_at(version, &request).await?;
     let error = code(response.error_code);
     if by_id && !session.handle_response(response.session_id, error) {
@@ -122,7 +124,7 @@ fn request(
         config,
     }: &Follower<'_>,
     partitions: &[PartitionToFetch],
-    news: &SessionRequest<TopicIdPartition, FetchPosition>,
+    changes: &SessionRequest<TopicIdPartition, FetchPosition>,
     version: i16,
 ) -> FetchRequest {
     let node = registration.node_id.get();
@@ -130,9 +132,11 @@ fn request(
     let mut topics: Vec<FetchTopic> = Vec::new();
 
     // the order counts, so a topic can be in the request more than once, as in Kafka
-    for (id, position) in &news.wanted {
-        let at = partitions.binary_search_by_key(id, |one| one.partition.id);
-        let partition = &partitions[at.expect("the session has only these partitions")].partition;
+    for (id, position) in &changes.wanted {
+        let index = partitions
+            .binary_search_by_key(id, |wanted| wanted.partition.id)
+            .expect("the session has only these partitions");
+        let partition = &partitions[index].partition;
         let data = FetchPartition {
             partition: id.partition.get(),
             current_leader_epoch: position.next.leader_epoch.get(),
@@ -154,30 +158,21 @@ fn request(
         };
 
         let name = partition.name.topic.as_str();
-        let same = |topic: &&mut FetchTopic| {
-            if by_id {
-                topic.topic_id == id.topic_id
-            } else {
-                topic.topic.as_str() == name
+        match topics.last_mut() {
+            Some(last) if by_id && last.topic_id == id.topic_id => last.partitions.push(data),
+            Some(last) if !by_id && last.topic.as_str() == name => last.partitions.push(data),
+            _ => {
+                let mut topic = FetchTopic {
+                    partitions: vec![data],
+                    ..Default::default()
+                };
+                if by_id {
+                    topic.topic_id = id.topic_id;
+                } else {
+                    topic.topic = Str::copy_from(name);
+                }
+                topics.push(topic);
             }
-        };
-
-        match topics.last_mut().filter(same) {
-            Some(topic) => topic.partitions.push(data),
-            None => topics.push(FetchTopic {
-                topic: if by_id {
-                    Str::new()
-                } else {
-                    Str::copy_from(name)
-                },
-                topic_id: if by_id {
-                    id.topic_id
-                } else {
-                    Default::default()
-                },
-                partitions: vec![data],
-                ..Default::default()
-            }),
         }
     }
 
@@ -199,10 +194,10 @@ fn request(
         max_wait_ms: i32::try_from(config.fetch_wait_max.as_millis()).unwrap_or(i32::MAX),
         min_bytes: config.fetch_min_bytes,
         max_bytes: config.fetch_response_max_bytes,
-        session_id: news.id,
-        session_epoch: news.epoch,
+        session_id: changes.id,
+        session_epoch: changes.epoch,
         topics,
-        forgotten_topics_data: forgotten_topics(&news.forgotten),
+        forgotten_topics_data: forgotten_topics(&changes.forgotten),
         ..Default::default()
     }
 }
@@ -217,24 +212,19 @@ fn answers(
         let topic_id = if version >= TOPIC_IDS_SINCE {
             Some(topic.topic_id)
         } else {
-            let has_name =
-                |one: &&PartitionToFetch| one.partition.name.topic.as_str() == topic.topic.as_str();
             partitions
                 .iter()
-                .find(has_name)
-                .map(|one| one.partition.id.topic_id)
+                .find(|wanted| wanted.partition.name.topic.as_str() == topic.topic.as_str())
+                .map(|wanted| wanted.partition.id.topic_id)
         };
         let Some(topic_id) = topic_id else { continue };
 
         for data in topic.partitions {
-            let partition = milena_types::PartitionIndex(data.partition_index);
-            answers.insert(
-                TopicIdPartition {
-                    topic_id,
-                    partition,
-                },
-                answer(data),
-            );
+            let id = TopicIdPartition {
+                topic_id,
+                partition: PartitionIndex(data.partition_index),
+            };
+            answers.insert(id, answer(data));
         }
     }
 
@@ -242,11 +232,11 @@ fn answers(
 }
 
 fn answer(data: PartitionData) -> LeaderAnswer {
-    let diverging = (data.diverging_epoch.epoch >= 0 && data.diverging_epoch.end_offset >= 0)
-        .then_some(EpochEnd {
-            epoch: LeaderEpoch(data.diverging_epoch.epoch),
-            end: Offset(data.diverging_epoch.end_offset),
-        });
+    let end = &data.diverging_epoch;
+    let diverging = (end.epoch >= 0 && end.end_offset >= 0).then_some(EpochEnd {
+        epoch: LeaderEpoch(end.epoch),
+        end: Offset(end.end_offset),
+    });
 
     LeaderAnswer {
         answer: FetchAnswer {
@@ -269,35 +259,47 @@ pub(crate) async fn log_bounds(
     partition: &TopicPartition,
     next: NextFetch,
 ) -> Result<Option<(Offset, Offset)>, RpcError> {
-    let mut bounds = [None; 2];
-    for (bound, timestamp) in bounds.iter_mut().zip([EARLIEST, LATEST]) {
-        let asked = ListOffsetsPartition {
-            partition_index: partition.partition.get(),
-            current_leader_epoch: next.leader_epoch.get(),
-            timestamp,
-            ..Default::default()
-        };
-        let topic = ListOffsetsTopic {
-            name: Str::copy_from(partition.topic.as_str()),
-            partitions: vec![asked],
-            ..Default::default()
-        };
-        let request = ListOffsetsRequest {
-            replica_id: node.get(),
-            topics: vec![topic],
-            ..Default::default()
-        };
-        let response = client.call(&request).await?;
-        let answer = response
-            .topics
-            .first()
-            .and_then(|topic| topic.partitions.first());
-        *bound = answer
-            .filter(|answer| answer.error_code == ErrorCode::None.code() && answer.offset >= 0)
-            .map(|answer| Offset(answer.offset));
-    }
+    let start = list_offset(node, client, partition, next, EARLIEST).await?;
+    let end = list_offset(node, client, partition, next, LATEST).await?;
+    Ok(start.zip(end))
+}
 
-    Ok(bounds[0].zip(bounds[1]))
+/// The leader's offset for `timestamp`; `None` if it returns an error.
+async fn list_offset(
+    node: NodeId,
+    client: &RpcClient,
+    partition: &TopicPartition,
+    next: NextFetch,
+    timestamp: i64,
+) -> Result<Option<Offset>, RpcError> {
+    let query = ListOffsetsPartition {
+        partition_index: partition.partition.get(),
+        current_leader_epoch: next.leader_epoch.get(),
+        timestamp,
+        ..Default::default()
+    };
+    let topic = ListOffsetsTopic {
+        name: Str::copy_from(partition.topic.as_str()),
+        partitions: vec![query],
+        ..Default::default()
+    };
+    let request = ListOffsetsRequest {
+        replica_id: node.get(),
+        topics: vec![topic],
+        ..Default::default()
+    };
+
+    let response = client.call(&request).await?;
+    let answer = response
+        .topics
+        .first()
+        .and_then(|topic| topic.partitions.first());
+    match answer {
+        Some(answer) if answer.error_code == ErrorCode::None.code() && answer.offset >= 0 => {
+            Ok(Some(Offset(answer.offset)))
+        }
+        _ => Ok(None),
+    }
 }
 
 fn code(code: i16) -> ErrorCode {

@@ -110,12 +110,8 @@ impl Fetcher {
     }
 
     fn backoff_max(&self) -> Duration {
-        self.context
-            .config
-            .server
-            .replication
-            .fetch_backoff
-            .max(Duration::from_millis(1))
+        let replication = &self.context.config.server.replication;
+        replication.fetch_backoff.max(Duration::from_millis(1))
     }
 
     /// Logs the first of several failures as a warning.
@@ -131,9 +127,9 @@ impl Fetcher {
     /// The partitions that can be fetched now, in order of their ids.
     async fn fetchable(&mut self) -> Vec<PartitionToFetch> {
         let now = self.context.runtime.clock.now();
-        let delay = self.context.throttle.delay().await;
+        let throttle_delay = self.context.throttle.delay().await;
         self.throttled_until = None;
-        let mut fetchable = Vec::new();
+
         let partitions = self.followed.all().await;
         self.backoff.retain(|id| {
             partitions
@@ -141,21 +137,22 @@ impl Fetcher {
                 .is_ok()
         });
 
+        let mut fetchable = Vec::new();
         for partition in partitions {
             let Some(position) = partition.fetch_position().await else {
                 continue;
             };
 
-            let is_delayed = self
-                .backoff
-                .is_delayed(partition.id, position.next.leader_epoch, now);
-            if delay > Duration::ZERO && partition.is_throttled().await {
+            if throttle_delay > Duration::ZERO && partition.is_throttled().await {
                 sometimes!("a follower throttled its own fetches");
                 // the rate may change meanwhile
-                self.throttled_until = Some(now.after(delay.min(THROTTLED_MAX)));
+                self.throttled_until = Some(now.after(throttle_delay.min(THROTTLED_MAX)));
                 continue;
             }
 
+            let is_delayed = self
+                .backoff
+                .is_delayed(partition.id, position.next.leader_epoch, now);
             if position.next.leader == self.leader && !is_delayed {
                 fetchable.push(PartitionToFetch {
                     partition,
@@ -167,13 +164,12 @@ impl Fetcher {
         fetchable
     }
 
+    /// Waits until the partitions change, or the first backoff or throttle ends.
     async fn until_fetchable(&self) {
         let now = self.context.runtime.clock.now();
-        let wakes_at = self
-            .backoff
-            .next(now)
+        let wakes_at = [self.backoff.next(now), self.throttled_until]
             .into_iter()
-            .chain(self.throttled_until)
+            .flatten()
             .min();
         let changed = self.followed.changed.notified();
 
@@ -209,12 +205,13 @@ impl Fetcher {
         let mut appended = Vec::new();
         let mut out_of_range = Vec::new();
         for (id, answer) in answers {
-            let Ok(at) = partitions.binary_search_by_key(&id, |one| one.partition.id) else {
+            let Ok(index) = partitions.binary_search_by_key(&id, |wanted| wanted.partition.id)
+            else {
                 continue;
             };
 
-            let partition = partitions[at].partition.clone();
-            let position = partitions[at].position;
+            let partition = partitions[index].partition.clone();
+            let position = partitions[index].position;
             if !answer.records.is_empty() && !self.session.session.is_kept() {
                 self.session.order.got_records(id);
             }
@@ -240,11 +237,11 @@ impl Fetcher {
         {
             let next = position.next;
             let node = self.context.registration.node_id;
-            let next_step =
-                match fetch_requests::log_bounds(node, &client, &partition.name, next).await? {
-                    Some((start, end)) => partition.reset(next, start, end).await,
-                    None => NextStep::BackOff,
-                };
+            let bounds = fetch_requests::log_bounds(node, &client, &partition.name, next).await?;
+            let next_step = match bounds {
+                Some((start, end)) => partition.reset(next, start, end).await,
+                None => NextStep::BackOff,
+            };
             if next_step == NextStep::BackOff {
                 self.back_off(&partition, next.leader_epoch);
             }
@@ -255,8 +252,8 @@ impl Fetcher {
 
     fn back_off(&mut self, partition: &Partition, epoch: LeaderEpoch) {
         let now = self.context.runtime.clock.now();
-        let most = self.backoff_max();
-        self.backoff.failed(partition.id, epoch, now, most);
+        let max = self.backoff_max();
+        self.backoff.failed(partition.id, epoch, now, max);
     }
 
     /// Waits until the records of the `appended` partitions are synced. Partitions that take too
@@ -283,25 +280,19 @@ impl Fetcher {
         partitions: &[PartitionToFetch],
     ) -> Result<(RpcClient, Answers), FetchError> {
         let client = self.client().await?;
-        let FetcherContext {
-            config,
-            registration,
-            ..
-        } = &self.context;
         let follower = Follower {
-            registration,
-            config: &config.server.replication,
+            registration: &self.context.registration,
+            config: &self.context.config.server.replication,
         };
         let answers =
             fetch_requests::fetch(&follower, &client, &mut self.session, partitions).await?;
         Ok((client, answers))
     }
 
+    /// The connection to the leader, which is opened if there is none that works.
     async fn client(&mut self) -> Result<RpcClient, FetchError> {
-        if let Some(client) = self
-            .client
-            .as_ref()
-            .filter(|client| client.broken().is_none())
+        if let Some(client) = &self.client
+            && client.broken().is_none()
         {
             return Ok(client.clone());
         }
@@ -343,18 +334,11 @@ async fn until_obsolete(followed: &FollowedPartitions, partitions: &[PartitionTo
 
 /// Usually the first partition is current, so that the others need not be checked.
 async fn is_any_current(followed: &FollowedPartitions, partitions: &[PartitionToFetch]) -> bool {
-    for PartitionToFetch {
-        partition,
-        position,
-    } in partitions
-    {
-        let is_current = async || {
-            partition
-                .fetch_position()
-                .await
-                .is_some_and(|now| now.next == position.next)
-        };
-        if followed.contains(partition.id).await && is_current().await {
+    for fetched in partitions {
+        if followed.contains(fetched.partition.id).await
+            && let Some(position) = fetched.partition.fetch_position().await
+            && position.next == fetched.position.next
+        {
             return true;
         }
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_probe::always;
-use milena_runtime::Shared;
+use milena_runtime::{Runtime, Shared};
 use milena_types::{NodeId, TopicIdPartition};
 
 use crate::partition::Partition;
@@ -28,6 +28,14 @@ struct Assignment {
     fetchers: BTreeMap<Slot, Arc<FollowedPartitions>>,
     /// The fetcher of each partition.
     slots: BTreeMap<TopicIdPartition, Slot>,
+}
+
+/// The fetcher that gets a partition.
+struct Target {
+    leader: NodeId,
+    followed: Arc<FollowedPartitions>,
+    /// Whether its task must still be started.
+    is_new: bool,
 }
 
 impl Fetchers {
@@ -56,15 +64,7 @@ impl Fetchers {
                 }
 
                 let before = before.and_then(|slot| assignment.fetchers.get(&slot).cloned());
-                let after = slot.map(|slot| {
-                    let is_new = !assignment.fetchers.contains_key(&slot);
-                    let new = || Arc::new(FollowedPartitions::new(&self.context.runtime));
-                    (
-                        slot,
-                        assignment.fetchers.entry(slot).or_insert_with(new).clone(),
-                        is_new,
-                    )
-                });
+                let after = slot.map(|slot| assignment.target(slot, &self.context.runtime));
                 (before, after)
             })
             .await;
@@ -76,7 +76,12 @@ impl Fetchers {
             before.changed.notify_one();
         }
 
-        if let Some(((leader, _), followed, is_new)) = after {
+        if let Some(Target {
+            leader,
+            followed,
+            is_new,
+        }) = after
+        {
             let changed = followed.changed.clone();
             partition
                 .state
@@ -100,5 +105,22 @@ impl Fetchers {
             sum.wrapping_mul(31).wrapping_add(u32::from(*byte))
         });
         topic.wrapping_add(id.partition.get() as u32) as usize % fetchers
+    }
+}
+
+impl Assignment {
+    /// The fetcher in `slot`, which is added if there is none yet.
+    fn target(&mut self, slot: Slot, runtime: &Runtime) -> Target {
+        let (leader, _) = slot;
+        let is_new = !self.fetchers.contains_key(&slot);
+        let followed = self
+            .fetchers
+            .entry(slot)
+            .or_insert_with(|| Arc::new(FollowedPartitions::new(runtime)));
+        Target {
+            leader,
+            followed: followed.clone(),
+            is_new,
+        }
     }
 }

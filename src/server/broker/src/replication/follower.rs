@@ -66,14 +66,11 @@ impl Partition {
             .with(|state| {
                 let next = state.replica.next_fetch()?;
                 let view = state.view();
-                let last_fetched = view.latest_epoch().unwrap_or(LeaderEpoch::UNKNOWN);
-                let high_watermark = state.replica.high_watermark().offset();
-                let log_start = view.log_start_offset.offset();
                 Some(FetchPosition {
                     next,
-                    last_fetched,
-                    log_start,
-                    high_watermark,
+                    last_fetched: view.latest_epoch().unwrap_or(LeaderEpoch::UNKNOWN),
+                    log_start: view.log_start_offset.offset(),
+                    high_watermark: state.replica.high_watermark().offset(),
                 })
             })
             .await
@@ -111,11 +108,11 @@ impl Partition {
             return NextStep::BackOff;
         }
 
-        match self
+        let verdict = self
             .state
             .with(|state| state.replica.check_answer(asked, from.answer))
-            .await
-        {
+            .await;
+        match verdict {
             Verdict::Stale => NextStep::Fetch,
             Verdict::Retry => NextStep::BackOff,
             Verdict::OutOfRange => NextStep::FindLogBounds,
@@ -142,12 +139,12 @@ impl Partition {
             return NextStep::Fetch;
         };
 
-        let is_asked = self
+        let is_current = self
             .state
             .with(|state| state.replica.next_fetch() == Some(asked))
             .await;
         let is_sound = leader_start <= leader_end && leader_start <= OFFSET_MAX;
-        if !is_asked || self.directory().has_failed() || !is_sound {
+        if !is_current || self.directory().has_failed() || !is_sound {
             return NextStep::BackOff;
         }
 
@@ -157,21 +154,18 @@ impl Partition {
             Reset::RestartAt(at) => {
                 sometimes!("a follower restarted its log at its leader's start");
                 self.until_synced().await;
-
-                match log.restart_at(at).await {
-                    Ok(()) => {
-                        self.state
-                            .with(|state| {
-                                state.flush.truncated(LogEndOffset(at));
-                                state.show(log.view());
-                                self.react(state, Event::LogReset { at });
-                            })
-                            .await;
-
-                        NextStep::Fetch
-                    }
-                    Err(error) => self.truncation_failed(&error),
+                if let Err(error) = log.restart_at(at).await {
+                    return self.truncation_failed(&error);
                 }
+
+                self.state
+                    .with(|state| {
+                        state.flush.truncated(LogEndOffset(at));
+                        state.show(log.view());
+                        self.react(state, Event::LogReset { at });
+                    })
+                    .await;
+                NextStep::Fetch
             }
         }
     }
@@ -184,21 +178,22 @@ impl Partition {
         leader_start: Offset,
     ) -> NextStep {
         self.until_synced().await;
-        let Some(log) = writer.as_mut().filter(|_| !self.directory().has_failed()) else {
+        let Some(log) = writer.as_mut() else {
             return NextStep::BackOff;
         };
-        if to < log.log_start_offset().offset() {
+        if self.directory().has_failed() {
+            return NextStep::BackOff;
+        }
+
+        let start = log.log_start_offset().offset();
+        if to < start {
             return self.replace_log(writer).await;
         }
-        self.truncate_log(log, to, leader_start).await
-    }
 
-    async fn truncate_log(&self, log: &mut Log, to: Offset, leader_start: Offset) -> NextStep {
-        let start = log.log_start_offset().offset();
-        let before = (log.log_end_offset(), log.latest_epoch());
+        let end_before = log.log_end_offset();
+        let epoch_before = log.latest_epoch();
         let mut truncated = log.truncate_to(to).await;
         let is_damaged = matches!(truncated, Err(LogError::TruncateInDamage { .. }));
-
         if let Err(LogError::TruncateInDamage { offset, reason, .. }) = &truncated {
             sometimes!("a follower cut its log where it was damaged");
 
@@ -212,51 +207,47 @@ impl Partition {
             }
         }
 
-        match truncated {
-            Ok(log_end) if (log_end, log.latest_epoch()) == before => {
-                sometimes!("a follower had nothing to cut");
-                NextStep::BackOff
-            }
-            Ok(log_end) => {
-                // the remaining records were deleted on the leader, and its records at these
-                // offsets may have been others
-                if log_end.offset() == leader_start
-                    && let Err(error) = log.raise_start(leader_start, leader_start).await
-                {
-                    // the next answer has the same log start, so it is tried again
-                    self.deletion_failed(&error);
+        let log_end = match truncated {
+            Ok(log_end) => log_end,
+            Err(error) => return self.truncation_failed(&error),
+        };
+        if log_end == end_before && log.latest_epoch() == epoch_before {
+            sometimes!("a follower had nothing to cut");
+            return NextStep::BackOff;
+        }
+
+        // the remaining records were deleted on the leader, and its records at these
+        // offsets may have been others
+        if log_end.offset() == leader_start
+            && let Err(error) = log.raise_start(leader_start, leader_start).await
+        {
+            // the next answer has the same log start, so it is tried again
+            self.deletion_failed(&error);
+        }
+
+        let is_empty = log.log_start_offset().offset() == log_end.offset();
+        sometimes!("a follower cut its log", log_end < end_before);
+        tracing::info!(partition = %self.name, from = %end_before.offset(), to = %log_end.offset(), "log truncated where it differs from the leader's");
+
+        self.state
+            .with(|state| {
+                if is_damaged {
+                    state.completeness.truncated_damage();
                 }
 
-                let is_empty = log.log_start_offset().offset() == log_end.offset();
-                sometimes!("a follower cut its log", log_end < before.0);
-                tracing::info!(partition = %self.name, from = %before.0.offset(), to = %log_end.offset(), "log truncated where it differs from the leader's");
+                state.flush.truncated(log_end);
+                state.show(log.view());
+                self.react(state, Event::Truncated { log_end });
 
-                self.state
-                    .with(|state| {
-                        if is_damaged {
-                            state.completeness.truncated_damage();
-                        }
+                if is_empty {
+                    // everything below a log start is committed
+                    let at = log_end.offset();
+                    self.react(state, Event::LogReset { at });
+                }
+            })
+            .await;
 
-                        state.flush.truncated(log_end);
-                        state.show(log.view());
-                        self.react(state, Event::Truncated { log_end });
-
-                        if is_empty {
-                            // everything below a log start is committed
-                            self.react(
-                                state,
-                                Event::LogReset {
-                                    at: log_end.offset(),
-                                },
-                            );
-                        }
-                    })
-                    .await;
-
-                NextStep::Fetch
-            }
-            Err(error) => self.truncation_failed(&error),
-        }
+        NextStep::Fetch
     }
 
     /// Replaces the log with an empty one that starts at offset 0. It has no known records in
@@ -264,10 +255,8 @@ impl Partition {
     /// compaction.
     async fn replace_log(&self, writer: &mut Option<Log>) -> NextStep {
         let directory = self.directory();
-        if let Err(error) = directory
-            .forget_high_watermark(&self.name.to_string())
-            .await
-        {
+        let dir = self.name.to_string();
+        if let Err(error) = directory.forget_high_watermark(&dir).await {
             self.deletion_failed(&error);
             return NextStep::BackOff;
         }
@@ -281,27 +270,26 @@ impl Partition {
         let start = log.log_start_offset().offset();
         tracing::warn!(%partition, %start, "the log has no records in common with the leader's: it is replaced with an empty one");
 
-        let replaced = log.replace(self.runtime.entropy.uuid()).await;
-        match replaced {
-            Ok(log) => {
-                directory.note_log(&self.name.to_string());
-                let log_end = log.log_end_offset();
-                self.state
-                    .with(|state| {
-                        state.flush.truncated(log_end);
-                        state.show_replacement(log.view());
-                        self.react(state, Event::Truncated { log_end });
-                    })
-                    .await;
-
-                *writer = Some(log);
-                NextStep::Fetch
-            }
+        let log = match log.replace(self.runtime.entropy.uuid()).await {
+            Ok(log) => log,
             Err(error) => {
                 directory.fail(&format!("{}: {error}", self.name));
-                NextStep::BackOff
+                return NextStep::BackOff;
             }
-        }
+        };
+
+        directory.note_log(&dir);
+        let log_end = log.log_end_offset();
+        self.state
+            .with(|state| {
+                state.flush.truncated(log_end);
+                state.show_replacement(log.view());
+                self.react(state, Event::Truncated { log_end });
+            })
+            .await;
+
+        *writer = Some(log);
+        NextStep::Fetch
     }
 
     fn truncation_failed(&self, error: &LogError) -> NextStep {
@@ -323,8 +311,8 @@ impl Partition {
         asked: NextFetch,
         from: LeaderAnswer,
     ) -> NextStep {
-        let before = log.log_end_offset();
-        let start = log.log_start_offset();
+        let end_before = log.log_end_offset();
+        let start_before = log.log_start_offset();
         let received = from.records.len();
 
         let is_full = !from.records.is_empty() && self.directory().points().reserve().is_released();
@@ -339,19 +327,19 @@ impl Partition {
         };
 
         let log_end = log.log_end_offset();
-        let now_starts = log.log_start_offset();
+        let log_start = log.log_start_offset();
         always!(
-            log_end >= before,
+            log_end >= end_before,
             "{}: an append does not shorten the log",
             self.name
         );
         sometimes!(
             "a follower took over what its leader's compaction left",
-            log_end > before && log.config().compacted
+            log_end > end_before && log.config().compacted
         );
 
         let high_watermark = HighWatermark(from.high_watermark);
-        let (throttled, is_restored) = self
+        let (is_throttled, is_restored) = self
             .state
             .with(|state| {
                 state.show(log.view());
@@ -360,9 +348,9 @@ impl Partition {
                     .completeness
                     .appended(from.high_watermark <= log_end.offset());
 
-                if now_starts > start {
+                if log_start > start_before {
                     // both logs have no records below this offset
-                    let at = now_starts.offset();
+                    let at = log_start.offset();
                     state.flush.truncated(LogEndOffset(at));
                     self.react(state, Event::LogReset { at });
                 }
@@ -377,12 +365,10 @@ impl Partition {
                     },
                 );
 
+                let is_throttled = state.throttled.as_follower && before.is_behind();
                 let is_restored =
                     before.has_lost_records() && !state.completeness.has_lost_records();
-                (
-                    state.throttled.as_follower && before.is_behind(),
-                    is_restored,
-                )
+                (is_throttled, is_restored)
             })
             .await;
 
@@ -391,7 +377,7 @@ impl Partition {
             self.services.directory_reports.add(self.id, ());
         }
 
-        if throttled {
+        if is_throttled {
             self.services.throttles.follower.spend(received).await;
         }
 
@@ -405,7 +391,7 @@ impl Partition {
 
         match appended {
             Err(error) => self.append_failed(&error),
-            Ok(()) if log_end > before => NextStep::Sync,
+            Ok(()) if log_end > end_before => NextStep::Sync,
             Ok(()) => NextStep::Fetch,
         }
     }
@@ -420,11 +406,12 @@ impl Partition {
         let now = self.runtime.clock.wall();
         for chunk in chunks(records, log.config().segment_bytes as usize, epoch)? {
             match log.append_as_follower(chunk.clone(), now).await {
+                Ok(_) => {}
                 Err(AppendError::SyncPending { .. }) => {
                     self.until_synced().await;
                     log.append_as_follower(chunk, now).await?;
                 }
-                appended => drop(appended?),
+                Err(error) => return Err(error),
             }
         }
 
@@ -448,7 +435,9 @@ impl Partition {
                 self.state.with(|state| state.show(log.view())).await;
             }
             // the next answer has the same log start, so it is tried again
-            Err(error) => drop(self.deletion_failed(&error)),
+            Err(error) => {
+                self.deletion_failed(&error);
+            }
         }
     }
 

@@ -9,7 +9,9 @@ use milena_metadata::{Reply, Request};
 use milena_probe::{always, sometimes};
 use milena_replica::{Alteration, Altered};
 use milena_runtime::{Lane, Runtime};
-use milena_types::{ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, TopicIdPartition};
+use milena_types::{
+    BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, PartitionEpoch, PartitionIndex, TopicIdPartition,
+};
 use milena_wire::messages::alter_partition_request::{
     AlterPartitionRequest, BrokerState, PartitionData, TopicData,
 };
@@ -66,7 +68,7 @@ impl IsrChanges {
 
         // the controller compares the size of the ISR with its own min.insync.replicas, and the
         // leader must know that value before it continues with a smaller ISR
-        let timeout = if changes.iter().any(|one| shrinks(&now, one)) {
+        let timeout = if changes.iter().any(|(id, change)| shrinks(&now, id, change)) {
             SHOWN_WITHIN
         } else {
             Duration::ZERO
@@ -113,7 +115,7 @@ impl IsrChanges {
     fn request(&self, changes: &Changes) -> AlterPartitionRequest {
         let mut topics: Vec<TopicData> = Vec::new();
         for (id, change) in changes {
-            let state = |(node, epoch): &(NodeId, milena_types::BrokerEpoch)| BrokerState {
+            let state = |(node, epoch): &(NodeId, BrokerEpoch)| BrokerState {
                 broker_id: node.get(),
                 broker_epoch: epoch.get(),
                 ..Default::default()
@@ -130,12 +132,9 @@ impl IsrChanges {
                 ..Default::default()
             };
 
-            match topics
-                .last_mut()
-                .filter(|topic| topic.topic_id == id.topic_id)
-            {
-                Some(topic) => topic.partitions.push(data),
-                None => topics.push(TopicData {
+            match topics.last_mut() {
+                Some(last) if last.topic_id == id.topic_id => last.partitions.push(data),
+                _ => topics.push(TopicData {
                     topic_id: id.topic_id,
                     partitions: vec![data],
                     ..Default::default()
@@ -154,7 +153,7 @@ impl IsrChanges {
 }
 
 /// Whether a change makes the ISR smaller than in the metadata.
-fn shrinks(now: &Snapshot, (id, wanted): (&TopicIdPartition, &Alteration)) -> bool {
+fn shrinks(now: &Snapshot, id: &TopicIdPartition, wanted: &Alteration) -> bool {
     let topic = now.image.topic_by_id(id.topic_id);
     topic
         .and_then(|topic| topic.partition(id.partition))
@@ -165,19 +164,18 @@ fn outcomes(
     response: &AlterPartitionResponse,
 ) -> Result<BTreeMap<TopicIdPartition, Outcome>, ErrorCode> {
     check(response.error_code)?;
-    let partitions = response.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|partition| {
-            let index = milena_types::PartitionIndex(partition.partition_index);
-            (
-                TopicIdPartition {
-                    topic_id: topic.topic_id,
-                    partition: index,
-                },
-                outcome(partition),
-            )
-        })
-    });
-    Ok(partitions.collect())
+
+    let mut outcomes = BTreeMap::new();
+    for topic in &response.topics {
+        for partition in &topic.partitions {
+            let id = TopicIdPartition {
+                topic_id: topic.topic_id,
+                partition: PartitionIndex(partition.partition_index),
+            };
+            outcomes.insert(id, outcome(partition));
+        }
+    }
+    Ok(outcomes)
 }
 
 fn outcome(partition: &PartitionAltered) -> Outcome {

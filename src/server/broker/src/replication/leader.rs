@@ -62,52 +62,46 @@ struct Noted {
 }
 
 impl Partition {
-    /// Answers the fetch of a follower with at most `limit` bytes, but with at least one batch if
-    /// `first`. Notes the follower's position.
+    /// Answers the fetch of a follower with at most `limit` bytes, unless the first batch is larger
+    /// and `at_least_one_batch` is set. Notes the follower's position.
     pub(crate) async fn serve_follower(
         &self,
         request: FollowerRequest,
         mut limit: usize,
-        first: bool,
+        at_least_one_batch: bool,
     ) -> Result<FollowerAnswer, ErrorCode> {
         if self.directory().has_failed() {
             return Err(ErrorCode::KafkaStorageError);
         }
 
-        let Noted {
-            readable,
-            diverging,
-            throttled,
-            is_in_sync,
-        } = self
+        let noted = self
             .state
             .with(|state| self.note_follower(state, request))
             .await?;
-
         let Readable {
             view,
             high_watermark,
             leader_epoch,
-        } = readable;
-
-        let log_start = view.log_start_offset;
+        } = noted.readable;
         let mut answer = FollowerAnswer {
-            diverging,
+            diverging: noted.diverging,
             records: Bytes::new(),
             more: false,
             is_throttled: false,
             high_watermark,
-            log_start,
+            log_start: view.log_start_offset,
         };
 
         let end = view.log_end_offset.offset();
-        if diverging.is_some() || request.from >= end || (limit == 0 && !first) {
+        let has_room = limit > 0 || at_least_one_batch;
+        if noted.diverging.is_some() || request.from >= end || !has_room {
             return Ok(answer);
         }
 
         // followers in sync are not throttled and do not count, otherwise the throttle would never
         // end
-        let throttle = (throttled && !is_in_sync).then_some(&self.services.throttles.leader);
+        let is_throttled = noted.throttled && !noted.is_in_sync;
+        let throttle = is_throttled.then_some(&self.services.throttles.leader);
         if let Some(throttle) = throttle {
             if throttle.delay().await > Duration::ZERO {
                 sometimes!("a follower was throttled by its leader");
@@ -120,7 +114,7 @@ impl Partition {
             limit = limit.min(throttle.burst().await);
         }
 
-        let unread = |error: ReadError| {
+        let read_failed = |error: ReadError| {
             tracing::warn!(partition = %self.name, offset = %request.from, %error, "a follower's fetch could not be read");
             if matches!(error, ReadError::Corrupt { .. }) {
                 self.state.with_now(|state| state.repair.follower_blocked());
@@ -129,11 +123,14 @@ impl Partition {
         };
 
         let slice = view
-            .read(request.from, limit, end, first)
+            .read(request.from, limit, end, at_least_one_batch)
             .await
-            .map_err(unread)?;
+            .map_err(read_failed)?;
         answer.more = slice.more;
-        answer.records = slice.bytes().await.map_err(|error| unread(error.into()))?;
+        answer.records = slice
+            .bytes()
+            .await
+            .map_err(|error| read_failed(error.into()))?;
         if let Some(throttle) = throttle {
             throttle.spend(answer.records.len()).await;
         }
@@ -173,19 +170,11 @@ impl Partition {
                 return Err(ErrorCode::OffsetOutOfRange);
             }
 
-            let FollowerRequest {
-                replica,
-                broker_epoch,
-                from,
-                log_start,
-                ..
-            } = request;
-
             let fetch = FollowerFetch {
-                replica,
-                broker_epoch,
-                log_end: LogEndOffset(from),
-                log_start,
+                replica: request.replica,
+                broker_epoch: request.broker_epoch,
+                log_end: LogEndOffset(request.from),
+                log_start: request.log_start,
             };
             self.react(state, Event::Fetched(fetch));
         }
@@ -195,16 +184,14 @@ impl Partition {
             diverging.is_some()
         );
 
-        let high_watermark = state.replica.high_watermark();
-        let leader_epoch = state.replica.leader_epoch();
         let is_in_sync = state
             .replica
             .leadership()
             .is_some_and(|leads| leads.isr.contains(&request.replica));
         let readable = Readable {
             view,
-            high_watermark,
-            leader_epoch,
+            high_watermark: state.replica.high_watermark(),
+            leader_epoch: state.replica.leader_epoch(),
         };
         Ok(Noted {
             readable,
@@ -222,7 +209,9 @@ impl Partition {
         outcome: Result<Altered, ErrorCode>,
     ) {
         self.state
-            .with(|state| drop(self.react(state, Event::Altered { asked_on, outcome })))
+            .with(|state| {
+                self.react(state, Event::Altered { asked_on, outcome });
+            })
             .await;
     }
 
@@ -241,12 +230,12 @@ impl Partition {
 /// Lets the leaders on this node check at regular intervals whether followers are too far behind
 /// for the ISR, as often as Kafka does.
 pub(crate) fn start_lag_checks(runtime: &Runtime, metadata: &MetadataView, lag_time_max: Duration) {
-    let own = runtime.clone();
+    let timer = runtime.clone();
     let metadata = metadata.clone();
     let interval = (lag_time_max / 2).max(Duration::from_millis(1));
     runtime.spawn(Lane::Data, "isr-expiration", async move {
         loop {
-            own.sleep(interval).await;
+            timer.sleep(interval).await;
             for hosted in metadata.snapshot().await.hosted.values() {
                 if let Hosted::Online(partition) = hosted {
                     partition.check_follower_lag().await;

@@ -24,20 +24,17 @@ impl ReplicaRemoval {
         id: TopicIdPartition,
         next: &mut Snapshot,
     ) {
-        match next.hosted.remove(&id) {
-            Some(Hosted::Online(partition)) => {
-                self.logs.directories.uncount_log(&partition.directory());
-                self.fetchers.assign(&partition, None).await;
-                partition.stop_leading().await;
-                if let Err(reason) = partition.delete().await {
-                    partition.directory().fail(&reason);
-                }
-            }
-            _ => {
-                self.logs
-                    .delete_unopened(&names::log_dir(topic, id.partition), id.topic_id)
-                    .await
-            }
+        let Some(Hosted::Online(partition)) = next.hosted.remove(&id) else {
+            let dir = names::log_dir(topic, id.partition);
+            self.logs.delete_unopened(&dir, id.topic_id).await;
+            return;
+        };
+
+        self.logs.directories.uncount_log(&partition.directory());
+        self.fetchers.assign(&partition, None).await;
+        partition.stop_leading().await;
+        if let Err(reason) = partition.delete().await {
+            partition.directory().fail(&reason);
         }
     }
 }

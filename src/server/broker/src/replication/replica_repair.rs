@@ -30,17 +30,17 @@ pub(crate) fn start_checks(
     registration: &Registration,
     reports: &Arc<DirectoryReports>,
 ) {
-    let own = runtime.clone();
+    let timer = runtime.clone();
     let metadata = metadata.clone();
     let registration = registration.clone();
     let reports = reports.clone();
     runtime.spawn(Lane::Control, "replica-repair", async move {
         while !registration.is_stopping() {
-            own.sleep(CHECK_INTERVAL).await;
-            let now = metadata.snapshot().await;
-            now.image
-                .topics()
-                .for_each(|topic| reports.check(topic, &now));
+            timer.sleep(CHECK_INTERVAL).await;
+            let snapshot = metadata.snapshot().await;
+            for topic in snapshot.image.topics() {
+                reports.check(topic, &snapshot);
+            }
         }
     });
 }
@@ -71,7 +71,9 @@ pub(crate) async fn remove_damaged(
                 removal.remove(&topic.name, id, next).await;
             }
             // it is opened again, and can be replaced now
-            Some(Hosted::Offline { can_retry: false }) => drop(next.hosted.remove(&id)),
+            Some(Hosted::Offline { can_retry: false }) => {
+                next.hosted.remove(&id);
+            }
             _ => {}
         }
     }

@@ -53,14 +53,14 @@ impl KnownSchemas {
         let json =
             |bytes: Option<&[u8]>| serde_json::from_slice::<Value>(bytes.unwrap_or_default());
         let key = json(record.key.as_deref()).unwrap_or_default();
-        let (Some("SCHEMA"), Some(name), Some(version)) = (
-            key["keytype"].as_str(),
-            key["subject"].as_str(),
-            key["version"].as_i64(),
-        ) else {
+        if key["keytype"].as_str() != Some("SCHEMA") {
+            return;
+        }
+        let (Some(name), Some(version)) = (key["subject"].as_str(), key["version"].as_i64()) else {
             return;
         };
 
+        // A subject in a context is written `:.context:subject`.
         let (context, subject) = name
             .strip_prefix(":.")
             .and_then(|rest| rest.split_once(':'))
@@ -90,20 +90,22 @@ impl KnownSchemas {
         topic: &str,
         part: &str,
     ) -> bool {
-        let start = match strategy {
+        let prefix = match strategy {
             SubjectStrategy::Topic => format!("{topic}-{part}"),
             SubjectStrategy::TopicRecord => format!("{topic}-"),
             SubjectStrategy::Record => String::new(),
         };
-        let first = self
-            .places
-            .range((id, (start.clone(), String::new(), i64::MIN))..)
-            .next();
-        first.is_some_and(|(found, (subject, ..))| {
-            *found == id
-                && subject.starts_with(&start)
-                && (strategy != SubjectStrategy::Topic || *subject == start)
-        })
+
+        let lowest = (id, (prefix.clone(), String::new(), i64::MIN));
+        let Some((found, (subject, ..))) = self.places.range(lowest..).next() else {
+            return false;
+        };
+
+        let is_match = match strategy {
+            SubjectStrategy::Topic => *subject == prefix,
+            SubjectStrategy::TopicRecord | SubjectStrategy::Record => subject.starts_with(&prefix),
+        };
+        *found == id && is_match
     }
 }
 
@@ -133,12 +135,13 @@ fn guid(value: &Value) -> u128 {
     let rules = &value["ruleSet"];
     let mut hash = md5::Context::new();
     let mut add = |object: &Value, fields: &[&str]| {
-        fields
-            .iter()
-            .for_each(|name| feed(&mut hash, &object[name]))
+        for name in fields {
+            feed(&mut hash, &object[name]);
+        }
     };
     let present =
         serde_json::json!({ "metadata": metadata.is_object(), "ruleSet": rules.is_object() });
+
     add(value, &["schema"]);
     for reference in value["references"].as_array().into_iter().flatten() {
         add(reference, &["name", "subject", "version"]);
@@ -149,29 +152,33 @@ fn guid(value: &Value) -> u128 {
     add(&present, &["ruleSet"]);
 
     for list in ["migrationRules", "domainRules", "encodingRules"] {
-        rules[list]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .for_each(|rule| add(rule, &RULE));
+        for rule in rules[list].as_array().into_iter().flatten() {
+            add(rule, &RULE);
+        }
     }
 
     add(rules, &["enableAt"]);
     u128::from_be_bytes(hash.finalize().0)
 }
 
-/// The parser limits the depth to 128.
+/// Adds `value` to `hash`. The recursion is bounded, because the parser limits the depth to 128.
 fn feed(hash: &mut md5::Context, value: &Value) {
     match value {
         Value::Null | Value::Bool(false) => {}
         Value::Bool(true) => hash.consume([1]),
         Value::Number(number) => hash.consume((number.as_i64().unwrap_or(0) as i32).to_be_bytes()),
         Value::String(text) => hash.consume(text),
-        Value::Array(items) => items.iter().for_each(|item| feed(hash, item)),
-        Value::Object(fields) => fields.iter().for_each(|(name, field)| {
-            hash.consume(name);
-            feed(hash, field);
-        }),
+        Value::Array(items) => {
+            for item in items {
+                feed(hash, item);
+            }
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                hash.consume(name);
+                feed(hash, field);
+            }
+        }
     }
 }
 

@@ -91,19 +91,13 @@ impl SchemaValidation {
             .run(move || uses(&batches, strategies))
             .await?;
 
-        let verdict = |known: &mut KnownSchemas| {
-            uses.iter().try_for_each(|(&(part, id), index)| match (strategies[part], PARTS[part].0) {
-                (Some(strategy), part) if !known.allows(id, strategy, topic, part) => Err(invalid(format!(
-                    "The {part} of record {index} has schema {id}, which is not registered for {part}s of topic {topic}."
-                ))),
-                _ => Ok(()),
-            })
-        };
+        let verdict = |known: &mut KnownSchemas| check_uses(known, &uses, strategies, topic);
         if self.known.with(verdict).await.is_ok() {
             return Ok(());
         }
 
-        // in a task, so that a long read goes on when this request gives up
+        // The schema may have been registered just now. The registry's topic is read in a task, so
+        // that a long read goes on when this request gives up.
         let this = self.clone();
         let (sender, receiver) = milena_runtime::sync::oneshot::channel();
         self.runtime.spawn(Lane::Data, "schema reader", async move {
@@ -127,11 +121,11 @@ impl SchemaValidation {
 
     /// The first call keeps reading for ever; later ones return.
     async fn follow(&self) {
-        if self
+        let was_followed = self
             .is_followed
             .with(|is_followed| std::mem::replace(is_followed, true))
-            .await
-        {
+            .await;
+        if was_followed {
             return;
         }
 
@@ -143,6 +137,8 @@ impl SchemaValidation {
         }
     }
 
+    /// Applies the records of the registry's topic, at least up to its end at the time of this
+    /// call.
     async fn read_to_end(&self) -> Result<(), Failure> {
         let asked_at = self.runtime.clock.now();
         let mut progress = self
@@ -150,6 +146,7 @@ impl SchemaValidation {
             .timeout(PATIENCE, self.progress.lock())
             .await
             .map_err(|_| "timed out")?;
+        // Another read began while this one waited for the lock.
         if progress.read_at > asked_at {
             return Ok(());
         }
@@ -163,12 +160,9 @@ impl SchemaValidation {
         let partition = topic
             .partition(PartitionIndex(0))
             .ok_or("it has no partition")?;
-        let leader = self
-            .connections
-            .to(partition.leader.ok_or("it has no leader")?)
-            .await?;
+        let leader = partition.leader.ok_or("it has no leader")?;
         let reader = Reader {
-            leader,
+            leader: self.connections.to(leader).await?,
             epoch: partition.leader_epoch,
             topic: &self.topic,
         };
@@ -212,32 +206,54 @@ fn uses(batches: &[Batch], strategies: [Option<SubjectStrategy>; 2]) -> Result<U
     let mut index = 0;
     each_record(batches, |record| {
         for (part, bytes) in [&record.key, &record.value].into_iter().enumerate() {
-            let (Some(bytes), Some(_), (name, header)) = (bytes, strategies[part], PARTS[part])
-            else {
+            let Some(bytes) = bytes else { continue };
+            if strategies[part].is_none() {
                 continue;
-            };
+            }
 
+            let (name, header_key) = PARTS[part];
             let header = record
                 .headers
                 .iter()
-                .rfind(|one| one.key == header)
-                .and_then(|one| one.value.as_ref());
-            let id = SchemaId::of(header.unwrap_or(bytes)).ok_or_else(|| {
-                invalid(format!("The {name} of record {index} has no schema id, and confluent.{name}.schema.validation is true."))
-            })?;
+                .rfind(|header| header.key == header_key)
+                .and_then(|header| header.value.as_ref());
+            let Some(id) = SchemaId::of(header.unwrap_or(bytes)) else {
+                return Err(invalid(format!(
+                    "The {name} of record {index} has no schema id, and confluent.{name}.schema.validation is true."
+                )));
+            };
             uses.entry((part, id)).or_insert(index);
         }
 
         index += 1;
-        match uses.len() {
-            ..=SCHEMAS_MAX => Ok(()),
-            _ => Err(invalid(format!(
-                "The batch uses more than {SCHEMAS_MAX} schemas."
-            ))),
+        if uses.len() > SCHEMAS_MAX {
+            let message = format!("The batch uses more than {SCHEMAS_MAX} schemas.");
+            return Err(invalid(message));
         }
+        Ok(())
     })?;
 
     Ok(uses)
+}
+
+/// Fails with the first of `uses` whose schema is not registered for `topic`.
+fn check_uses(
+    known: &KnownSchemas,
+    uses: &Uses,
+    strategies: [Option<SubjectStrategy>; 2],
+    topic: &str,
+) -> Result<(), Refused> {
+    for (&(part, id), index) in uses {
+        let (name, _) = PARTS[part];
+        if let Some(strategy) = strategies[part]
+            && !known.allows(id, strategy, topic, name)
+        {
+            return Err(invalid(format!(
+                "The {name} of record {index} has schema {id}, which is not registered for {name}s of topic {topic}."
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn invalid(message: String) -> Refused {

@@ -44,6 +44,7 @@ impl Reader<'_> {
             topics: vec![topic],
             ..Default::default()
         };
+
         let response = self.leader.call(&request).await?;
         let found = response
             .topics
@@ -73,6 +74,7 @@ impl Reader<'_> {
             topics: vec![topic],
             ..Default::default()
         };
+
         let mut response = self.leader.call_at(FETCH_VERSION, &request).await?;
         let found = response
             .responses
@@ -105,11 +107,12 @@ pub(super) fn each_record<E: From<BatchError>>(
     batches: &[Batch],
     mut visit: impl FnMut(Record) -> Result<(), E>,
 ) -> Result<(), E> {
-    batches.iter().try_for_each(|batch| {
-        batch
-            .records(&Limits::default())?
-            .try_for_each(|record| visit(record?))
-    })
+    for batch in batches {
+        for record in batch.records(&Limits::default())? {
+            visit(record?)?;
+        }
+    }
+    Ok(())
 }
 
 fn check(code: i16) -> Result<(), Failure> {
