@@ -118,8 +118,8 @@ impl Lifecycle {
     /// Another process sends heartbeats with this node id.
     fn explain_duplicate(&self, timeout: Duration) -> String {
         format!(
-            "another broker runs as node {} of cluster {}, and did so for {} s while this one waited to register: stop it, or give \
-             this one its own node.id",
+            "another broker runs as node {} of cluster {}, and did so for {} s while this one \
+             waited to register: stop it, or give this one its own node.id",
             self.config.server.node_id,
             self.config.cluster_id,
             timeout.as_secs()
@@ -131,7 +131,8 @@ impl Lifecycle {
         let name = known.map_or("an unknown error", ErrorCode::name);
         let reason = match known {
             Some(ErrorCode::InvalidRegistration) => {
-                "a log directory belongs to another broker, as in a copy of its data, or two listeners have the same name"
+                "a log directory belongs to another broker, as in a copy of its data, or two \
+                 listeners have the same name"
             }
             Some(ErrorCode::UnsupportedVersion) => {
                 "the cluster uses a feature level that this release does not support"
@@ -141,7 +142,8 @@ impl Lifecycle {
         };
 
         format!(
-            "the controller rejected the registration of node {} of cluster {}: {reason}: {name} ({code})",
+            "the controller rejected the registration of node {} of cluster {}: {reason}: {name} \
+             ({code})",
             self.config.server.node_id, self.config.cluster_id
         )
     }

@@ -453,13 +453,20 @@ impl MetadataUpdates {
                     tracing::info!(topic = %name, %key, "an unknown topic setting is ignored");
                 }
                 problem => {
-                    tracing::warn!(topic = %name, %problem, "a topic setting cannot be applied unchanged")
+                    tracing::warn!(
+                        topic = %name,
+                        %problem,
+                        "a topic setting cannot be applied unchanged"
+                    )
                 }
             }
         }
 
         if stored.config.deletes_nothing {
-            tracing::warn!(topic = %name, "no records are deleted or compacted, because a setting for that cannot be read");
+            tracing::warn!(
+                topic = %name,
+                "no records are deleted or compacted, because a setting for that cannot be read"
+            );
         }
 
         stored.config
@@ -500,7 +507,10 @@ impl MetadataUpdates {
                 && next.hosted.contains_key(&id)
             {
                 sometimes!("a partition went to other brokers");
-                tracing::info!(partition = %names::log_dir(&topic.name, *index), "the partition moved to other brokers, and is deleted here");
+                tracing::info!(
+                    partition = %names::log_dir(&topic.name, *index),
+                    "the partition moved to other brokers, and is deleted here"
+                );
                 self.removal.remove(&topic.name, id, next).await;
             }
         }
@@ -575,10 +585,17 @@ fn log_ignored_settings(before: Dynamic<'_>, now: Dynamic<'_>) {
     }
 
     for problem in now.unreadable() {
-        tracing::warn!(%problem, "a broker setting cannot be read; topics that would delete records by it keep all of them");
+        tracing::warn!(
+            %problem,
+            "a broker setting cannot be read; topics that would delete records by it keep all of \
+             them"
+        );
     }
 
     for key in now.ignored() {
-        tracing::info!(%key, "a broker setting that cannot be changed while the broker runs is ignored");
+        tracing::info!(
+            %key,
+            "a broker setting that cannot be changed while the broker runs is ignored"
+        );
     }
 }

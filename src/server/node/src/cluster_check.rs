@@ -63,8 +63,9 @@ pub(crate) async fn check(
 
     sometimes!("a node found only the controllers of another cluster");
     Err(format!(
-        "the controller at {server} belongs to cluster {cluster}, but the data directory {} belongs to cluster {}. Nothing was \
-         changed. Choose another directory with --data, or set controller.quorum.bootstrap.servers to this cluster's controllers",
+        "the controller at {server} belongs to cluster {cluster}, but the data directory {} \
+         belongs to cluster {}. Nothing was changed. Choose another directory with --data, or set \
+         controller.quorum.bootstrap.servers to this cluster's controllers",
         config.metadata_log_dir, properties.cluster_id
     ))
 }

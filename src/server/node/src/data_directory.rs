@@ -27,7 +27,8 @@ const METADATA_LOG: &str = "__cluster_metadata-0";
 pub enum DirectoryError {
     /// Another process has locked it.
     #[error(
-        "the data directory {path} is in use by another process; stop that process, or choose another directory with --data"
+        "the data directory {path} is in use by another process; stop that process, or choose \
+         another directory with --data"
     )]
     InUse {
         /// The directory.
@@ -43,7 +44,8 @@ pub enum DirectoryError {
     },
     /// It contains other files.
     #[error(
-        "{path} has files (such as {first:?}) but no meta.properties, so it is not a log directory; choose an empty directory with --data"
+        "{path} has files (such as {first:?}) but no meta.properties, so it is not a log \
+         directory; choose an empty directory with --data"
     )]
     Foreign {
         /// The directory.
@@ -53,7 +55,8 @@ pub enum DirectoryError {
     },
     /// It belongs to another node.
     #[error(
-        "the data directory {path} belongs to node {owner}, but this is node {node}; choose another directory with --data, or set node.id={owner}"
+        "the data directory {path} belongs to node {owner}, but this is node {node}; choose \
+         another directory with --data, or set node.id={owner}"
     )]
     OtherNode {
         /// The directory.
@@ -65,7 +68,8 @@ pub enum DirectoryError {
     },
     /// It belongs to another cluster than the directory with the metadata log.
     #[error(
-        "the data directory {path} belongs to cluster {owner}, but {metadata}, which has the metadata log, belongs to cluster {cluster}; remove one of them from log.dirs"
+        "the data directory {path} belongs to cluster {owner}, but {metadata}, which has the \
+         metadata log, belongs to cluster {cluster}; remove one of them from log.dirs"
     )]
     OtherCluster {
         /// The directory.
@@ -79,7 +83,8 @@ pub enum DirectoryError {
     },
     /// Two directories have the same id, so one is a copy.
     #[error(
-        "the data directories {one} and {other} have the same directory.id, {id}: one is a copy of the other; remove the copy from log.dirs"
+        "the data directories {one} and {other} have the same directory.id, {id}: one is a copy of \
+         the other; remove the copy from log.dirs"
     )]
     SameId {
         /// A directory.
@@ -91,7 +96,9 @@ pub enum DirectoryError {
     },
     /// The node has data, but its metadata log is not in the configured directory.
     #[error(
-        "{path}, the directory for the metadata log, is empty, but {other} already belongs to cluster {cluster}: set metadata.log.dir to the directory with the metadata log, or restore it"
+        "{path}, the directory for the metadata log, is empty, but {other} already belongs to \
+         cluster {cluster}: set metadata.log.dir to the directory with the metadata log, or \
+         restore it"
     )]
     NoMetadata {
         /// The directory for the metadata log.
@@ -103,7 +110,8 @@ pub enum DirectoryError {
     },
     /// The metadata log is in another of the directories.
     #[error(
-        "{path} is the directory for the metadata log, but the log is in {other}: set metadata.log.dir={other}, or mount each disk at its old path"
+        "{path} is the directory for the metadata log, but the log is in {other}: set \
+         metadata.log.dir={other}, or mount each disk at its old path"
     )]
     MetadataElsewhere {
         /// The directory for the metadata log.
@@ -113,8 +121,8 @@ pub enum DirectoryError {
     },
     /// The directory is new, and its cluster is unknown.
     #[error(
-        "the data directory {path} is not formatted, and this node has other controllers: format it with the cluster's id first: \
-         `milena format --config FILE --cluster-id ID`"
+        "the data directory {path} is not formatted, and this node has other controllers: format \
+         it with the cluster's id first: `milena format --config FILE --cluster-id ID`"
     )]
     NotFormatted {
         /// The directory for the metadata log.
@@ -122,9 +130,9 @@ pub enum DirectoryError {
     },
     /// The directory is empty although the node has run before. Perhaps its disk is not mounted.
     #[error(
-        "the data directory {path} is empty, but this node has run before: if a disk belongs there, mount it and start the node \
-         again; if the disk is new, format it with this node's own configuration: `milena format --config=FILE --ignore-formatted \
-         --cluster-id={cluster}`"
+        "the data directory {path} is empty, but this node has run before: if a disk belongs \
+         there, mount it and start the node again; if the disk is new, format it with this node's \
+         own configuration: `milena format --config=FILE --ignore-formatted --cluster-id={cluster}`"
     )]
     Empty {
         /// The directory.

@@ -18,7 +18,8 @@ pub enum StartError {
     },
     /// The address for other nodes is unknown.
     #[error(
-        "this node cannot advertise its address, because its host name is unknown: set advertised.listeners ({0})"
+        "this node cannot advertise its address, because its host name is unknown: set \
+         advertised.listeners ({0})"
     )]
     NoName(String),
     /// The configuration needs a feature that is not supported.

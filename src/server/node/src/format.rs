@@ -347,20 +347,23 @@ fn check(
         .is_some_and(|own| own.endpoint.port != 0);
 
     match format {
-        Format::Standalone if !is_controller => Err("--standalone is for controllers, but this node is not one".to_owned()),
+        Format::Standalone if !is_controller => Err("--standalone is for controllers, but this \
+         node is not one".to_owned()),
         Format::Configured if is_controller && !is_static && !has_voters => Err(
-            "controller.quorum.voters is not set for this controller, so choose the initial voters with --standalone, \
-             --initial-controllers or --no-initial-controllers"
+            "controller.quorum.voters is not set for this controller, so choose the initial voters \
+             with --standalone, --initial-controllers or --no-initial-controllers"
                 .to_owned(),
         ),
         Format::Configured | Format::Alone => Ok(()),
         _ if is_static => Err(
-            "controller.quorum.voters already has the voters; remove it from the configuration to store the voters in the \
-             metadata log, or omit --standalone, --initial-controllers and --no-initial-controllers"
+            "controller.quorum.voters already has the voters; remove it from the configuration to \
+             store the voters in the metadata log, or omit --standalone, --initial-controllers and \
+             --no-initial-controllers"
                 .to_owned(),
         ),
         Format::Standalone if !has_port => Err(
-            "a controller needs a port for one of controller.listener.names in listeners".to_owned(),
+            "a controller needs a port for one of controller.listener.names in \
+             listeners".to_owned(),
         ),
         Format::InitialControllers(all) => check_initial(all).and_then(|()| check_own(all, config)),
         _ => Ok(()),
@@ -385,7 +388,8 @@ fn check_own(all: &[InitialController], config: &ServerConfig) -> Result<(), Str
     }
 
     Err(format!(
-        "--initial-controllers has the address {} for this node, but it listens for controllers on port {}",
+        "--initial-controllers has the address {} for this node, but it listens for controllers on \
+         port {}",
         own.endpoint, ports[0]
     ))
 }
@@ -404,7 +408,8 @@ fn check_initial(all: &[InitialController]) -> Result<(), String> {
         };
         if let Some(other) = all[..index].iter().find(is_same) {
             return Err(format!(
-                "--initial-controllers: {other} and {controller} must not have the same node id, address or directory id"
+                "--initial-controllers: {other} and {controller} must not have the same node id, \
+                 address or directory id"
             ));
         }
     }
@@ -529,8 +534,10 @@ mod tests {
 
     #[test]
     fn the_own_address_must_be_a_controller_listener() {
-        let lines = "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://:9092,CONTROLLER://:9093\n\
-                     controller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers=a:9093";
+        let lines = "process.roles=broker,controller\nnode.id=1\n\
+                     listeners=PLAINTEXT://:9092,CONTROLLER://:9093\n\
+                     controller.listener.names=CONTROLLER\n\
+                     controller.quorum.bootstrap.servers=a:9093";
         let (config, _) =
             ServerConfig::new(parse_properties(lines, "a.properties").unwrap()).unwrap();
         let is_accepted = |at: &str| {

@@ -149,8 +149,9 @@ fn name_or_localhost(found: io::Result<String>, is_alone: bool) -> Result<String
         Ok(name) => Ok(name),
         Err(error) if is_alone => {
             tracing::warn!(
-                "clients are told to connect to `localhost`, since this machine's name does not resolve to it ({error}): set \
-                 advertised.listeners to the name under which they reach this node"
+                "clients are told to connect to `localhost`, since this machine's name does not \
+                 resolve to it ({error}): set advertised.listeners to the name under which they \
+                 reach this node"
             );
             Ok("localhost".to_owned())
         }
@@ -165,7 +166,8 @@ async fn listen(runtime: &Runtime, config: Listener) -> Result<BoundListener, St
         address: endpoint.to_string(),
         reason: match error.kind() {
             io::ErrorKind::AddrInUse => {
-                "the port is in use by another process; stop that process, or choose another port with --listen"
+                "the port is in use by another process; stop that process, or choose another port \
+                 with --listen"
                     .to_owned()
             }
             _ => error.to_string(),

@@ -408,7 +408,11 @@ async fn load(runtime: &Runtime, all: &mut NodeDirectories) -> Result<Vec<LogDir
             Err(error) if usable.role.metadata => return Err(error),
             Err(error) => {
                 let directory = usable.disk.path();
-                tracing::error!(directory, %error, "log directory left out; its partitions are offline");
+                tracing::error!(
+                    directory,
+                    %error,
+                    "log directory left out; its partitions are offline"
+                );
                 all.offline.push(directory.to_owned());
             }
         }
@@ -421,7 +425,11 @@ async fn load_one(runtime: &Runtime, directory: &NodeDirectory) -> Result<LogDir
     let points = RecoveryPoints::load(runtime, &directory.disk).await?;
     if let Err(error) = points.reserve().fill().await {
         // if the disk has a problem, later operations report it
-        tracing::warn!(directory = directory.disk.path(), %error, "the reserved disk space could not be created");
+        tracing::warn!(
+            directory = directory.disk.path(),
+            %error,
+            "the reserved disk space could not be created"
+        );
     }
 
     let id = directory.properties.directory_id;

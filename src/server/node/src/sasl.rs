@@ -137,7 +137,8 @@ async fn read_jaas(
         .find(|listener| jaas.has_placeholder(Some(listener)))
     {
         return Err(wrong(format!(
-            "has a value with ${{…}} for listener {listener}, but Java's system properties are not supported"
+            "has a value with ${{…}} for listener {listener}, but Java's system properties are not \
+             supported"
         )));
     }
 

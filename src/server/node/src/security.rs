@@ -227,7 +227,8 @@ pub(crate) fn check_open_listeners(
         "other machines can connect to {} without authentication",
         open.join(" and ")
     );
-    let advice = "use SASL or ssl.client.auth=required, or listen on 127.0.0.1 (see docs/operate/security.md)";
+    let advice = "use SASL or ssl.client.auth=required, or listen on 127.0.0.1 (see \
+     docs/operate/security.md)";
     if !config.security.allows_open_listeners {
         return Err(StartError::Security(format!(
             "{fact}, and milena.allow.open.listeners is false: {advice}"

@@ -88,7 +88,11 @@ impl MarkerWriter {
                 }
             }
             Err(refused) => {
-                tracing::debug!(partition = %partition.name, code = refused.code.name(), "a marker was refused");
+                tracing::debug!(
+                    partition = %partition.name,
+                    code = refused.code.name(),
+                    "a marker was refused"
+                );
                 refused.code
             }
         }

@@ -83,7 +83,11 @@ impl TransactionRequests {
             ErrorCode::from_wire(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
         if code == ErrorCode::ClusterAuthorizationFailed {
             // the client lacks no permission, so it gets another error, as in Kafka
-            tracing::warn!(%node, "a transaction could not be verified: this broker needs ClusterAction on the cluster");
+            tracing::warn!(
+                %node,
+                "a transaction could not be verified: this broker needs ClusterAction on the \
+                 cluster"
+            );
             return Err(ErrorCode::InvalidTxnState);
         }
         if code.is_error() {

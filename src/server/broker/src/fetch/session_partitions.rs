@@ -45,7 +45,7 @@ struct LastAnswer {
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub topic: Arc<NamedTopic>,
-    pub asked: PartitionFetch,
+    pub params: PartitionFetch,
     /// `None` if there was none, or an error.
     last_answer: Option<LastAnswer>,
 }
@@ -128,20 +128,20 @@ impl SessionPartitions {
     }
 
     /// Adds a partition at the end. One that is known keeps its place, and gets the new parameters.
-    fn insert(&mut self, key: Key, asked: PartitionFetch) {
+    fn insert(&mut self, key: Key, params: PartitionFetch) {
         if let Some(position) = self.positions.get(&key) {
             let entry = self
                 .ordered
                 .get_mut(position)
                 .expect("every position has a partition");
-            entry.asked = asked;
+            entry.params = params;
             return;
         }
 
         let (_, topic) = &key;
         let entry = Entry {
             topic: topic.clone(),
-            asked,
+            params,
             last_answer: None,
         };
         self.ordered.insert(self.next, entry);
@@ -187,7 +187,7 @@ impl Entry {
     /// Whether `data` must be sent: it differs from the last answer, or the client does not know
     /// that answer.
     pub(crate) fn is_news(&self, data: &PartitionData) -> bool {
-        let known_high_watermark = self.asked.high_watermark;
+        let known_high_watermark = self.params.high_watermark;
         let has_newer_high_watermark = known_high_watermark >= Offset::ZERO
             && known_high_watermark.get() < data.high_watermark;
 
@@ -212,7 +212,7 @@ impl Entry {
 
     /// Whether the request is from a follower whose log starts before the one in `data`.
     fn has_earlier_start(&self, data: &PartitionData) -> bool {
-        self.asked.log_start >= Offset::ZERO && self.asked.log_start.get() < data.log_start_offset
+        self.params.log_start >= Offset::ZERO && self.params.log_start.get() < data.log_start_offset
     }
 }
 
@@ -239,22 +239,22 @@ mod tests {
     use super::*;
 
     fn topic(id: TopicId, partitions: &[(i32, i64)]) -> FetchTopic {
-        let asked = |(partition, from): &(i32, i64)| FetchPartition {
+        let params = |(partition, from): &(i32, i64)| FetchPartition {
             partition: *partition,
             fetch_offset: *from,
             ..Default::default()
         };
         FetchTopic {
             topic_id: id,
-            partitions: partitions.iter().map(asked).collect(),
+            partitions: partitions.iter().map(params).collect(),
             ..Default::default()
         }
     }
 
-    fn asked(partitions: &SessionPartitions) -> Vec<(i32, i64)> {
+    fn params(partitions: &SessionPartitions) -> Vec<(i32, i64)> {
         partitions
             .iter()
-            .map(|entry| (entry.asked.partition, entry.asked.from.get()))
+            .map(|entry| (entry.params.partition, entry.params.from.get()))
             .collect()
     }
 
@@ -282,13 +282,13 @@ mod tests {
         let mut partitions = SessionPartitions::default();
         partitions.update(&[topic(Uuid::ONE, &[(0, 1), (1, 1), (2, 1), (0, 7)])], &[]);
         assert_eq!(
-            asked(&partitions),
+            params(&partitions),
             [(0, 7), (1, 1), (2, 1)],
             "the last entry counts, as in Kafka"
         );
         note_answer(&mut partitions, answer(0, 5, "records"));
         note_answer(&mut partitions, answer(1, 5, ""));
-        assert_eq!(asked(&partitions), [(1, 1), (2, 1), (0, 7)]);
+        assert_eq!(params(&partitions), [(1, 1), (2, 1), (0, 7)]);
 
         let forgotten = ForgottenTopic {
             topic_id: Uuid::ONE,
@@ -297,7 +297,7 @@ mod tests {
         };
         partitions.update(&[topic(Uuid::ONE, &[(0, 8)])], &[forgotten]);
         assert_eq!(
-            (asked(&partitions), partitions.positions.len()),
+            (params(&partitions), partitions.positions.len()),
             (vec![(1, 1), (0, 8)], 2)
         );
     }

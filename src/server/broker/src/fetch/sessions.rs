@@ -616,12 +616,18 @@ mod tests {
         #[test]
         fn a_client_with_a_session_learns_the_same_as_one_without(
             steps in prop::collection::vec(
-                (prop::collection::btree_map(0..5i32, 0..3i64, 0..5), prop::collection::vec(0..5usize, 0..3), fate()),
+                (
+                    prop::collection::btree_map(0..5i32, 0..3i64, 0..5),
+                    prop::collection::vec(0..5usize, 0..3),
+                    fate(),
+                ),
                 1..40,
             ),
         ) {
-            let (mut broker, mut client) = (sessions(3), FetchSession::<i32, i64>::default());
-            let (mut marks, mut known) = ([0_i64; 5], [-1_i64; 5]);
+            let mut broker = sessions(3);
+            let mut client = FetchSession::<i32, i64>::default();
+            let mut marks = [0_i64; 5];
+            let mut known = [-1_i64; 5];
             for (wanted, raised, fate) in steps {
                 raised.into_iter().for_each(|partition| marks[partition] += 1);
                 let wanted: Vec<(i32, i64)> = wanted.into_iter().collect();
@@ -639,17 +645,29 @@ mod tests {
                         continue;
                     }
                 };
-                let mut asked: Vec<_> = partitions.iter().map(|it| (it.asked.partition, it.asked.from.get())).collect();
-                asked.sort_unstable();
-                prop_assert_eq!(asked, wanted.clone());
+                let mut params: Vec<_> = partitions
+                    .iter()
+                    .map(|entry| (entry.params.partition, entry.params.from.get()))
+                    .collect();
+                params.sort_unstable();
+                prop_assert_eq!(params, wanted.clone());
                 let answer = |partition: i32| PartitionData {
                     partition_index: partition,
                     high_watermark: marks[partition as usize],
                     ..Default::default()
                 };
-                let told = partitions.iter().map(|it| (it, answer(it.asked.partition)));
-                let told: Vec<PartitionData> = told.filter(|(it, data)| it.is_news(data)).map(|(_, data)| data).collect();
-                let topic = FetchableTopicResponse { topic_id: Uuid::ONE, partitions: told.clone(), ..Default::default() };
+                let mut told = Vec::new();
+                for entry in partitions.iter() {
+                    let data = answer(entry.params.partition);
+                    if entry.is_news(&data) {
+                        told.push(data);
+                    }
+                }
+                let topic = FetchableTopicResponse {
+                    topic_id: Uuid::ONE,
+                    partitions: told.clone(),
+                    ..Default::default()
+                };
                 partitions.answered(&[topic]);
                 let random = (broker.begun + 1) << 33;
                 let id = broker.close(then, partitions, false, at(0), &|| random);
@@ -657,9 +675,12 @@ mod tests {
                     continue;
                 }
                 prop_assert!(client.handle_response(id, ErrorCode::None));
-                told.iter().for_each(|data| known[data.partition_index as usize] = data.high_watermark);
+                for data in &told {
+                    known[data.partition_index as usize] = data.high_watermark;
+                }
                 for (partition, _) in wanted {
-                    prop_assert_eq!(known[partition as usize], marks[partition as usize], "partition {}", partition);
+                    let index = partition as usize;
+                    prop_assert_eq!(known[index], marks[index], "partition {}", partition);
                 }
             }
         }

@@ -14,12 +14,12 @@ use crate::broker::Broker;
 
 /// Answers with the `served` APIs.
 pub async fn handle(broker: &Arc<Broker>, served: &[ApiKey], request: Request) -> ReplyFuture {
-    let asked: ApiVersionsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ApiVersionsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    if !has_valid_software_names(request.version, &asked) {
+    if !has_valid_software_names(request.version, &body) {
         let rejection = ApiVersionsResponse {
             error_code: ErrorCode::InvalidRequest.code(),
             ..Default::default()
@@ -27,7 +27,7 @@ pub async fn handle(broker: &Arc<Broker>, served: &[ApiKey], request: Request) -
         return Reply::of(&request, &rejection).ready();
     }
 
-    if let Some(code) = misrouted(broker, &asked) {
+    if let Some(code) = misrouted(broker, &body) {
         let rejection = ApiVersionsResponse {
             error_code: code.code(),
             ..Default::default()
@@ -41,12 +41,12 @@ pub async fn handle(broker: &Arc<Broker>, served: &[ApiKey], request: Request) -
 
 /// A client that names another cluster or node as its destination must return to its bootstrap
 /// servers (KIP-1242).
-fn misrouted(broker: &Broker, asked: &ApiVersionsRequest) -> Option<ErrorCode> {
-    let other_cluster = asked
+fn misrouted(broker: &Broker, body: &ApiVersionsRequest) -> Option<ErrorCode> {
+    let other_cluster = body
         .cluster_id
         .as_deref()
         .is_some_and(|cluster| cluster != broker.config.cluster_id);
-    let other_node = asked.node_id >= 0 && asked.node_id != broker.config.server.node_id.get();
+    let other_node = body.node_id >= 0 && body.node_id != broker.config.server.node_id.get();
     (other_cluster || other_node).then_some(ErrorCode::RebootstrapRequired)
 }
 

@@ -23,13 +23,14 @@ const FENCED_SINCE: i16 = 2;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DescribeClusterRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DescribeClusterRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    if asked.endpoint_type != BROKERS {
-        let message = "The request asks for controllers, and this is a broker: name it with --bootstrap-server";
+    if body.endpoint_type != BROKERS {
+        let message = "The request asks for controllers, and this is a broker: name it with \
+         --bootstrap-server";
         let response = DescribeClusterResponse {
             error_code: ErrorCode::MismatchedEndpointType.code(),
             error_message: Some(Str::from(message)),
@@ -40,7 +41,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     }
 
     let snapshot = broker.snapshot().await;
-    let with_fenced = request.version >= FENCED_SINCE && asked.include_fenced_brokers;
+    let with_fenced = request.version >= FENCED_SINCE && body.include_fenced_brokers;
     let listener = &request.connection.listener;
     let mut brokers = Vec::new();
     for registered in snapshot.image.brokers() {
@@ -65,7 +66,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let controller = brokers.iter().find(|listed| !listed.is_fenced);
     let controller_id = controller.map_or(NodeId::NONE.get(), |listed| listed.broker_id);
 
-    let operations = asked.include_cluster_authorized_operations;
+    let operations = body.include_cluster_authorized_operations;
     let response = DescribeClusterResponse {
         endpoint_type: BROKERS,
         cluster_id: Str::copy_from(&broker.config.cluster_id),

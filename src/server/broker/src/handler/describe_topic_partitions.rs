@@ -23,17 +23,17 @@ use crate::broker::Broker;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DescribeTopicPartitionsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DescribeTopicPartitionsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
     let limit = broker.config.server.max_partitions_described;
     let snapshot = broker.snapshot().await;
     let listener = &request.connection.listener;
-    let page = page(&snapshot.image, access, &asked, listener, limit);
+    let page = page(&snapshot.image, access, &body, listener, limit);
 
-    let mut response = page.unwrap_or_else(|code| reject(&asked, code));
+    let mut response = page.unwrap_or_else(|code| reject(&body, code));
     for topic in &mut response.topics {
         if topic.error_code != ErrorCode::TopicAuthorizationFailed.code() {
             let name = topic.name.as_deref().unwrap_or_default();
@@ -47,10 +47,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
 /// The response has no error code of its own, so each topic gets it, as in Kafka.
 fn reject(
-    asked: &DescribeTopicPartitionsRequest,
+    body: &DescribeTopicPartitionsRequest,
     code: ErrorCode,
 ) -> DescribeTopicPartitionsResponse {
-    let names: BTreeSet<&str> = asked.topics.iter().map(|topic| &*topic.name).collect();
+    let names: BTreeSet<&str> = body.topics.iter().map(|topic| &*topic.name).collect();
     let rejected = names.into_iter().map(|name| error_for(name, code));
     DescribeTopicPartitionsResponse {
         topics: rejected.collect(),
@@ -72,22 +72,22 @@ fn error_for(name: &str, code: ErrorCode) -> DescribeTopicPartitionsResponseTopi
 fn page(
     image: &Image,
     access: &Access,
-    asked: &DescribeTopicPartitionsRequest,
+    body: &DescribeTopicPartitionsRequest,
     listener: &str,
     limit: usize,
 ) -> Result<DescribeTopicPartitionsResponse, ErrorCode> {
-    let (first_topic, first_partition) = match &asked.cursor {
+    let (first_topic, first_partition) = match &body.cursor {
         Some(cursor) => (cursor.topic_name.as_str(), cursor.partition_index),
         None => ("", 0),
     };
-    let mut names = names(image, asked, first_topic);
+    let mut names = names(image, body, first_topic);
     let is_cursor_outside =
-        !asked.topics.is_empty() && asked.cursor.is_some() && !names.contains(first_topic);
+        !body.topics.is_empty() && body.cursor.is_some() && !names.contains(first_topic);
     if first_partition < 0 || is_cursor_outside {
         return Err(ErrorCode::InvalidRequest);
     }
 
-    let mut room = usize::try_from(asked.response_partition_limit)
+    let mut room = usize::try_from(body.response_partition_limit)
         .unwrap_or(0)
         .min(limit)
         .max(1);
@@ -95,7 +95,7 @@ fn page(
 
     // denied topics take no room, so they can never be in a cursor
     names.retain(|name| {
-        if asked.topics.is_empty() {
+        if body.topics.is_empty() {
             return access.allows(Operation::Describe, ResourceType::Topic, name);
         }
 
@@ -146,15 +146,15 @@ fn page(
 /// The requested topics from `first` on; all if the request names none.
 fn names<'a>(
     image: &'a Image,
-    asked: &'a DescribeTopicPartitionsRequest,
+    body: &'a DescribeTopicPartitionsRequest,
     first: &str,
 ) -> BTreeSet<&'a str> {
     let is_on_page = |name: &&str| *name >= first;
-    if asked.topics.is_empty() {
+    if body.topics.is_empty() {
         let all = image.topics().map(|topic| topic.name.as_str());
         all.filter(is_on_page).collect()
     } else {
-        let named = asked.topics.iter().map(|topic| topic.name.as_str());
+        let named = body.topics.iter().map(|topic| topic.name.as_str());
         named.filter(is_on_page).collect()
     }
 }

@@ -59,13 +59,13 @@ struct Address {
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: FindCoordinatorRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: FindCoordinatorRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    if asked.coordinator_keys.len() > KEYS_MAX {
-        let named = asked.coordinator_keys.len();
+    if body.coordinator_keys.len() > KEYS_MAX {
+        let named = body.coordinator_keys.len();
         let reason = format!(
             "a FindCoordinator request names {named} keys, and {KEYS_MAX} is the most it may"
         );
@@ -76,15 +76,15 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let access = access.clone();
     Box::pin(async move {
         let keys = if request.version >= BATCHED_SINCE {
-            &asked.coordinator_keys[..]
+            &body.coordinator_keys[..]
         } else {
-            slice::from_ref(&asked.key)
+            slice::from_ref(&body.key)
         };
         let is_allowed =
-            |key: &Str| access.allows(Operation::Describe, resource_of(asked.key_type), key);
+            |key: &Str| access.allows(Operation::Describe, resource_of(body.key_type), key);
 
         // a client without any permission creates nothing
-        let missing = match topic_of(asked.key_type) {
+        let missing = match topic_of(body.key_type) {
             Some(topic) if access.is_open() || keys.iter().any(is_allowed) => {
                 create_topic(&broker, topic).await
             }
@@ -97,10 +97,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             listener: &request.connection.listener,
             access: &access,
             missing: &missing,
-            key_type: asked.key_type,
+            key_type: body.key_type,
             version: request.version,
         };
-        Reply::of(&request, &view.answer(&asked))
+        Reply::of(&request, &view.answer(&body))
     })
 }
 
@@ -138,9 +138,9 @@ async fn create_topic(broker: &Broker, topic: &str) -> String {
 }
 
 impl View<'_> {
-    fn answer(&self, asked: &FindCoordinatorRequest) -> FindCoordinatorResponse {
+    fn answer(&self, body: &FindCoordinatorRequest) -> FindCoordinatorResponse {
         if self.version >= BATCHED_SINCE {
-            let coordinators = asked
+            let coordinators = body
                 .coordinator_keys
                 .iter()
                 .map(|key| self.find(key))
@@ -151,7 +151,7 @@ impl View<'_> {
             };
         }
 
-        let coordinator = self.find(&asked.key);
+        let coordinator = self.find(&body.key);
         FindCoordinatorResponse {
             error_code: coordinator.error_code,
             error_message: coordinator.error_message,
@@ -260,7 +260,7 @@ mod tests {
     fn code(key_type: i8, key: &'static str, version: i16) -> i16 {
         let key = Str::from(key);
         let is_batched = version >= BATCHED_SINCE;
-        let asked = FindCoordinatorRequest {
+        let body = FindCoordinatorRequest {
             key: if is_batched {
                 Str::default()
             } else {
@@ -280,11 +280,11 @@ mod tests {
             key_type,
             version,
         };
-        let answer = view.answer(&asked);
+        let answer = view.answer(&body);
         answer
             .coordinators
             .first()
-            .map_or(answer.error_code, |one| one.error_code)
+            .map_or(answer.error_code, |coordinator| coordinator.error_code)
     }
 
     #[test]

@@ -43,19 +43,19 @@ const NOTHING: Found = Found {
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: ListOffsetsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ListOffsetsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    let isolation = Isolation::from_code(asked.isolation_level);
+    let isolation = Isolation::from_code(body.isolation_level);
     let snapshot = broker.snapshot().await;
     let mut response = ListOffsetsResponse::default();
-    let ranks = ranks(&asked.topics);
-    let twice = named_twice(&asked.topics, &ranks);
+    let ranks = ranks(&body.topics);
+    let twice = named_twice(&body.topics, &ranks);
 
     let mut rejected = BTreeSet::new();
-    for (topic, rank) in asked.topics.iter().zip(ranks) {
+    for (topic, rank) in body.topics.iter().zip(ranks) {
         let mut answers = ListOffsetsTopicResponse {
             name: topic.name.clone(),
             ..Default::default()
@@ -69,7 +69,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 continue;
             }
 
-            let is_follower = asked.replica_id >= 0;
+            let is_follower = body.replica_id >= 0;
             let found = match allowed.and_then(|topic| snapshot.partition_of(topic, index)) {
                 Err(code @ ErrorCode::TopicAuthorizationFailed) => Err(code),
                 _ if is_twice => Err(ErrorCode::InvalidRequest),
@@ -176,20 +176,20 @@ async fn log_end(partition: &Partition, current: LeaderEpoch) -> Result<Found, E
 async fn find(
     broker: &Broker,
     partition: &Partition,
-    asked: &ListOffsetsPartition,
+    query: &ListOffsetsPartition,
     isolation: Isolation,
     version: i16,
 ) -> Result<Found, ErrorCode> {
-    if !is_supported(asked.timestamp, version) {
+    if !is_supported(query.timestamp, version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
 
     let readable = partition
-        .readable(LeaderEpoch(asked.current_leader_epoch))
+        .readable(LeaderEpoch(query.current_leader_epoch))
         .await?;
     let below = readable.limit(isolation);
 
-    let record = match asked.timestamp {
+    let record = match query.timestamp {
         LATEST => {
             let latest = partition.latest().await?.offset();
             let offset = match isolation {

@@ -40,39 +40,39 @@ struct View<'a> {
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: MetadataRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: MetadataRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
-    if uses_unsupported_ids(&asked, request.version) {
-        return Reply::of(&request, &reject_all(&asked)).ready();
+    if uses_unsupported_ids(&body, request.version) {
+        return Reply::of(&request, &reject_all(&body)).ready();
     }
 
-    let creates = asked.allow_auto_topic_creation && broker.config.server.auto_create_topics;
+    let creates = body.allow_auto_topic_creation && broker.config.server.auto_create_topics;
     if creates {
-        let missing = missing_topics(&broker.snapshot().await.image, access, &asked);
+        let missing = missing_topics(&broker.snapshot().await.image, access, &body);
         let requester = (!missing.is_empty()).then(|| requester(&request));
         broker.auto_topic_creation.begin(requester, &missing).await;
-        if names_only(&asked, &missing) {
+        if names_only(&body, &missing) {
             broker.auto_topic_creation.until_ended(&missing).await;
         }
     }
 
     let snapshot = broker.snapshot().await;
     let listener = &request.connection.listener;
-    let operations = cluster_operations(access, asked.include_cluster_authorized_operations);
+    let operations = cluster_operations(access, body.include_cluster_authorized_operations);
     let mut response = cluster(broker, &snapshot.image, listener, operations);
 
     let view = View {
         image: &snapshot.image,
         listener,
         access,
-        with_operations: asked.include_topic_authorized_operations,
+        with_operations: body.include_topic_authorized_operations,
         creates,
         version: request.version,
     };
 
-    if names_all(&asked, request.version) {
+    if names_all(&body, request.version) {
         for topic in view.image.topics() {
             let name = topic.name.as_str();
             if access.allows(Operation::Describe, ResourceType::Topic, name) {
@@ -80,7 +80,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             }
         }
     } else {
-        for topic in once_each(asked.topics.iter().flatten()) {
+        for topic in once_each(body.topics.iter().flatten()) {
             response.topics.push(view.answer(topic));
         }
     }
@@ -98,14 +98,14 @@ fn once_each<'a>(
 }
 
 /// Versions 10 and 11 have the field for topic ids, but brokers do not support it (KIP-516).
-fn uses_unsupported_ids(asked: &MetadataRequest, version: i16) -> bool {
-    let mut topics = asked.topics.iter().flatten();
+fn uses_unsupported_ids(body: &MetadataRequest, version: i16) -> bool {
+    let mut topics = body.topics.iter().flatten();
     version < 12 && topics.any(|topic| !topic.topic_id.is_zero() || topic.name.is_none())
 }
 
 /// The response has no error code of its own, so each topic gets it.
-fn reject_all(asked: &MetadataRequest) -> MetadataResponse {
-    let rejected = once_each(asked.topics.iter().flatten()).map(|topic| MetadataResponseTopic {
+fn reject_all(body: &MetadataRequest) -> MetadataResponse {
+    let rejected = once_each(body.topics.iter().flatten()).map(|topic| MetadataResponseTopic {
         error_code: ErrorCode::InvalidRequest.code(),
         name: Some(
             topic
@@ -127,20 +127,20 @@ fn reject_all(asked: &MetadataRequest) -> MetadataResponse {
 }
 
 /// Version 0 requests all topics with an empty list, later versions with no list.
-fn names_all(asked: &MetadataRequest, version: i16) -> bool {
-    match &asked.topics {
+fn names_all(body: &MetadataRequest, version: i16) -> bool {
+    match &body.topics {
         None => true,
         Some(topics) => version == 0 && topics.is_empty(),
     }
 }
 
 /// The requested topics that do not exist, and that the client may see and create.
-fn missing_topics(image: &Image, access: &Access, asked: &MetadataRequest) -> BTreeSet<TopicName> {
+fn missing_topics(image: &Image, access: &Access, body: &MetadataRequest) -> BTreeSet<TopicName> {
     let allows =
         |operation, name: &TopicName| access.allows(operation, ResourceType::Topic, name.as_str());
 
     let mut missing = BTreeSet::new();
-    for topic in asked.topics.iter().flatten() {
+    for topic in body.topics.iter().flatten() {
         if !topic.topic_id.is_zero() {
             continue;
         }
@@ -163,7 +163,7 @@ fn missing_topics(image: &Image, access: &Access, asked: &MetadataRequest) -> BT
 }
 
 /// Whether all requested topics are `missing`.
-fn names_only(asked: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
+fn names_only(body: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
     let is_missing = |topic: &MetadataRequestTopic| {
         topic.topic_id.is_zero()
             && topic
@@ -171,7 +171,7 @@ fn names_only(asked: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
                 .as_deref()
                 .is_some_and(|name| missing.contains(name))
     };
-    !missing.is_empty() && asked.topics.iter().flatten().all(is_missing)
+    !missing.is_empty() && body.topics.iter().flatten().all(is_missing)
 }
 
 /// The field with the client's operations on the cluster: none, unless it may describe the cluster.
@@ -216,12 +216,12 @@ fn cluster(broker: &Broker, image: &Image, listener: &str, operations: i32) -> M
 }
 
 impl View<'_> {
-    fn answer(&self, asked: &MetadataRequestTopic) -> MetadataResponseTopic {
+    fn answer(&self, requested: &MetadataRequestTopic) -> MetadataResponseTopic {
         let unknown = |code: ErrorCode| MetadataResponseTopic {
             error_code: code.code(),
-            name: asked.name.as_deref().map(Str::copy_from),
-            topic_id: asked.topic_id,
-            is_internal: asked.name.as_deref().is_some_and(is_internal),
+            name: requested.name.as_deref().map(Str::copy_from),
+            topic_id: requested.topic_id,
+            is_internal: requested.name.as_deref().is_some_and(is_internal),
             topic_authorized_operations: NOT_REQUESTED,
             ..Default::default()
         };
@@ -231,8 +231,8 @@ impl View<'_> {
                 .check(Operation::Describe, ResourceType::Topic, name)
         };
 
-        if !asked.topic_id.is_zero() {
-            let Some(topic) = self.image.topic_by_id(asked.topic_id) else {
+        if !requested.topic_id.is_zero() {
+            let Some(topic) = self.image.topic_by_id(requested.topic_id) else {
                 return unknown(ErrorCode::UnknownTopicId);
             };
 
@@ -246,7 +246,7 @@ impl View<'_> {
             };
         }
 
-        let name = asked.name.as_deref().unwrap_or_default();
+        let name = requested.name.as_deref().unwrap_or_default();
         if let Err(code) = check(name) {
             return MetadataResponseTopic {
                 is_internal: false,
@@ -366,7 +366,7 @@ mod tests {
             ..Default::default()
         };
 
-        let asked = [
+        let body = [
             named("a"),
             named("b"),
             named("a"),
@@ -374,7 +374,7 @@ mod tests {
             of_id.clone(),
             named("a"),
         ];
-        let once: Vec<_> = once_each(asked.iter()).cloned().collect();
+        let once: Vec<_> = once_each(body.iter()).cloned().collect();
         assert_eq!(once, [named("a"), named("b"), of_id]);
     }
 }

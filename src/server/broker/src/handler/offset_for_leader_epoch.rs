@@ -20,8 +20,8 @@ use crate::partition::Partition;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: OffsetForLeaderEpochRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: OffsetForLeaderEpochRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let snapshot = broker.snapshot().await;
@@ -35,7 +35,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
 
     let mut seen = BTreeSet::new();
-    for topic in &asked.topics {
+    for topic in &body.topics {
         let mut answers = OffsetForLeaderTopicResult {
             topic: topic.topic.clone(),
             ..Default::default()
@@ -64,12 +64,12 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
 async fn find(
     partition: &Partition,
-    asked: &OffsetForLeaderPartition,
+    query: &OffsetForLeaderPartition,
 ) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
     let readable = partition
-        .readable(LeaderEpoch(asked.current_leader_epoch))
+        .readable(LeaderEpoch(query.current_leader_epoch))
         .await?;
-    let epoch = LeaderEpoch(asked.leader_epoch);
+    let epoch = LeaderEpoch(query.leader_epoch);
     Ok(readable.view.end_offset_for_epoch(epoch))
 }
 

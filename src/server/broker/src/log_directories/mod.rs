@@ -102,7 +102,11 @@ impl LogDirectories {
         for directory in self.online().filter(|directory| directory.is_new()) {
             // without it, the next start reports the missing logs once more
             if let Err(error) = directory.high_watermarks().begin().await {
-                tracing::warn!(directory = directory.disk().path(), %error, "writing the first high watermarks");
+                tracing::warn!(
+                    directory = directory.disk().path(),
+                    %error,
+                    "writing the first high watermarks"
+                );
             }
         }
     }

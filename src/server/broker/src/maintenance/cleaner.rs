@@ -150,7 +150,11 @@ impl Cleaner {
             }
             AfterFailure::Exclude => {
                 sometimes!("a partition cannot be cleaned");
-                tracing::error!(partition = %name, %error, "not cleaned; not trying again until the next start");
+                tracing::error!(
+                    partition = %name,
+                    %error,
+                    "not cleaned; not trying again until the next start"
+                );
                 self.schedule.exclude(id);
             }
             AfterFailure::FailDirectory => partition.directory().fail(&format!("{name}: {error}")),

@@ -128,7 +128,12 @@ impl Scrubber {
             // as for a fetch, a failed read does not take the log directory out of service
             Err(error) => {
                 sometimes!("a segment could not be scrubbed");
-                tracing::warn!(partition = %partition.name, segment = %target.base, %error, "not scrubbed");
+                tracing::warn!(
+                    partition = %partition.name,
+                    segment = %target.base,
+                    %error,
+                    "not scrubbed"
+                );
                 return;
             }
         };

@@ -97,7 +97,11 @@ impl Partition {
         match error {
             LogError::Io { error: cause, .. } if milena_log::is_no_space(cause) => {
                 sometimes!("there was no space to store a log start offset");
-                tracing::warn!(partition = %self.name, %error, "nothing deleted for lack of space; trying again later");
+                tracing::warn!(
+                    partition = %self.name,
+                    %error,
+                    "nothing deleted for lack of space; trying again later"
+                );
             }
             LogError::Io { .. } | LogError::Fenced { .. } => {
                 self.directory().fail(&format!("{}: {error}", self.name));

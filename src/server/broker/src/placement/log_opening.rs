@@ -231,8 +231,12 @@ impl LogOpening {
     /// The directory for a new log.
     fn place_new(&self, wanted: &WantedLog) -> Result<LogDirectory, OutOfService> {
         if !wanted.replica.is_new && !wanted.replica.is_out_of_sync {
-            tracing::warn!(partition = %wanted.name, "no log directory has the log, so an empty one is created: if there \
-                were records on this node, the disk was replaced, or the directory was deleted or removed from log.dirs");
+            tracing::warn!(
+                partition = %wanted.name,
+                "no log directory has the log, so an empty one is created: if there were records \
+                 on this node, the disk was replaced, or the directory was deleted or removed from \
+                 log.dirs"
+            );
         }
 
         let placed = self.directories.place(wanted.replica.assigned);
@@ -267,7 +271,11 @@ impl LogOpening {
                 sometimes!(
                     "a log that was too damaged to be opened was rebuilt from the other replicas"
                 );
-                tracing::warn!(partition = %wanted.name, %error, "the log is damaged, and is created again from the other replicas");
+                tracing::warn!(
+                    partition = %wanted.name,
+                    %error,
+                    "the log is damaged, and is created again from the other replicas"
+                );
                 self.removal.delete_now(directory, &dir).await;
                 self.directories.count_log(directory);
                 return Ok((create(directory, &dir, topic_id, config).await?, true));
@@ -299,14 +307,16 @@ fn explain<'a>(error: PlacementError, path: impl Fn(DirectoryId) -> &'a str) -> 
             let first = path(first);
             let second = path(second);
             format!(
-                "it is in `{first}` and in `{second}`: move the wrong one away, and start the node again"
+                "it is in `{first}` and in `{second}`: move the wrong one away, and start the node \
+                 again"
             )
         }
         PlacementError::MaybeOutdated(copy) => {
             let copy = path(copy);
             format!(
-                "it is in a log directory that is offline, and the copy in `{copy}` may be outdated: repair that directory, or remove \
-                 it from log.dirs if the copy is the right one, and start the node again"
+                "it is in a log directory that is offline, and the copy in `{copy}` may be \
+                 outdated: repair that directory, or remove it from log.dirs if the copy is the \
+                 right one, and start the node again"
             )
         }
         PlacementError::MaybeOffline => {

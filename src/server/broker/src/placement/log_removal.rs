@@ -93,8 +93,8 @@ impl LogRemoval {
                 sometimes!("a second copy of a partition was set aside");
                 tracing::warn!(
                     directory = directory.disk().path(),
-                    "`{dir}` is in another log directory too, and is served from there: this copy is kept as `{aside}`; delete \
-                     it if you do not need it"
+                    "`{dir}` is in another log directory too, and is served from there: this copy \
+                     is kept as `{aside}`; delete it if you do not need it"
                 );
             }
             Err(error) => directory.fail(&error.to_string()),

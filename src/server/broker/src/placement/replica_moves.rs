@@ -199,7 +199,8 @@ impl ReplicaMover {
             tracing::error!(
                 ?id,
                 reason,
-                "a replica stays in its log directory: copying it to another one failed again and again"
+                "a replica stays in its log directory: copying it to another one failed again and \
+                 again"
             );
             return self.moves.remove(id, failed.to).await;
         }
@@ -425,7 +426,12 @@ impl ReplicaMover {
         }
 
         sometimes!("a replica went to another log directory");
-        tracing::info!(partition = %partition.name, from = from.disk().path(), to = disk.path(), "moved to another log directory");
+        tracing::info!(
+            partition = %partition.name,
+            from = from.disk().path(),
+            to = disk.path(),
+            "moved to another log directory"
+        );
         Ok(Switch::Done)
     }
 }

@@ -81,8 +81,9 @@ impl StrayLogs<'_> {
                     let aside = self.removal.set_aside(log_directory, &dir).await?;
                     tracing::warn!(
                         directory,
-                        "`{dir}` belongs to topic id {id}, which has no such partition on this node: it is kept as \
-                         `{aside}` and not served; delete it if you do not need it"
+                        "`{dir}` belongs to topic id {id}, which has no such partition on this \
+                         node: it is kept as `{aside}` and not served; delete it if you do not \
+                         need it"
                     );
                 }
                 RootEntry::Stray => {
@@ -110,8 +111,9 @@ impl StrayLogs<'_> {
                     let aside = self.removal.set_aside(log_directory, &dir).await?;
                     tracing::warn!(
                         directory,
-                        "`{dir}` has no topic id, and there is no partition of that name on this node: it is kept as \
-                         `{aside}` and not served; delete it if you do not need it"
+                        "`{dir}` has no topic id, and there is no partition of that name on this \
+                         node: it is kept as `{aside}` and not served; delete it if you do not \
+                         need it"
                     );
                 }
                 // the survey logged it, and a partition in it fails to open

@@ -81,10 +81,12 @@ responses_with_throttle_time! {
     AddRaftVoter => add_raft_voter_response::AddRaftVoterResponse,
     AlterClientQuotas => alter_client_quotas_response::AlterClientQuotasResponse,
     AlterConfigs => alter_configs_response::AlterConfigsResponse,
-    AlterPartitionReassignments => alter_partition_reassignments_response::AlterPartitionReassignmentsResponse,
+    AlterPartitionReassignments =>
+        alter_partition_reassignments_response::AlterPartitionReassignmentsResponse,
     AlterReplicaLogDirs => alter_replica_log_dirs_response::AlterReplicaLogDirsResponse,
     AlterShareGroupOffsets => alter_share_group_offsets_response::AlterShareGroupOffsetsResponse,
-    AlterUserScramCredentials => alter_user_scram_credentials_response::AlterUserScramCredentialsResponse,
+    AlterUserScramCredentials =>
+        alter_user_scram_credentials_response::AlterUserScramCredentialsResponse,
     ApiVersions => api_versions_response::ApiVersionsResponse,
     ConsumerGroupDescribe => consumer_group_describe_response::ConsumerGroupDescribeResponse,
     ConsumerGroupHeartbeat => consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse,
@@ -105,15 +107,18 @@ responses_with_throttle_time! {
     DescribeGroups => describe_groups_response::DescribeGroupsResponse,
     DescribeLogDirs => describe_log_dirs_response::DescribeLogDirsResponse,
     DescribeProducers => describe_producers_response::DescribeProducersResponse,
-    DescribeShareGroupOffsets => describe_share_group_offsets_response::DescribeShareGroupOffsetsResponse,
+    DescribeShareGroupOffsets =>
+        describe_share_group_offsets_response::DescribeShareGroupOffsetsResponse,
     DescribeTopicPartitions => describe_topic_partitions_response::DescribeTopicPartitionsResponse,
     DescribeTransactions => describe_transactions_response::DescribeTransactionsResponse,
-    DescribeUserScramCredentials => describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse,
+    DescribeUserScramCredentials =>
+        describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse,
     ElectLeaders => elect_leaders_response::ElectLeadersResponse,
     EndTxn => end_txn_response::EndTxnResponse,
     ExpireDelegationToken => expire_delegation_token_response::ExpireDelegationTokenResponse,
     FindCoordinator => find_coordinator_response::FindCoordinatorResponse,
-    GetTelemetrySubscriptions => get_telemetry_subscriptions_response::GetTelemetrySubscriptionsResponse,
+    GetTelemetrySubscriptions =>
+        get_telemetry_subscriptions_response::GetTelemetrySubscriptionsResponse,
     Heartbeat => heartbeat_response::HeartbeatResponse,
     IncrementalAlterConfigs => incremental_alter_configs_response::IncrementalAlterConfigsResponse,
     InitProducerId => init_producer_id_response::InitProducerIdResponse,
@@ -122,7 +127,8 @@ responses_with_throttle_time! {
     ListConfigResources => list_config_resources_response::ListConfigResourcesResponse,
     ListGroups => list_groups_response::ListGroupsResponse,
     ListOffsets => list_offsets_response::ListOffsetsResponse,
-    ListPartitionReassignments => list_partition_reassignments_response::ListPartitionReassignmentsResponse,
+    ListPartitionReassignments =>
+        list_partition_reassignments_response::ListPartitionReassignmentsResponse,
     ListTransactions => list_transactions_response::ListTransactionsResponse,
     Metadata => metadata_response::MetadataResponse,
     OffsetCommit => offset_commit_response::OffsetCommitResponse,
@@ -139,7 +145,9 @@ responses_with_throttle_time! {
     ShareGroupHeartbeat => share_group_heartbeat_response::ShareGroupHeartbeatResponse,
     StreamsGroupDescribe => streams_group_describe_response::StreamsGroupDescribeResponse,
     StreamsGroupHeartbeat => streams_group_heartbeat_response::StreamsGroupHeartbeatResponse,
-    StreamsGroupTopologyDescriptionUpdate => streams_group_topology_description_update_response::StreamsGroupTopologyDescriptionUpdateResponse,
+    StreamsGroupTopologyDescriptionUpdate =>
+        streams_group_topology_description_update_response::
+            StreamsGroupTopologyDescriptionUpdateResponse,
     SyncGroup => sync_group_response::SyncGroupResponse,
     TxnOffsetCommit => txn_offset_commit_response::TxnOffsetCommitResponse,
     UnregisterBroker => unregister_broker_response::UnregisterBrokerResponse,

@@ -120,7 +120,11 @@ impl Fetcher {
         if std::mem::replace(&mut self.is_failing, true) {
             tracing::debug!(leader = %self.leader, %reason, "a leader does not answer fetches")
         } else {
-            tracing::warn!(leader = %self.leader, %reason, "a leader does not answer fetches; fetching again");
+            tracing::warn!(
+                leader = %self.leader,
+                %reason,
+                "a leader does not answer fetches; fetching again"
+            );
         }
     }
 

@@ -94,10 +94,10 @@ impl Partition {
             .await;
     }
 
-    /// Applies an answer to the fetch `asked`.
+    /// Applies an answer to the fetch `fetch`.
     pub(crate) async fn apply_answer(
         self: &Arc<Partition>,
-        asked: NextFetch,
+        fetch: NextFetch,
         from: LeaderAnswer,
     ) -> NextStep {
         let mut writer = self.writer.lock().await;
@@ -110,7 +110,7 @@ impl Partition {
 
         let verdict = self
             .state
-            .with(|state| state.replica.check_answer(asked, from.answer))
+            .with(|state| state.replica.check_answer(fetch, from.answer))
             .await;
         match verdict {
             Verdict::Stale => NextStep::Fetch,
@@ -123,14 +123,14 @@ impl Partition {
                 let to = truncation_point(leader, own, log.log_end_offset());
                 self.truncate(&mut writer, to, from.log_start).await
             }
-            Verdict::Append => self.append_as_follower(log, asked, from).await,
+            Verdict::Append => self.append_as_follower(log, fetch, from).await,
         }
     }
 
     /// Resolves a fetch that was out of range in the leader's log: see [`Reset`].
     pub(crate) async fn reset(
         self: &Arc<Partition>,
-        asked: NextFetch,
+        fetch: NextFetch,
         leader_start: Offset,
         leader_end: Offset,
     ) -> NextStep {
@@ -141,7 +141,7 @@ impl Partition {
 
         let is_current = self
             .state
-            .with(|state| state.replica.next_fetch() == Some(asked))
+            .with(|state| state.replica.next_fetch() == Some(fetch))
             .await;
         let is_sound = leader_start <= leader_end && leader_start <= OFFSET_MAX;
         if !is_current || self.directory().has_failed() || !is_sound {
@@ -185,11 +185,15 @@ impl Partition {
             return NextStep::BackOff;
         }
 
-        let start = log.log_start_offset().offset();
-        if to < start {
+        if to < log.log_start_offset().offset() {
             return self.replace_log(writer).await;
         }
+        self.truncate_log(log, to, leader_start).await
+    }
 
+    /// Truncates `log`, which is synced and starts at or below `to`.
+    async fn truncate_log(&self, log: &mut Log, to: Offset, leader_start: Offset) -> NextStep {
+        let start = log.log_start_offset().offset();
         let end_before = log.log_end_offset();
         let epoch_before = log.latest_epoch();
         let mut truncated = log.truncate_to(to).await;
@@ -200,7 +204,13 @@ impl Partition {
             // the leader has the additional records; a truncation to the log start always works
             let partition = &self.name;
             let at = *offset;
-            tracing::warn!(%partition, wanted = %to, %at, reason, "the log is damaged there, so more of it is truncated");
+            tracing::warn!(
+                %partition,
+                wanted = %to,
+                %at,
+                reason,
+                "the log is damaged there, so more of it is truncated"
+            );
             truncated = log.truncate_to(at).await;
             if let Err(LogError::TruncateInDamage { .. }) = &truncated {
                 truncated = log.truncate_to(start).await;
@@ -227,7 +237,12 @@ impl Partition {
 
         let is_empty = log.log_start_offset().offset() == log_end.offset();
         sometimes!("a follower cut its log", log_end < end_before);
-        tracing::info!(partition = %self.name, from = %end_before.offset(), to = %log_end.offset(), "log truncated where it differs from the leader's");
+        tracing::info!(
+            partition = %self.name,
+            from = %end_before.offset(),
+            to = %log_end.offset(),
+            "log truncated where it differs from the leader's"
+        );
 
         self.state
             .with(|state| {
@@ -268,7 +283,11 @@ impl Partition {
         sometimes!("a follower gave up its log, which starts behind its leader's end");
         let partition = &self.name;
         let start = log.log_start_offset().offset();
-        tracing::warn!(%partition, %start, "the log has no records in common with the leader's: it is replaced with an empty one");
+        tracing::warn!(
+            %partition,
+            %start,
+            "the log has no records in common with the leader's: it is replaced with an empty one"
+        );
 
         let log = match log.replace(self.runtime.entropy.uuid()).await {
             Ok(log) => log,
@@ -298,7 +317,11 @@ impl Partition {
                 self.directory().fail(&format!("{}: {error}", self.name));
             }
             _ => {
-                tracing::warn!(partition = %self.name, %error, "a follower's log could not be truncated")
+                tracing::warn!(
+                    partition = %self.name,
+                    %error,
+                    "a follower's log could not be truncated"
+                )
             }
         }
 
@@ -308,7 +331,7 @@ impl Partition {
     async fn append_as_follower(
         self: &Arc<Partition>,
         log: &mut Log,
-        asked: NextFetch,
+        fetch: NextFetch,
         from: LeaderAnswer,
     ) -> NextStep {
         let end_before = log.log_end_offset();
@@ -322,7 +345,7 @@ impl Partition {
                 dir: log.dir().to_owned(),
             })
         } else {
-            self.append_chunks(log, from.records, asked.leader_epoch)
+            self.append_chunks(log, from.records, fetch.leader_epoch)
                 .await
         };
 
@@ -356,7 +379,7 @@ impl Partition {
                 }
 
                 self.react(state, Event::Appended { log_end });
-                let leader_epoch = asked.leader_epoch;
+                let leader_epoch = fetch.leader_epoch;
                 self.react(
                     state,
                     Event::LeaderHighWatermark {
@@ -446,7 +469,11 @@ impl Partition {
             self.directory().fail(&format!("{}: {error}", self.name));
         } else {
             sometimes!("what a leader sent could not be appended");
-            tracing::warn!(partition = %self.name, %error, "the records from the leader were not appended; fetching again");
+            tracing::warn!(
+                partition = %self.name,
+                %error,
+                "the records from the leader were not appended; fetching again"
+            );
         }
         NextStep::BackOff
     }

@@ -102,7 +102,12 @@ impl IsrChanges {
             has_errors |= outcome.is_err();
 
             if let Some(Hosted::Online(partition)) = snapshot.hosted.get(&id) {
-                tracing::debug!(partition = %partition.name, isr = ?change.isr, ?outcome, "alter partition");
+                tracing::debug!(
+                    partition = %partition.name,
+                    isr = ?change.isr,
+                    ?outcome,
+                    "alter partition"
+                );
                 partition
                     .isr_change_answered(change.partition_epoch, outcome)
                     .await;

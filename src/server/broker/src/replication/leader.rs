@@ -115,7 +115,12 @@ impl Partition {
         }
 
         let read_failed = |error: ReadError| {
-            tracing::warn!(partition = %self.name, offset = %request.from, %error, "a follower's fetch could not be read");
+            tracing::warn!(
+                partition = %self.name,
+                offset = %request.from,
+                %error,
+                "a follower's fetch could not be read"
+            );
             if matches!(error, ReadError::Corrupt { .. }) {
                 self.state.with_now(|state| state.repair.follower_blocked());
             }

@@ -67,7 +67,10 @@ pub(crate) async fn remove_damaged(
                 if begin_replacement(node, partition, registered).await =>
             {
                 sometimes!("a corrupted log was rebuilt from the other replicas");
-                tracing::warn!(partition = %partition.name, "the log is damaged, and is created again from the other replicas");
+                tracing::warn!(
+                    partition = %partition.name,
+                    "the log is damaged, and is created again from the other replicas"
+                );
                 removal.remove(&topic.name, id, next).await;
             }
             // it is opened again, and can be replaced now

@@ -219,7 +219,8 @@ fn uses(batches: &[Batch], strategies: [Option<SubjectStrategy>; 2]) -> Result<U
                 .and_then(|header| header.value.as_ref());
             let Some(id) = SchemaId::of(header.unwrap_or(bytes)) else {
                 return Err(invalid(format!(
-                    "The {name} of record {index} has no schema id, and confluent.{name}.schema.validation is true."
+                    "The {name} of record {index} has no schema id, and \
+                     confluent.{name}.schema.validation is true."
                 )));
             };
             uses.entry((part, id)).or_insert(index);
@@ -249,7 +250,8 @@ fn check_uses(
             && !known.allows(id, strategy, topic, name)
         {
             return Err(invalid(format!(
-                "The {name} of record {index} has schema {id}, which is not registered for {name}s of topic {topic}."
+                "The {name} of record {index} has schema {id}, which is not registered for {name}s \
+                 of topic {topic}."
             )));
         }
     }

@@ -18,8 +18,8 @@ use crate::snapshot::{Hosted, Snapshot};
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: AlterReplicaLogDirsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: AlterReplicaLogDirsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let snapshot = broker.snapshot().await;
@@ -27,7 +27,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let mut results = Vec::new();
     let mut seen = BTreeSet::new();
-    for dir in &asked.dirs {
+    for dir in &body.dirs {
         let to = allowed.and_then(|()| directory(broker, &dir.path));
         for topic in &dir.topics {
             let mut partitions = Vec::new();

@@ -18,20 +18,20 @@ use crate::handler::undecodable;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let asked: CreatePartitionsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: CreatePartitionsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    let timeout = timeout(asked.timeout_ms);
-    let validate_only = asked.validate_only;
-    let counts: BTreeMap<Str, i32> = asked
+    let timeout = timeout(body.timeout_ms);
+    let validate_only = body.validate_only;
+    let counts: BTreeMap<Str, i32> = body
         .topics
         .iter()
         .map(|topic| (topic.name.clone(), topic.count))
         .collect();
 
-    let change = ControllerRequest::CreatePartitions(asked);
+    let change = ControllerRequest::CreatePartitions(body);
     let error_reply = change.error_reply(&ApiError::new(ErrorCode::NotController, UNREACHABLE));
     let result = broker
         .controller

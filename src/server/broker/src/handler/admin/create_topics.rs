@@ -15,11 +15,11 @@ use crate::handler::undecodable;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let asked: CreateTopicsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: CreateTopicsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
-    let response = create(broker, &request, asked).await;
+    let response = create(broker, &request, body).await;
     Reply::of(&request, &response).ready()
 }
 

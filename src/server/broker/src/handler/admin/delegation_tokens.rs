@@ -85,11 +85,11 @@ async fn change(broker: &Broker, request: &Request) -> Result<Reply, DecodeError
 fn not_allowed(wanted: &ControllerRequest, requester: &Principal) -> ControllerReply {
     let error = ApiError::new(ErrorCode::DelegationTokenRequestNotAllowed, "");
     match (wanted, wanted.error_reply(&error)) {
-        (ControllerRequest::CreateToken(asked), ControllerReply::CreateToken(refusal)) => {
+        (ControllerRequest::CreateToken(body), ControllerReply::CreateToken(refusal)) => {
             let (requester_type, requester_name) = parts(requester);
-            let (principal_type, principal_name) = match &asked.owner_principal_name {
+            let (principal_type, principal_name) = match &body.owner_principal_name {
                 Some(name) if !name.is_empty() => (
-                    asked.owner_principal_type.clone().unwrap_or_default(),
+                    body.owner_principal_type.clone().unwrap_or_default(),
                     name.clone(),
                 ),
                 _ => parts(requester),
@@ -112,7 +112,7 @@ async fn describe(
     access: &Access,
     request: &Request,
 ) -> Result<Reply, DecodeError> {
-    let asked: DescribeDelegationTokenRequest = request.decode()?;
+    let body: DescribeDelegationTokenRequest = request.decode()?;
 
     let refusal = |code: ErrorCode| {
         let response = DescribeDelegationTokenResponse {
@@ -128,7 +128,7 @@ async fn describe(
         return refusal(ErrorCode::DelegationTokenAuthDisabled);
     };
 
-    let owners: Option<BTreeSet<Principal>> = asked.owners.map(|owners| {
+    let owners: Option<BTreeSet<Principal>> = body.owners.map(|owners| {
         owners
             .iter()
             .map(|owner| Principal::new(&owner.principal_type, &owner.principal_name))

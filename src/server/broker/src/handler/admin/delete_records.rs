@@ -38,18 +38,18 @@ struct Pending {
 
 /// Deletes and answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DeleteRecordsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DeleteRecordsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    let wait = Duration::from_millis(u64::try_from(asked.timeout_ms).unwrap_or(0));
+    let wait = Duration::from_millis(u64::try_from(body.timeout_ms).unwrap_or(0));
     let deadline = broker.runtime.clock.now().after(wait);
     let snapshot = broker.snapshot().await;
 
     let mut response = DeleteRecordsResponse::default();
     let mut pending = Vec::new();
-    for topic in &asked.topics {
+    for topic in &body.topics {
         let mut answers = DeleteRecordsTopicResult {
             name: topic.name.detached(),
             ..Default::default()

@@ -15,14 +15,14 @@ use crate::handler::undecodable;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let asked: DeleteTopicsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DeleteTopicsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    let timeout = timeout(asked.timeout_ms);
-    let unanswered = no_controller(&asked);
-    let change = ControllerRequest::DeleteTopics(asked);
+    let timeout = timeout(body.timeout_ms);
+    let unanswered = no_controller(&body);
+    let change = ControllerRequest::DeleteTopics(body);
     let result = broker
         .controller
         .change_for(&request, change, timeout)
@@ -52,7 +52,7 @@ fn adapt_errors(version: i16, response: &mut DeleteTopicsResponse) {
 }
 
 /// The response if no controller answered.
-fn no_controller(asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
+fn no_controller(body: &DeleteTopicsRequest) -> DeleteTopicsResponse {
     let result = |name: Option<_>, topic_id| DeletableTopicResult {
         name,
         topic_id,
@@ -60,11 +60,11 @@ fn no_controller(asked: &DeleteTopicsRequest) -> DeleteTopicsResponse {
         ..Default::default()
     };
 
-    let by_name = asked
+    let by_name = body
         .topic_names
         .iter()
         .map(|name| result(Some(name.clone()), TopicId::ZERO));
-    let by_either = asked
+    let by_either = body
         .topics
         .iter()
         .map(|topic| result(topic.name.clone(), topic.topic_id));

@@ -14,14 +14,14 @@ use crate::handler::undecodable;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let mut asked: DescribeConfigsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let mut body: DescribeConfigsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
     // each denied resource once, so that a small request cannot cause a large response
     let mut denied = BTreeMap::new();
-    asked.resources.retain(|resource| {
+    body.resources.retain(|resource| {
         let kind = resource.resource_type;
         let name = &resource.resource_name;
         match check_config(access, Operation::DescribeConfigs, kind, name) {
@@ -35,7 +35,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let server = &broker.config.server;
     let this_node = (server.node_id, &server.settings);
-    let mut response = describe_configs(&broker.snapshot().await.image, this_node, &asked);
+    let mut response = describe_configs(&broker.snapshot().await.image, this_node, &body);
     for ((resource_type, resource_name), error) in denied {
         response.results.push(DescribeConfigsResult {
             error_code: error.code.code(),

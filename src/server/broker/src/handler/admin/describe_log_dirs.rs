@@ -23,8 +23,8 @@ use crate::snapshot::{Hosted, Snapshot};
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DescribeLogDirsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DescribeLogDirsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
@@ -36,7 +36,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(&request, &response).ready();
     }
 
-    let selection = Selection::of(&asked);
+    let selection = Selection::of(&body);
     let snapshot = broker.snapshot().await;
 
     let mut results = Vec::new();

@@ -47,9 +47,9 @@ fn acls(image: &Image, access: &Access, request: &Request) -> Result<Reply, Deco
 }
 
 fn quotas(image: &Image, access: &Access, request: &Request) -> Result<Reply, DecodeError> {
-    let asked = request.decode()?;
+    let body = request.decode()?;
     let response = match access.check_cluster(Operation::DescribeConfigs) {
-        Ok(()) => describe_client_quotas(image, &asked),
+        Ok(()) => describe_client_quotas(image, &body),
         Err(code) => DescribeClientQuotasResponse {
             error_code: code.code(),
             error_message: None,
@@ -61,9 +61,9 @@ fn quotas(image: &Image, access: &Access, request: &Request) -> Result<Reply, De
 }
 
 fn credentials(image: &Image, access: &Access, request: &Request) -> Result<Reply, DecodeError> {
-    let asked: DescribeUserScramCredentialsRequest = request.decode()?;
+    let body: DescribeUserScramCredentialsRequest = request.decode()?;
     let response = match access.check_cluster(Operation::Describe) {
-        Ok(()) => describe_scram_credentials(image, &asked),
+        Ok(()) => describe_scram_credentials(image, &body),
         Err(code) => {
             let error_code = code.code();
             let result = DescribeUserScramCredentialsResult {
@@ -71,7 +71,7 @@ fn credentials(image: &Image, access: &Access, request: &Request) -> Result<Repl
                 error_message: None,
                 ..Default::default()
             };
-            let results = vec![result; asked.users.as_ref().map_or(0, Vec::len)];
+            let results = vec![result; body.users.as_ref().map_or(0, Vec::len)];
             DescribeUserScramCredentialsResponse {
                 error_code,
                 error_message: None,
@@ -88,10 +88,10 @@ fn config_resources(
     access: &Access,
     request: &Request,
 ) -> Result<Reply, DecodeError> {
-    let asked = request.decode()?;
+    let body = request.decode()?;
     let response = match access.check_cluster(Operation::DescribeConfigs) {
         Ok(()) => {
-            list_config_resources(image, &request.connection.listener, request.version, &asked)
+            list_config_resources(image, &request.connection.listener, request.version, &body)
         }
         Err(code) => ListConfigResourcesResponse {
             error_code: code.code(),

@@ -15,13 +15,13 @@ use crate::handler::undecodable;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let asked: ElectLeadersRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ElectLeadersRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    let timeout = timeout(asked.timeout_ms);
-    let change = ControllerRequest::ElectLeaders(asked);
+    let timeout = timeout(body.timeout_ms);
+    let change = ControllerRequest::ElectLeaders(body);
 
     // the elections are done, even if this broker does not show them in time
     let reply = forward(broker, &request, change, timeout).await;

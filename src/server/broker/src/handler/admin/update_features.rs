@@ -23,25 +23,25 @@ const ONE_OUTCOME: i16 = 2;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let mut asked: UpdateFeaturesRequest = match request.decode() {
-        Ok(asked) => asked,
+    let mut body: UpdateFeaturesRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    for update in &mut asked.feature_updates {
+    for update in &mut body.feature_updates {
         // version 0 has a flag instead of the upgrade type
         if std::mem::take(&mut update.allow_downgrade) {
             update.upgrade_type = SAFE_DOWNGRADE;
         }
     }
 
-    let features: Vec<Str> = asked
+    let features: Vec<Str> = body
         .feature_updates
         .iter()
         .map(|update| update.feature.clone())
         .collect();
-    let timeout = timeout(asked.timeout_ms);
-    let change = ControllerRequest::UpdateFeatures(asked);
+    let timeout = timeout(body.timeout_ms);
+    let change = ControllerRequest::UpdateFeatures(body);
 
     // the levels are set, even if this broker does not show them in time
     let reply = forward(broker, &request, change, timeout).await;

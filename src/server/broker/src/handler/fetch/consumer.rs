@@ -41,11 +41,11 @@ impl Consumer {
         server: &ServerConfig,
         image: &Image,
         partition: &Partition,
-        asked: &PartitionFetch,
+        params: &PartitionFetch,
         limit: ReadLimit,
         results: &mut FetchResults,
     ) -> Result<PartitionData, ErrorCode> {
-        let nearest = self.nearest(server, image, partition, asked).await;
+        let nearest = self.nearest(server, image, partition, params).await;
 
         // a consumer that is sent to another broker gets no records here
         let limit = match nearest {
@@ -58,13 +58,13 @@ impl Consumer {
 
         let readable = if self.version >= RACKS_SINCE {
             partition
-                .readable_at_any_replica(asked.leader_epoch)
+                .readable_at_any_replica(params.leader_epoch)
                 .await?
         } else {
-            partition.readable(asked.leader_epoch).await?
+            partition.readable(params.leader_epoch).await?
         };
         let read = self
-            .read_records(partition, &readable, asked, limit)
+            .read_records(partition, &readable, params, limit)
             .await?;
 
         results.waits_for.push(partition.id);
@@ -78,7 +78,7 @@ impl Consumer {
             log_start_offset: readable.view.log_start_offset.offset().get(),
             aborted_transactions: read.aborted,
             records: Some(results.add_file(read.slice)),
-            ..blank(asked)
+            ..blank(params)
         })
     }
 
@@ -88,14 +88,14 @@ impl Consumer {
         server: &ServerConfig,
         image: &Image,
         partition: &Partition,
-        asked: &PartitionFetch,
+        params: &PartitionFetch,
     ) -> Option<NodeId> {
         if self.version < RACKS_SINCE || !server.rack_aware_reads || self.rack.is_empty() {
             return None;
         }
 
         let nearest = partition
-            .nearest(asked.from, &self.rack, image, server.node_id)
+            .nearest(params.from, &self.rack, image, server.node_id)
             .await;
         sometimes!(
             "a consumer was sent to a follower in its rack",
@@ -108,18 +108,18 @@ impl Consumer {
         &self,
         partition: &Partition,
         readable: &Readable,
-        asked: &PartitionFetch,
+        params: &PartitionFetch,
         limit: ReadLimit,
     ) -> Result<ReadRecords, ErrorCode> {
         let view = &readable.view;
-        let from = asked.from;
+        let from = params.from;
         let below = readable.limit(self.isolation);
         if from < view.log_start_offset.offset() || from > view.log_end_offset.offset() {
             sometimes!("a fetch was out of range");
             return Err(ErrorCode::OffsetOutOfRange);
         }
 
-        let mut bytes = usize::try_from(asked.max_bytes)
+        let mut bytes = usize::try_from(params.max_bytes)
             .unwrap_or(0)
             .min(limit.bytes);
 
@@ -131,7 +131,12 @@ impl Consumer {
         let failed = |error: ReadError| {
             if let ReadError::Io(error) = &error {
                 // consumers may not report it, but the operator must know
-                tracing::warn!(partition = %partition.name, offset = %from, %error, "a fetch could not be read");
+                tracing::warn!(
+                    partition = %partition.name,
+                    offset = %from,
+                    %error,
+                    "a fetch could not be read"
+                );
             }
             error.code()
         };
@@ -163,11 +168,17 @@ async fn aborted_transactions(
     let aborted = readable
         .view
         .aborted_transactions(from, slice.next_offset)
-        .await.map_err(|error| {
-        // consumers notice a damaged batch themselves, but not a damaged index
-        tracing::warn!(partition = %partition.name, offset = %from, %error, "the index of aborted transactions could not be read");
-        error.code()
-    })?;
+        .await
+        .map_err(|error| {
+            // consumers notice a damaged batch themselves, but not a damaged index
+            tracing::warn!(
+                partition = %partition.name,
+                offset = %from,
+                %error,
+                "the index of aborted transactions could not be read"
+            );
+            error.code()
+        })?;
     Ok(aborted.iter().map(aborted_transaction).collect())
 }
 

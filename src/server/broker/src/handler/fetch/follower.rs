@@ -45,21 +45,21 @@ impl Follower {
     pub(super) async fn read(
         &self,
         partition: &Partition,
-        asked: &PartitionFetch,
+        params: &PartitionFetch,
         limit: ReadLimit,
         results: &mut FetchResults,
     ) -> Result<PartitionData, ErrorCode> {
-        let bytes = usize::try_from(asked.max_bytes)
+        let bytes = usize::try_from(params.max_bytes)
             .unwrap_or(0)
             .min(limit.bytes);
 
         let request = FollowerRequest {
             replica: self.id,
             broker_epoch: self.broker_epoch,
-            leader_epoch: asked.leader_epoch,
-            last_fetched: asked.last_fetched,
-            from: asked.from,
-            log_start: LogStartOffset(asked.log_start),
+            leader_epoch: params.leader_epoch,
+            last_fetched: params.last_fetched,
+            from: params.from,
+            log_start: LogStartOffset(params.log_start),
         };
         let answer = partition
             .serve_follower(request, bytes, limit.at_least_one_batch)
@@ -69,7 +69,7 @@ impl Follower {
 
         // A follower that sends its high watermark gets a higher one immediately (KIP-1166), unless
         // it is throttled: it would fetch again at once.
-        let known = asked.high_watermark;
+        let known = params.high_watermark;
         let is_outdated = known >= Offset::ZERO && known.get() < high_watermark;
         results.has_more |=
             answer.more || answer.diverging.is_some() || (is_outdated && !answer.is_throttled);
@@ -90,7 +90,7 @@ impl Follower {
             log_start_offset: answer.log_start.offset().get(),
             diverging_epoch,
             records: Some(Records::from(answer.records)),
-            ..blank(asked)
+            ..blank(params)
         })
     }
 }

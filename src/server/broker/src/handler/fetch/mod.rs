@@ -56,15 +56,15 @@ enum Client {
 
 /// Reads, waits if there are too few records, and answers. The wait ends with the connection.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> Call {
-    let asked: FetchRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: FetchRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error).into(),
     };
 
     let owner = access.caller().map(|caller| &caller.principal);
     let opened = broker
         .fetch_sessions
-        .open(&asked, request.version, owner)
+        .open(&body, request.version, owner)
         .await;
     let (partitions, session) = match opened {
         Ok(opened) => opened,
@@ -77,11 +77,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     };
 
-    let client = match Follower::of(&asked) {
+    let client = match Follower::of(&body) {
         Some(follower) => Client::Follower(follower),
         None => Client::Consumer(Consumer {
-            isolation: Isolation::from_code(asked.isolation_level),
-            rack: asked.rack_id.detached(),
+            isolation: Isolation::from_code(body.isolation_level),
+            rack: body.rack_id.detached(),
             version: request.version,
         }),
     };
@@ -102,11 +102,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         access: access.clone(),
         account,
         version: request.version,
-        max_wait_ms: asked.max_wait_ms,
-        min_bytes: within_quota(asked.min_bytes),
-        max_bytes: within_quota(asked.max_bytes),
+        max_wait_ms: body.max_wait_ms,
+        min_bytes: within_quota(body.min_bytes),
+        max_bytes: within_quota(body.max_bytes),
     };
-    drop(asked);
+    drop(body);
 
     let wait = Duration::from_millis(u64::try_from(fetch.max_wait_ms).unwrap_or(0));
     let deadline = broker.runtime.clock.now().after(wait);
@@ -257,7 +257,7 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
             }
         };
 
-        let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.asked.partition));
+        let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.params.partition));
         let limit = ReadLimit {
             bytes: limit.saturating_sub(results.bytes),
             at_least_one_batch: results.bytes == 0,
@@ -268,7 +268,7 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
             &snapshot,
             &fetch.client,
             found,
-            &entry.asked,
+            &entry.params,
             limit,
             &mut results,
         )
@@ -301,22 +301,22 @@ async fn read_partition(
     snapshot: &Snapshot,
     client: &Client,
     found: Result<Found, ErrorCode>,
-    asked: &PartitionFetch,
+    params: &PartitionFetch,
     limit: ReadLimit,
     results: &mut FetchResults,
 ) -> PartitionData {
     let read = match (found, client) {
         (Ok((partition, _)), Client::Follower(follower)) => {
-            follower.read(&partition, asked, limit, results).await
+            follower.read(&partition, params, limit, results).await
         }
         (Ok((partition, _)), Client::Consumer(consumer)) => {
             let server = &broker.config.server;
             let image = &snapshot.image;
             consumer
-                .read(server, image, &partition, asked, limit, results)
+                .read(server, image, &partition, params, limit, results)
                 .await
         }
         (Err(code), _) => Err(code),
     };
-    read.unwrap_or_else(|code| results.reject(asked, code))
+    read.unwrap_or_else(|code| results.reject(params, code))
 }

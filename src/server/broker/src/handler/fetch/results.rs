@@ -52,7 +52,7 @@ impl FetchResults {
     }
 
     /// The answer for a partition with an error.
-    pub(super) fn reject(&mut self, asked: &PartitionFetch, code: ErrorCode) -> PartitionData {
+    pub(super) fn reject(&mut self, params: &PartitionFetch, code: ErrorCode) -> PartitionData {
         self.errors += 1;
 
         // Kafka sends an empty list with this error, and none with the others.
@@ -60,7 +60,7 @@ impl FetchResults {
         PartitionData {
             error_code: code.code(),
             aborted_transactions,
-            ..blank(asked)
+            ..blank(params)
         }
     }
 
@@ -84,9 +84,9 @@ impl FetchResults {
 }
 
 /// An answer without records and offsets.
-pub(super) fn blank(asked: &PartitionFetch) -> PartitionData {
+pub(super) fn blank(params: &PartitionFetch) -> PartitionData {
     PartitionData {
-        partition_index: asked.partition,
+        partition_index: params.partition,
         high_watermark: -1,
         last_stable_offset: -1,
         log_start_offset: -1,

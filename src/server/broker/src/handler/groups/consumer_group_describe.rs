@@ -17,8 +17,8 @@ use crate::handler::undecodable;
 
 /// Answers. Each group is described once, so that a small request cannot cause a large response.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: ConsumerGroupDescribeRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ConsumerGroupDescribeRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
@@ -30,7 +30,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             ..Default::default()
         };
 
-        let groups = asked.group_ids.into_iter().map(refused).collect();
+        let groups = body.group_ids.into_iter().map(refused).collect();
         let response = ConsumerGroupDescribeResponse {
             groups,
             ..Default::default()
@@ -40,13 +40,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let ticket = request.ticket();
     let mut answers = Vec::new();
-    for group_id in distinct(&asked.group_ids) {
+    for group_id in distinct(&body.group_ids) {
         let describe = GroupRequest::DescribeConsumer(group_id.clone());
         let answer = ask(broker, access, Operation::Describe, group_id, describe).await;
         answers.push((group_id.detached(), answer));
     }
 
-    let with_operations = asked.include_authorized_operations;
+    let with_operations = body.include_authorized_operations;
     let access = access.clone();
     Box::pin(async move {
         let mut groups = Vec::new();

@@ -16,8 +16,8 @@ use crate::handler::undecodable;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: ConsumerGroupHeartbeatRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ConsumerGroupHeartbeatRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
@@ -29,9 +29,9 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(&request, &refused(ErrorCode::UnsupportedVersion.code())).ready();
     }
 
-    let topics = asked.subscribed_topic_names.iter().flatten();
+    let topics = body.subscribed_topic_names.iter().flatten();
     let allowed = access
-        .check(Operation::Read, ResourceType::Group, &asked.group_id)
+        .check(Operation::Read, ResourceType::Group, &body.group_id)
         .and_then(|()| check_topics(access, topics));
     if let Err(code) = allowed {
         return Reply::of(&request, &refused(code.code())).ready();
@@ -43,12 +43,12 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     });
     let ticket = request.ticket();
     let caller = caller(&request);
-    let group = asked.group_id.clone();
+    let group = body.group_id.clone();
     let entropy = broker.runtime.entropy.random();
     let heartbeat = GroupRequest::ConsumerHeartbeat {
         caller: Caller { client, ..caller },
         entropy,
-        request: asked,
+        request: body,
     };
 
     let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;

@@ -14,14 +14,14 @@ use crate::handler::undecodable;
 
 /// Deletes, and answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DeleteGroupsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DeleteGroupsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
     let mut answers = Vec::new();
-    for group_id in distinct(&asked.groups_names) {
+    for group_id in distinct(&body.groups_names) {
         let delete = GroupRequest::DeleteGroup(group_id.clone());
         let answer = ask(broker, access, Operation::Delete, group_id, delete).await;
         answers.push((group_id.detached(), answer));

@@ -15,14 +15,14 @@ use crate::handler::undecodable;
 
 /// Answers. Each group is described once, so that a small request cannot cause a large response.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DescribeGroupsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DescribeGroupsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
     let mut answers = Vec::new();
-    for group_id in distinct(&asked.groups) {
+    for group_id in distinct(&body.groups) {
         let describe = GroupRequest::DescribeGroup {
             version: request.version,
             group_id: group_id.clone(),
@@ -31,7 +31,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         answers.push((group_id.detached(), answer));
     }
 
-    let with_operations = asked.include_authorized_operations;
+    let with_operations = body.include_authorized_operations;
     let access = access.clone();
     Box::pin(async move {
         let mut groups = Vec::new();

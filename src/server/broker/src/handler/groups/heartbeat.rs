@@ -15,14 +15,14 @@ use crate::handler::undecodable;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: HeartbeatRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: HeartbeatRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
-    let group = asked.group_id.clone();
-    let heartbeat = GroupRequest::Heartbeat(asked);
+    let group = body.group_id.clone();
+    let heartbeat = GroupRequest::Heartbeat(body);
     let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
 
     Box::pin(async move {

@@ -19,18 +19,18 @@ const NULL_PROTOCOL_SINCE: i16 = 7;
 
 /// Joins, and answers when the group is complete.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: JoinGroupRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: JoinGroupRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
-    let member_id = asked.member_id.detached();
+    let member_id = body.member_id.detached();
 
-    let group = asked.group_id.clone();
+    let group = body.group_id.clone();
     let join = GroupRequest::JoinGroup {
         caller: caller(&request),
         entropy: broker.runtime.entropy.random(),
-        request: asked,
+        request: body,
     };
     let answer = ask(broker, access, Operation::Read, &group, join).await;
 

@@ -14,15 +14,15 @@ use crate::handler::undecodable;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: LeaveGroupRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: LeaveGroupRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
-    let group = asked.group_id.clone();
+    let group = body.group_id.clone();
     let leave = GroupRequest::LeaveGroup {
         version: request.version,
-        request: asked,
+        request: body,
     };
 
     let answer = ask(broker, access, Operation::Read, &group, leave).await;

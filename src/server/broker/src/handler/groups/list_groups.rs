@@ -15,8 +15,8 @@ use crate::handler::undecodable;
 
 /// Answers. One partition that is not loaded yet is an error, because its groups would be missing.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: ListGroupsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ListGroupsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
@@ -24,7 +24,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let all = broker.coordinators.groups.all().await;
     let answers: Vec<_> = all
         .iter()
-        .map(|coordinator| coordinator.call(GroupRequest::ListGroups(asked.clone())))
+        .map(|coordinator| coordinator.call(GroupRequest::ListGroups(body.clone())))
         .collect();
 
     let access = access.clone();

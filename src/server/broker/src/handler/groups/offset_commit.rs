@@ -24,32 +24,31 @@ const TOPIC_IDS_SINCE: i16 = 10;
 
 /// Commits, and answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let mut asked: OffsetCommitRequest = match request.decode() {
-        Ok(asked) => asked,
+    let mut body: OffsetCommitRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
     let ticket = request.ticket();
     let version = request.version;
-    if let Err(code) = access.check(Operation::Read, ResourceType::Group, &asked.group_id) {
-        return Reply::of(ticket, &all_refused(&asked, code)).ready();
+    if let Err(code) = access.check(Operation::Read, ResourceType::Group, &body.group_id) {
+        return Reply::of(ticket, &all_refused(&body, code)).ready();
     }
 
     let mut answered = Answered::default();
     let snapshot = broker.snapshot().await;
     let has_ids = version >= TOPIC_IDS_SINCE;
-    asked
-        .topics
+    body.topics
         .retain_mut(|topic| resolve(&snapshot, access, topic, has_ids, &mut answered));
-    if asked.topics.is_empty() {
+    if body.topics.is_empty() {
         return Reply::of(ticket, &answered.response).ready();
     }
 
-    let named: Vec<Named> = asked.topics.iter().map(Named::of).collect();
-    let group = asked.group_id.clone();
+    let named: Vec<Named> = body.topics.iter().map(Named::of).collect();
+    let group = body.group_id.clone();
     let commit = GroupRequest::OffsetCommit {
         version,
-        request: asked,
+        request: body,
     };
     let answer = ask(broker, access, Operation::Read, &group, commit).await;
 
@@ -73,8 +72,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 }
 
 /// The response with the same error for all partitions.
-pub(super) fn all_refused(asked: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
-    let topics = asked
+pub(super) fn all_refused(body: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
+    let topics = body
         .topics
         .iter()
         .map(|topic| Named::of(topic).all_with(code.code()));

@@ -19,21 +19,21 @@ use crate::snapshot::Snapshot;
 
 /// Deletes, and answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let mut asked: OffsetDeleteRequest = match request.decode() {
-        Ok(asked) => asked,
+    let mut body: OffsetDeleteRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
     let snapshot = broker.snapshot().await;
     let mut unknown = Vec::new();
-    asked.topics.retain_mut(|topic| {
+    body.topics.retain_mut(|topic| {
         unknown.extend(take_unknown(&snapshot, access, topic));
         !topic.partitions.is_empty()
     });
 
-    let group = asked.group_id.clone();
-    let delete = GroupRequest::OffsetDelete(asked);
+    let group = body.group_id.clone();
+    let delete = GroupRequest::OffsetDelete(body);
     let answer = ask(broker, access, Operation::Delete, &group, delete).await;
 
     Box::pin(async move {

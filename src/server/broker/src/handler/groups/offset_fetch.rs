@@ -43,21 +43,21 @@ struct Pending<F> {
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: OffsetFetchRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: OffsetFetchRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
     let ticket = request.ticket();
     let version = request.version;
-    let require_stable = asked.require_stable;
+    let require_stable = body.require_stable;
     let snapshot = broker.snapshot().await;
 
     // each group and partition is answered once, so that a small request cannot cause a large
     // response
     let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for mut group in groups(asked, version) {
+    for mut group in groups(body, version) {
         if !seen.insert(group.group_id.clone()) {
             continue;
         }
@@ -128,12 +128,12 @@ fn remove_repeated_partitions(topics: &mut [OffsetFetchRequestTopics]) {
 }
 
 /// The groups of a request of any version.
-fn groups(asked: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGroup> {
+fn groups(body: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGroup> {
     if version >= SEVERAL_GROUPS_SINCE {
-        return asked.groups;
+        return body.groups;
     }
 
-    let topics = asked.topics.map(|topics| {
+    let topics = body.topics.map(|topics| {
         topics
             .into_iter()
             .map(|topic| OffsetFetchRequestTopics {
@@ -145,7 +145,7 @@ fn groups(asked: OffsetFetchRequest, version: i16) -> Vec<OffsetFetchRequestGrou
     });
 
     vec![OffsetFetchRequestGroup {
-        group_id: asked.group_id,
+        group_id: body.group_id,
         topics,
         ..Default::default()
     }]

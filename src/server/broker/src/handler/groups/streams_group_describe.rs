@@ -21,8 +21,8 @@ const DESCRIPTION_NOT_STORED: i8 = 1;
 
 /// Answers. Each group is described once, so that a small request cannot cause a large response.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: StreamsGroupDescribeRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: StreamsGroupDescribeRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
@@ -35,7 +35,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let mut answers = Vec::new();
     let mut groups = Vec::new();
-    for group_id in distinct(&asked.group_ids) {
+    for group_id in distinct(&body.group_ids) {
         if is_enabled {
             let describe = GroupRequest::StreamsDescribe(group_id.clone());
             let answer = ask(broker, access, Operation::Describe, group_id, describe).await;
@@ -46,8 +46,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     }
 
-    let with_operations = asked.include_authorized_operations;
-    let with_description = asked.include_topology_description;
+    let with_operations = body.include_authorized_operations;
+    let with_description = body.include_topology_description;
     let access = access.clone();
     Box::pin(async move {
         for (group_id, answer) in answers {

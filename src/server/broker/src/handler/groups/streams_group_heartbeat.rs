@@ -22,8 +22,8 @@ const NAMED_MAX: usize = 10;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: StreamsGroupHeartbeatRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: StreamsGroupHeartbeatRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
@@ -35,17 +35,17 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(&request, &refused(ErrorCode::UnsupportedVersion.code())).ready();
     }
 
-    let allowed = access.check(Operation::Read, ResourceType::Group, &asked.group_id);
-    if let Err(code) = allowed.and_then(|()| check_topology(access, &asked)) {
+    let allowed = access.check(Operation::Read, ResourceType::Group, &body.group_id);
+    if let Err(code) = allowed.and_then(|()| check_topology(access, &body)) {
         return Reply::of(&request, &refused(code.code())).ready();
     }
 
     let ticket = request.ticket();
-    let group = asked.group_id.clone();
+    let group = body.group_id.clone();
     let creation = broker.auto_topic_creation.clone();
     let heartbeat = GroupRequest::StreamsHeartbeat {
         caller: caller(&request),
-        request: Box::new(asked),
+        request: Box::new(body),
     };
 
     let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
@@ -88,12 +88,12 @@ fn denial_message(denied: &[&str]) -> String {
 
 /// Whether the client may describe all topics of the topology. As in Kafka, an invalid topology is
 /// reported first.
-fn check_topology(access: &Access, asked: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
-    let Err(code) = check_topics(access, topics_of(asked)) else {
+fn check_topology(access: &Access, body: &StreamsGroupHeartbeatRequest) -> Result<(), ErrorCode> {
+    let Err(code) = check_topics(access, topics_of(body)) else {
         return Ok(());
     };
 
-    if topics_of(asked).any(|name| is_internal(name) || TopicName::new(name).is_err()) {
+    if topics_of(body).any(|name| is_internal(name) || TopicName::new(name).is_err()) {
         return Err(ErrorCode::StreamsInvalidTopology);
     }
     Err(code)

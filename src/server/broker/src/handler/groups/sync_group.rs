@@ -18,13 +18,13 @@ const PROTOCOL_SINCE: i16 = 5;
 
 /// Answers when the leader has sent the assignment.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: SyncGroupRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: SyncGroupRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
-    let has_protocol = asked.protocol_type.is_some() && asked.protocol_name.is_some();
+    let has_protocol = body.protocol_type.is_some() && body.protocol_name.is_some();
     if request.version >= PROTOCOL_SINCE && !has_protocol {
         let response = SyncGroupResponse {
             error_code: ErrorCode::InconsistentGroupProtocol.code(),
@@ -33,8 +33,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(ticket, &response).ready();
     }
 
-    let group = asked.group_id.clone();
-    let sync = GroupRequest::SyncGroup(asked);
+    let group = body.group_id.clone();
+    let sync = GroupRequest::SyncGroup(body);
     let answer = ask(broker, access, Operation::Read, &group, sync).await;
 
     Box::pin(async move {

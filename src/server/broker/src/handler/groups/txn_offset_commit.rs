@@ -40,24 +40,24 @@ const TOPIC_IDS_SINCE: i16 = 6;
 
 /// Commits, and answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: TxnOffsetCommitRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: TxnOffsetCommitRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
     let ticket = request.ticket();
     let version = request.version;
     let snapshot = broker.snapshot().await;
-    let mut commit = commit_of(&asked);
+    let mut commit = commit_of(&body);
 
-    let transactional_id = &asked.transactional_id;
+    let transactional_id = &body.transactional_id;
     let allowed = access
         .check(
             Operation::Write,
             ResourceType::TransactionalId,
             transactional_id,
         )
-        .and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id));
+        .and_then(|()| access.check(Operation::Read, ResourceType::Group, &body.group_id));
     if let Err(code) = allowed {
         return Reply::of(ticket, &response_of(all_refused(&commit, code))).ready();
     }
@@ -72,7 +72,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let broker = broker.clone();
     Box::pin(async move {
         if !named.is_empty() {
-            match ask(&broker, &snapshot, &asked, commit, version).await {
+            match ask(&broker, &snapshot, &body, commit, version).await {
                 Ok(GroupReply::OffsetCommit(response)) => {
                     for topic in response.topics {
                         answered.add(topic);
@@ -96,16 +96,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 async fn ask(
     broker: &Broker,
     snapshot: &Snapshot,
-    asked: &TxnOffsetCommitRequest,
+    body: &TxnOffsetCommitRequest,
     commit: OffsetCommitRequest,
     version: i16,
 ) -> GroupAnswer {
-    if asked.group_id.as_bytes().is_empty() {
+    if body.group_id.as_bytes().is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
 
-    let producer_id = ProducerId(asked.producer_id);
-    let epoch = ProducerEpoch(asked.producer_epoch);
+    let producer_id = ProducerId(body.producer_id);
+    let epoch = ProducerEpoch(body.producer_epoch);
     if !producer_id.is_idempotent() || epoch.get() < 0 {
         return Err(ErrorCode::InvalidProducerIdMapping);
     }
@@ -114,7 +114,7 @@ async fn ask(
         .image
         .topic(CONSUMER_OFFSETS)
         .ok_or(ErrorCode::NotCoordinator)?;
-    let index = partition_of(&asked.group_id, topic);
+    let index = partition_of(&body.group_id, topic);
     let coordinator = broker.coordinators.groups.of_partition(index).await;
     let coordinator = coordinator.ok_or(ErrorCode::NotCoordinator)?;
     let (partition, _) = snapshot
@@ -129,9 +129,9 @@ async fn ask(
     let (verification, is_confirmed) = partition.begin_offsets_verification(&batch).await?;
     if !is_confirmed {
         let question = AddPartitionsToTxnTransaction {
-            transactional_id: asked.transactional_id.clone(),
-            producer_id: asked.producer_id,
-            producer_epoch: asked.producer_epoch,
+            transactional_id: body.transactional_id.clone(),
+            producer_id: body.producer_id,
+            producer_epoch: body.producer_epoch,
             verify_only: version < ADDS_PARTITION_SINCE,
             topics: vec![AddPartitionsToTxnTopic {
                 name: Str::from_static(CONSUMER_OFFSETS),
@@ -196,9 +196,9 @@ fn for_client(code: ErrorCode, version: i16) -> ErrorCode {
 }
 
 /// The request in the form of an ordinary commit.
-fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
+fn commit_of(body: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
     let mut topics = Vec::new();
-    for topic in &asked.topics {
+    for topic in &body.topics {
         let partitions = topic
             .partitions
             .iter()
@@ -219,10 +219,10 @@ fn commit_of(asked: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
     }
 
     OffsetCommitRequest {
-        group_id: asked.group_id.clone(),
-        generation_id_or_member_epoch: asked.generation_id_or_member_epoch,
-        member_id: asked.member_id.clone(),
-        group_instance_id: asked.group_instance_id.clone(),
+        group_id: body.group_id.clone(),
+        generation_id_or_member_epoch: body.generation_id_or_member_epoch,
+        member_id: body.member_id.clone(),
+        group_instance_id: body.group_instance_id.clone(),
         retention_time_ms: -1,
         topics,
         ..Default::default()

@@ -127,7 +127,10 @@ mod tests {
     proptest! {
         #[test]
         fn the_result_is_that_of_a_map(
-            topics in prop::collection::vec(("[ab]?", 0..2u8, prop::collection::vec(-1..3, 0..5)), 0..6)
+            topics in prop::collection::vec(
+                ("[ab]?", 0..2u8, prop::collection::vec(-1..3, 0..5)),
+                0..6,
+            )
         ) {
             let topics: Vec<_> =
                 topics.iter().map(|(name, id, partitions)| topic(name, *id, partitions)).collect();
@@ -136,7 +139,8 @@ mod tests {
             for (at, topic) in topics.iter().enumerate() {
                 for (nth, data) in topic.partition_data.iter().enumerate() {
                     let place = (at as u32, nth as u32);
-                    last.insert((topic.topic_id, topic.name.as_str().to_owned(), data.index), place);
+                    let key = (topic.topic_id, topic.name.as_str().to_owned(), data.index);
+                    last.insert(key, place);
                     all.push(place);
                 }
             }

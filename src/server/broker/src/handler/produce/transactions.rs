@@ -231,7 +231,8 @@ fn verdict(code: ErrorCode, version: i16) -> Result<(), Refused> {
         | ErrorCode::CoordinatorNotAvailable
         | ErrorCode::NotCoordinator => {
             let reason = format!(
-                "Unable to verify the partition has been added to the transaction. Underlying error: {}",
+                "Unable to verify the partition has been added to the transaction. Underlying \
+                 error: {}",
                 code.name()
             );
             Refused::because(ErrorCode::NotEnoughReplicas, reason)

@@ -17,8 +17,8 @@ use crate::handler::undecodable;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: AddOffsetsToTxnRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: AddOffsetsToTxnRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
@@ -28,14 +28,14 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         ..Default::default()
     };
 
-    let transactional_id = &asked.transactional_id;
+    let transactional_id = &body.transactional_id;
     let allowed = access
         .check(
             Operation::Write,
             ResourceType::TransactionalId,
             transactional_id,
         )
-        .and_then(|()| access.check(Operation::Read, ResourceType::Group, &asked.group_id));
+        .and_then(|()| access.check(Operation::Read, ResourceType::Group, &body.group_id));
     if let Err(code) = allowed {
         return Reply::of(ticket, &refused(code)).ready();
     }
@@ -47,11 +47,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(ticket, &refused(ErrorCode::CoordinatorNotAvailable)).ready();
     };
 
-    let partition = partition_of(&asked.group_id, topic);
-    let id = asked.transactional_id.clone();
+    let partition = partition_of(&body.group_id, topic);
+    let id = body.transactional_id.clone();
     let add = TransactionRequest::AddOffsets {
         version,
-        request: asked,
+        request: body,
         partition,
     };
 

@@ -29,8 +29,8 @@ const BROKERS_SINCE: i16 = 4;
 
 /// Answers when all transactions are decided.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: AddPartitionsToTxnRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: AddPartitionsToTxnRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
@@ -54,7 +54,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let snapshot = broker.snapshot().await;
     let mut answers = Vec::new();
-    for transaction in transactions_of(asked, version) {
+    for transaction in transactions_of(body, version) {
         if let Some(refused) = check(&snapshot.image, access, &transaction) {
             answers.push(Err(refused));
             continue;

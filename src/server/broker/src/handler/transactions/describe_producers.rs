@@ -21,8 +21,8 @@ use crate::snapshot::Snapshot;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DescribeProducersRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DescribeProducersRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let snapshot = broker.snapshot().await;
@@ -30,7 +30,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     // each partition once, so that a small request cannot cause a large response
     let mut seen = BTreeSet::new();
     let mut response = DescribeProducersResponse::default();
-    for topic in &asked.topics {
+    for topic in &body.topics {
         let mut partitions = Vec::new();
         let allowed = check(access, &topic.name);
         for index in &topic.partition_indexes {

@@ -17,15 +17,15 @@ use crate::handler::undecodable;
 
 /// Answers. Each id is described once, so that a small request cannot cause a large response.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DescribeTransactionsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DescribeTransactionsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
     let mut seen = BTreeSet::new();
     let mut answers = Vec::new();
-    for id in &asked.transactional_ids {
+    for id in &body.transactional_ids {
         if !seen.insert(id.as_bytes()) {
             continue;
         }

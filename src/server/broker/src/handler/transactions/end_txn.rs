@@ -14,16 +14,16 @@ use crate::handler::undecodable;
 
 /// Answers once the decision is committed. The markers are written later.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: EndTxnRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: EndTxnRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
-    let id = asked.transactional_id.clone();
+    let id = body.transactional_id.clone();
     let end = TransactionRequest::EndTxn {
         version: request.version,
-        request: asked,
+        request: body,
     };
     let answer = ask(broker, access, Operation::Write, &id, end).await;
 

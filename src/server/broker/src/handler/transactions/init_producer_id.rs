@@ -16,11 +16,11 @@ use crate::handler::undecodable;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: InitProducerIdRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: InitProducerIdRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
-    if let Err(code) = check(access, &asked) {
+    if let Err(code) = check(access, &body) {
         return Reply::of(&request, &refused(code)).ready();
     }
 
@@ -31,7 +31,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         Err(code) => return Reply::of(&request, &refused(code)).ready(),
     };
 
-    let Some(transactional_id) = asked.transactional_id.clone() else {
+    let Some(transactional_id) = body.transactional_id.clone() else {
         let response = InitProducerIdResponse {
             producer_id: id.get(),
             producer_epoch: 0,
@@ -43,7 +43,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let ticket = request.ticket();
     let init = TransactionRequest::InitProducerId {
         version: request.version,
-        request: asked,
+        request: body,
         new_producer_id: id,
     };
 
@@ -59,8 +59,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
 /// Checked before a producer id is used up. An idempotent producer needs no more than a topic to
 /// write to (KIP-679).
-fn check(access: &Access, asked: &InitProducerIdRequest) -> Result<(), ErrorCode> {
-    let Some(id) = &asked.transactional_id else {
+fn check(access: &Access, body: &InitProducerIdRequest) -> Result<(), ErrorCode> {
+    let Some(id) = &body.transactional_id else {
         return if access.allows_any(Operation::Write, ResourceType::Topic) {
             Ok(())
         } else {
@@ -69,7 +69,7 @@ fn check(access: &Access, asked: &InitProducerIdRequest) -> Result<(), ErrorCode
     };
 
     access.check(Operation::Write, ResourceType::TransactionalId, id)?;
-    if asked.enable2_pc {
+    if body.enable2_pc {
         access.check(Operation::TwoPhaseCommit, ResourceType::TransactionalId, id)
     } else {
         Ok(())

@@ -16,13 +16,13 @@ use crate::handler::undecodable;
 /// Answers. One partition that is not loaded yet is an error, because its transactions would be
 /// missing.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: ListTransactionsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ListTransactionsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
     let all = broker.coordinators.transactions.all().await;
-    let list = || TransactionRequest::ListTransactions(asked.clone());
+    let list = || TransactionRequest::ListTransactions(body.clone());
     let answers: Vec<_> = all
         .iter()
         .map(|coordinator| coordinator.call(list()))

@@ -43,8 +43,8 @@ struct PartitionWrite {
 
 /// Writes all markers at the same time, and answers when they are committed.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: WriteTxnMarkersRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: WriteTxnMarkersRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
@@ -62,7 +62,7 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
     let mut left = WRITES_MAX;
     let mut begun = Vec::new();
-    for marker in &asked.markers {
+    for marker in &body.markers {
         begun.push(begin(broker, allowed, marker, &mut left));
     }
 
