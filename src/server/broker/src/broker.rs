@@ -153,6 +153,45 @@ impl Broker {
             producer_ids: &producer_ids,
         }));
 
+        let logs = LogRemoval {
+            directories: directories.clone(),
+            delay_ms: config.server.topic_defaults.file_delete_delay_ms,
+            entropy: runtime.entropy.clone(),
+        };
+
+        let fetchers = Fetchers::new(FetcherContext {
+            runtime: runtime.clone(),
+            config: config.clone(),
+            metadata: metadata.clone(),
+            registration: registration.clone(),
+            throttle: services.throttles.follower.clone(),
+        });
+
+        let opening = LogOpening {
+            runtime: runtime.clone(),
+            directories: directories.clone(),
+            removal: logs.clone(),
+            services: services.clone(),
+            settings: BrokerSettings::of(&config.server),
+        };
+
+        let updates = MetadataUpdates {
+            runtime: runtime.clone(),
+            config: config.clone(),
+            directories: directories.clone(),
+            metadata: metadata.clone(),
+            registration: registration.clone(),
+            throttles: services.throttles.clone(),
+            opening: Arc::new(opening),
+            removal: ReplicaRemoval {
+                fetchers: Arc::new(fetchers),
+                logs,
+            },
+            reports,
+            coordinators: coordinators.clone(),
+            is_closed: Mutex::new(false),
+        };
+
         Broker {
             runtime: runtime.clone(),
             authorizer: Authorizer::from_config(&config.server.security),
@@ -166,13 +205,7 @@ impl Broker {
             auto_topic_creation: AutoTopicCreation::new(runtime, &controller, &config.server),
             moves: Arc::new(ReplicaMoves::new(runtime)),
             lifecycle: Arc::new(lifecycle),
-            updates: Arc::new(metadata_updates(
-                runtime,
-                &config,
-                &services,
-                &reports,
-                &coordinators,
-            )),
+            updates: Arc::new(updates),
             coordinators,
             config,
             metadata,
@@ -369,59 +402,5 @@ impl Broker {
     /// directories is not one.
     pub async fn failed(&self) -> String {
         self.directories.failed().await
-    }
-}
-
-/// The part that applies metadata, with the parts that only it uses.
-fn metadata_updates(
-    runtime: &Runtime,
-    config: &Arc<BrokerConfig>,
-    services: &PartitionServices,
-    reports: &Arc<DirectoryReports>,
-    coordinators: &Arc<Coordinators>,
-) -> MetadataUpdates {
-    let DirectoryReports {
-        metadata,
-        registration,
-        directories,
-        ..
-    } = &**reports;
-    let logs = LogRemoval {
-        directories: directories.clone(),
-        delay_ms: config.server.topic_defaults.file_delete_delay_ms,
-        entropy: runtime.entropy.clone(),
-    };
-
-    let fetchers = Fetchers::new(FetcherContext {
-        runtime: runtime.clone(),
-        config: config.clone(),
-        metadata: metadata.clone(),
-        registration: registration.clone(),
-        throttle: services.throttles.follower.clone(),
-    });
-
-    let opening = LogOpening {
-        runtime: runtime.clone(),
-        directories: directories.clone(),
-        removal: logs.clone(),
-        services: services.clone(),
-        settings: BrokerSettings::of(&config.server),
-    };
-
-    MetadataUpdates {
-        runtime: runtime.clone(),
-        config: config.clone(),
-        directories: directories.clone(),
-        metadata: metadata.clone(),
-        registration: registration.clone(),
-        throttles: services.throttles.clone(),
-        opening: Arc::new(opening),
-        removal: ReplicaRemoval {
-            fetchers: Arc::new(fetchers),
-            logs,
-        },
-        reports: reports.clone(),
-        coordinators: coordinators.clone(),
-        is_closed: Mutex::new(false),
     }
 }

@@ -215,14 +215,20 @@ pub async fn format(
 
     // The metadata log comes first: if formatting is interrupted after it, the next start formats
     // the rest.
-    mounted.retain(|directory| directory.properties.is_none());
     mounted.sort_by_key(|directory| !directory.role.metadata);
 
     let mut formatted = Vec::new();
     for Mounted {
-        path, role, disk, ..
+        path,
+        role,
+        disk,
+        properties,
     } in mounted
     {
+        if properties.is_some() {
+            continue;
+        }
+
         let directory_id = match voter_directory {
             Some(id) if role.metadata => id,
             _ => random(runtime),
@@ -346,28 +352,30 @@ fn check(
         .first()
         .is_some_and(|own| own.endpoint.port != 0);
 
-    match format {
-        Format::Standalone if !is_controller => Err("--standalone is for controllers, but this \
-         node is not one".to_owned()),
-        Format::Configured if is_controller && !is_static && !has_voters => Err(
+    let problem = match format {
+        Format::Standalone if !is_controller => {
+            "--standalone is for controllers, but this node is not one"
+        }
+        Format::Configured if is_controller && !is_static && !has_voters => {
             "controller.quorum.voters is not set for this controller, so choose the initial voters \
              with --standalone, --initial-controllers or --no-initial-controllers"
-                .to_owned(),
-        ),
-        Format::Configured | Format::Alone => Ok(()),
-        _ if is_static => Err(
+        }
+        Format::Configured | Format::Alone => return Ok(()),
+        _ if is_static => {
             "controller.quorum.voters already has the voters; remove it from the configuration to \
              store the voters in the metadata log, or omit --standalone, --initial-controllers and \
              --no-initial-controllers"
-                .to_owned(),
-        ),
-        Format::Standalone if !has_port => Err(
-            "a controller needs a port for one of controller.listener.names in \
-             listeners".to_owned(),
-        ),
-        Format::InitialControllers(all) => check_initial(all).and_then(|()| check_own(all, config)),
-        _ => Ok(()),
-    }
+        }
+        Format::Standalone if !has_port => {
+            "a controller needs a port for one of controller.listener.names in listeners"
+        }
+        Format::InitialControllers(all) => {
+            check_initial(all)?;
+            return check_own(all, config);
+        }
+        Format::Standalone | Format::NoInitialControllers => return Ok(()),
+    };
+    Err(problem.to_owned())
 }
 
 /// Checks that this node listens for controllers at its address in `all`.

@@ -314,6 +314,10 @@ impl Sessions {
         };
 
         if !ended.is_follower {
+            always!(
+                ended.size <= self.of_consumers,
+                "the partitions of every session of a consumer are counted"
+            );
             self.of_consumers -= ended.size;
         }
         self.ended.push(ended);

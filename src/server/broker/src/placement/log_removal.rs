@@ -33,6 +33,7 @@ impl LogRemoval {
             }
 
             let disk = directory.disk();
+            let points = directory.points();
             let listed = disk.list(dir).await;
             if listed.is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
                 continue;
@@ -41,8 +42,11 @@ impl LogRemoval {
             match what_is(disk, dir).await {
                 Ok(RootEntry::Log(owner)) if owner != id => {}
                 Ok(RootEntry::Log(_) | RootEntry::Unfinished) => {
+                    directory.forget_log(dir);
                     self.directories.uncount_log(directory);
-                    if let Err(error) = self.delete_later(directory, dir).await {
+
+                    let deleted = delete_dir(disk, points, dir, self.unique(), self.delay_ms).await;
+                    if let Err(error) = deleted {
                         directory.fail(&error.to_string());
                     }
                 }

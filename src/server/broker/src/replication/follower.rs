@@ -94,7 +94,7 @@ impl Partition {
             .await;
     }
 
-    /// Applies an answer to the fetch `fetch`.
+    /// Applies the leader's answer to `fetch`.
     pub(crate) async fn apply_answer(
         self: &Arc<Partition>,
         fetch: NextFetch,
