@@ -23,13 +23,14 @@ const FENCED_SINCE: i16 = 2;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: DescribeClusterRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: DescribeClusterRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    if asked.endpoint_type != BROKERS {
-        let message = "The request asks for controllers, and this is a broker: name it with --bootstrap-server";
+    if body.endpoint_type != BROKERS {
+        let message = "The request asks for controllers, and this is a broker: name it with \
+         --bootstrap-server";
         let response = DescribeClusterResponse {
             error_code: ErrorCode::MismatchedEndpointType.code(),
             error_message: Some(Str::from(message)),
@@ -40,29 +41,32 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     }
 
     let snapshot = broker.snapshot().await;
-    let with_fenced = request.version >= FENCED_SINCE && asked.include_fenced_brokers;
+    let with_fenced = request.version >= FENCED_SINCE && body.include_fenced_brokers;
     let listener = &request.connection.listener;
-    let shown = snapshot
-        .image
-        .brokers()
-        .filter(|one| with_fenced || !one.fenced)
-        .filter_map(|one| {
-            let endpoint = one.endpoint(listener)?;
-            Some(DescribeClusterBroker {
-                broker_id: one.id.get(),
-                host: Str::copy_from(&endpoint.host),
-                port: i32::from(endpoint.port),
-                rack: one.rack.as_deref().map(Str::copy_from),
-                is_fenced: with_fenced && one.fenced,
-                ..Default::default()
-            })
+    let mut brokers = Vec::new();
+    for registered in snapshot.image.brokers() {
+        if registered.fenced && !with_fenced {
+            continue;
+        }
+        let Some(endpoint) = registered.endpoint(listener) else {
+            continue;
+        };
+
+        brokers.push(DescribeClusterBroker {
+            broker_id: registered.id.get(),
+            host: Str::copy_from(&endpoint.host),
+            port: i32::from(endpoint.port),
+            rack: registered.rack.as_deref().map(Str::copy_from),
+            is_fenced: registered.fenced,
+            ..Default::default()
         });
-    let brokers: Vec<DescribeClusterBroker> = shown.collect();
+    }
 
     // KRaft hides the controller, as in Metadata
-    let controller = brokers.iter().find(|one| !one.is_fenced);
-    let controller_id = controller.map_or(NodeId::NONE.get(), |one| one.broker_id);
-    let operations = asked.include_cluster_authorized_operations;
+    let controller = brokers.iter().find(|listed| !listed.is_fenced);
+    let controller_id = controller.map_or(NodeId::NONE.get(), |listed| listed.broker_id);
+
+    let operations = body.include_cluster_authorized_operations;
     let response = DescribeClusterResponse {
         endpoint_type: BROKERS,
         cluster_id: Str::copy_from(&broker.config.cluster_id),

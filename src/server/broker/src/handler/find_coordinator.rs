@@ -50,15 +50,22 @@ struct View<'a> {
     version: i16,
 }
 
+/// Where a client reaches a coordinator.
+struct Address {
+    node_id: NodeId,
+    host: Str,
+    port: i32,
+}
+
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: FindCoordinatorRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: FindCoordinatorRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
 
-    if asked.coordinator_keys.len() > KEYS_MAX {
-        let named = asked.coordinator_keys.len();
+    if body.coordinator_keys.len() > KEYS_MAX {
+        let named = body.coordinator_keys.len();
         let reason = format!(
             "a FindCoordinator request names {named} keys, and {KEYS_MAX} is the most it may"
         );
@@ -69,19 +76,19 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let access = access.clone();
     Box::pin(async move {
         let keys = if request.version >= BATCHED_SINCE {
-            &asked.coordinator_keys[..]
+            &body.coordinator_keys[..]
         } else {
-            slice::from_ref(&asked.key)
+            slice::from_ref(&body.key)
         };
         let is_allowed =
-            |key: &Str| access.allows(Operation::Describe, resource_of(asked.key_type), key);
+            |key: &Str| access.allows(Operation::Describe, resource_of(body.key_type), key);
 
         // a client without any permission creates nothing
-        let missing = match topic_of(asked.key_type)
-            .filter(|_| access.is_open() || keys.iter().any(is_allowed))
-        {
-            Some(topic) => create_topic(&broker, topic).await,
-            None => String::new(),
+        let missing = match topic_of(body.key_type) {
+            Some(topic) if access.is_open() || keys.iter().any(is_allowed) => {
+                create_topic(&broker, topic).await
+            }
+            _ => String::new(),
         };
 
         let snapshot = broker.snapshot().await;
@@ -90,10 +97,10 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
             listener: &request.connection.listener,
             access: &access,
             missing: &missing,
-            key_type: asked.key_type,
+            key_type: body.key_type,
             version: request.version,
         };
-        Reply::of(&request, &view.answer(&asked))
+        Reply::of(&request, &view.answer(&body))
     })
 }
 
@@ -131,9 +138,9 @@ async fn create_topic(broker: &Broker, topic: &str) -> String {
 }
 
 impl View<'_> {
-    fn answer(&self, asked: &FindCoordinatorRequest) -> FindCoordinatorResponse {
+    fn answer(&self, body: &FindCoordinatorRequest) -> FindCoordinatorResponse {
         if self.version >= BATCHED_SINCE {
-            let coordinators = asked
+            let coordinators = body
                 .coordinator_keys
                 .iter()
                 .map(|key| self.find(key))
@@ -144,45 +151,42 @@ impl View<'_> {
             };
         }
 
-        let Coordinator {
-            node_id,
-            host,
-            port,
-            error_code,
-            error_message,
-            ..
-        } = self.find(&asked.key);
-
+        let coordinator = self.find(&body.key);
         FindCoordinatorResponse {
-            error_code,
-            error_message,
-            node_id,
-            host,
-            port,
+            error_code: coordinator.error_code,
+            error_message: coordinator.error_message,
+            node_id: coordinator.node_id,
+            host: coordinator.host,
+            port: coordinator.port,
             ..Default::default()
         }
     }
 
     fn find(&self, key: &Str) -> Coordinator {
-        let found = self.node(key);
-        let error = found.as_ref().err();
-        let (node_id, host, port) = match &found {
-            Ok(node) => node.clone(),
-            Err(_) => (NodeId::NONE, Str::new(), -1),
-        };
-
-        Coordinator {
-            key: key.detached(),
-            node_id: node_id.get(),
-            host,
-            port,
-            error_code: error.map_or(ErrorCode::None, |(code, _)| *code).code(),
-            error_message: error.map(|(_, message)| Str::copy_from(message)),
-            ..Default::default()
+        match self.address(key) {
+            Ok(address) => Coordinator {
+                key: key.detached(),
+                node_id: address.node_id.get(),
+                host: address.host,
+                port: address.port,
+                error_code: ErrorCode::None.code(),
+                error_message: None,
+                ..Default::default()
+            },
+            Err((code, message)) => Coordinator {
+                key: key.detached(),
+                node_id: NodeId::NONE.get(),
+                host: Str::new(),
+                port: -1,
+                error_code: code.code(),
+                error_message: Some(Str::copy_from(message)),
+                ..Default::default()
+            },
         }
     }
 
-    fn node(&self, key: &str) -> Result<(NodeId, Str, i32), (ErrorCode, &str)> {
+    /// The coordinator of `key`, or an error code with its message.
+    fn address(&self, key: &str) -> Result<Address, (ErrorCode, &str)> {
         let allowed = match self.key_type {
             GROUP | TRANSACTION => {
                 self.access
@@ -204,13 +208,18 @@ impl View<'_> {
         let partition = topic
             .partition(partition_of(key, topic))
             .ok_or(unavailable(NO_LEADER))?;
+
         let leader = leader(self.image, partition, self.listener);
         let endpoint = self
             .image
             .broker(leader)
-            .and_then(|broker| broker.endpoint(self.listener));
-        let endpoint = endpoint.ok_or(unavailable(NO_LEADER))?;
-        Ok((leader, Str::copy_from(&endpoint.host), endpoint.port.into()))
+            .and_then(|broker| broker.endpoint(self.listener))
+            .ok_or(unavailable(NO_LEADER))?;
+        Ok(Address {
+            node_id: leader,
+            host: Str::copy_from(&endpoint.host),
+            port: endpoint.port.into(),
+        })
     }
 }
 
@@ -234,14 +243,14 @@ fn is_valid(key_type: i8, key: &str, version: i16) -> bool {
 
 /// Whether `key` is `group:topic id:partition`. The name of the group can contain colons.
 fn is_share_partition(key: &str) -> bool {
-    let mut parts = key.rsplitn(3, ':');
-    let is_partition = parts
-        .next()
-        .is_some_and(|partition| partition.parse::<i32>().is_ok());
-    let is_topic = parts
-        .next()
-        .is_some_and(|topic| topic.parse::<Uuid>().is_ok());
-    is_partition && is_topic && parts.next().is_some_and(|group| !group.trim().is_empty())
+    let Some((rest, partition)) = key.rsplit_once(':') else {
+        return false;
+    };
+    let Some((group, topic)) = rest.rsplit_once(':') else {
+        return false;
+    };
+
+    partition.parse::<i32>().is_ok() && topic.parse::<Uuid>().is_ok() && !group.trim().is_empty()
 }
 
 #[cfg(test)]
@@ -251,7 +260,7 @@ mod tests {
     fn code(key_type: i8, key: &'static str, version: i16) -> i16 {
         let key = Str::from(key);
         let is_batched = version >= BATCHED_SINCE;
-        let asked = FindCoordinatorRequest {
+        let body = FindCoordinatorRequest {
             key: if is_batched {
                 Str::default()
             } else {
@@ -271,11 +280,11 @@ mod tests {
             key_type,
             version,
         };
-        let answer = view.answer(&asked);
+        let answer = view.answer(&body);
         answer
             .coordinators
             .first()
-            .map_or(answer.error_code, |one| one.error_code)
+            .map_or(answer.error_code, |coordinator| coordinator.error_code)
     }
 
     #[test]

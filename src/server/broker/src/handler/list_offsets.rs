@@ -43,23 +43,24 @@ const NOTHING: Found = Found {
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: ListOffsetsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ListOffsetsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
-    let isolation = Isolation::from_code(asked.isolation_level);
+
+    let isolation = Isolation::from_code(body.isolation_level);
     let snapshot = broker.snapshot().await;
     let mut response = ListOffsetsResponse::default();
-    let ranks = ranks(&asked.topics);
-    let twice = named_twice(&asked.topics, &ranks);
+    let ranks = ranks(&body.topics);
+    let twice = named_twice(&body.topics, &ranks);
 
     let mut rejected = BTreeSet::new();
-    for (topic, rank) in asked.topics.iter().zip(ranks) {
+    for (topic, rank) in body.topics.iter().zip(ranks) {
         let mut answers = ListOffsetsTopicResponse {
             name: topic.name.clone(),
             ..Default::default()
         };
-        let of = snapshot.allowed_topic_named(access, Operation::Describe, &topic.name);
+        let allowed = snapshot.allowed_topic_named(access, Operation::Describe, &topic.name);
 
         for partition in &topic.partitions {
             let index = partition.partition_index;
@@ -68,13 +69,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
                 continue;
             }
 
-            let found = match of.and_then(|of| snapshot.partition_of(of, index)) {
+            let is_follower = body.replica_id >= 0;
+            let found = match allowed.and_then(|topic| snapshot.partition_of(topic, index)) {
                 Err(code @ ErrorCode::TopicAuthorizationFailed) => Err(code),
                 _ if is_twice => Err(ErrorCode::InvalidRequest),
-                Ok((at, _)) if asked.replica_id >= 0 && partition.timestamp == LATEST => {
-                    log_end(&at, LeaderEpoch(partition.current_leader_epoch)).await
+                Ok((hosted, _)) if is_follower && partition.timestamp == LATEST => {
+                    log_end(&hosted, LeaderEpoch(partition.current_leader_epoch)).await
                 }
-                Ok((at, _)) => find(broker, &at, partition, isolation, request.version).await,
+                Ok((hosted, _)) => {
+                    find(broker, &hosted, partition, isolation, request.version).await
+                }
                 Err(code) => Err(code),
             };
             answers
@@ -94,10 +98,12 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 /// compared once for each topic.
 fn ranks(topics: &[ListOffsetsTopic]) -> Vec<usize> {
     let mut first = BTreeMap::new();
-    let named = topics.iter().enumerate();
-    named
-        .map(|(at, topic)| *first.entry(topic.name.as_bytes()).or_insert(at))
-        .collect()
+    let mut ranks = Vec::with_capacity(topics.len());
+    for (position, topic) in topics.iter().enumerate() {
+        let rank = first.entry(topic.name.as_bytes()).or_insert(position);
+        ranks.push(*rank);
+    }
+    ranks
 }
 
 /// The partitions that a request names more than once. Kafka rejects them.
@@ -160,43 +166,41 @@ fn is_supported(timestamp: i64, version: i16) -> bool {
 /// The answer for a follower: the end of the log, including records that are not committed.
 async fn log_end(partition: &Partition, current: LeaderEpoch) -> Result<Found, ErrorCode> {
     let readable = partition.readable(current).await?;
-    let offset = readable.view.log_end_offset.offset();
-    let leader_epoch = readable.leader_epoch;
     Ok(Found {
         timestamp: Timestamp::NONE,
-        offset,
-        leader_epoch,
+        offset: readable.view.log_end_offset.offset(),
+        leader_epoch: readable.leader_epoch,
     })
 }
 
 async fn find(
     broker: &Broker,
     partition: &Partition,
-    asked: &ListOffsetsPartition,
+    query: &ListOffsetsPartition,
     isolation: Isolation,
     version: i16,
 ) -> Result<Found, ErrorCode> {
-    if !is_supported(asked.timestamp, version) {
+    if !is_supported(query.timestamp, version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
 
     let readable = partition
-        .readable(LeaderEpoch(asked.current_leader_epoch))
+        .readable(LeaderEpoch(query.current_leader_epoch))
         .await?;
     let below = readable.limit(isolation);
-    let record = match asked.timestamp {
+
+    let record = match query.timestamp {
         LATEST => {
             let latest = partition.latest().await?.offset();
             let offset = match isolation {
                 Isolation::ReadUncommitted => latest,
                 Isolation::ReadCommitted => below,
             };
-            let found = Found {
+            return Ok(Found {
                 timestamp: Timestamp::NONE,
                 offset,
                 leader_epoch: readable.leader_epoch,
-            };
-            return Ok(found);
+            });
         }
         EARLIEST | EARLIEST_LOCAL => {
             let offset = readable.view.log_start_offset.offset();
@@ -225,18 +229,17 @@ async fn find(
     };
 
     let record = record.map_err(|error| error.code())?;
-    if record.is_none() {
+    let Some((timestamp, offset, leader_epoch)) = record else {
         // an earlier leader may have shown such a record above the current high watermark
         partition.latest().await?;
-    }
+        return Ok(NOTHING);
+    };
 
-    Ok(
-        record.map_or(NOTHING, |(timestamp, offset, leader_epoch)| Found {
-            timestamp,
-            offset,
-            leader_epoch,
-        }),
-    )
+    Ok(Found {
+        timestamp,
+        offset,
+        leader_epoch,
+    })
 }
 
 #[cfg(test)]

@@ -40,58 +40,50 @@ struct View<'a> {
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: MetadataRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: MetadataRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
-    if uses_unsupported_ids(&asked, request.version) {
-        return Reply::of(&request, &reject_all(&asked)).ready();
+    if uses_unsupported_ids(&body, request.version) {
+        return Reply::of(&request, &reject_all(&body)).ready();
     }
 
-    let creates = asked.allow_auto_topic_creation && broker.config.server.auto_create_topics;
+    let creates = body.allow_auto_topic_creation && broker.config.server.auto_create_topics;
     if creates {
-        let missing = missing_topics(&broker.snapshot().await.image, access, &asked);
+        let missing = missing_topics(&broker.snapshot().await.image, access, &body);
         let requester = (!missing.is_empty()).then(|| requester(&request));
         broker.auto_topic_creation.begin(requester, &missing).await;
-        if names_only(&asked, &missing) {
+        if names_only(&body, &missing) {
             broker.auto_topic_creation.until_ended(&missing).await;
         }
     }
 
     let snapshot = broker.snapshot().await;
     let listener = &request.connection.listener;
-    let operations = cluster_operations(access, asked.include_cluster_authorized_operations);
+    let operations = cluster_operations(access, body.include_cluster_authorized_operations);
     let mut response = cluster(broker, &snapshot.image, listener, operations);
 
-    let with_operations = asked.include_topic_authorized_operations;
     let view = View {
         image: &snapshot.image,
         listener,
         access,
-        with_operations,
+        with_operations: body.include_topic_authorized_operations,
         creates,
         version: request.version,
     };
 
-    let is_visible = |topic: &&Topic| {
-        access.allows(
-            Operation::Describe,
-            ResourceType::Topic,
-            topic.name.as_str(),
-        )
-    };
-
-    response.topics = if names_all(&asked, request.version) {
-        view.image
-            .topics()
-            .filter(is_visible)
-            .map(|topic| view.describe(topic))
-            .collect()
+    if names_all(&body, request.version) {
+        for topic in view.image.topics() {
+            let name = topic.name.as_str();
+            if access.allows(Operation::Describe, ResourceType::Topic, name) {
+                response.topics.push(view.describe(topic));
+            }
+        }
     } else {
-        once_each(asked.topics.iter().flatten())
-            .map(|topic| view.answer(topic))
-            .collect()
-    };
+        for topic in once_each(body.topics.iter().flatten()) {
+            response.topics.push(view.answer(topic));
+        }
+    }
 
     Reply::of(&request, &response).ready()
 }
@@ -106,20 +98,21 @@ fn once_each<'a>(
 }
 
 /// Versions 10 and 11 have the field for topic ids, but brokers do not support it (KIP-516).
-fn uses_unsupported_ids(asked: &MetadataRequest, version: i16) -> bool {
-    let mut topics = asked.topics.iter().flatten();
+fn uses_unsupported_ids(body: &MetadataRequest, version: i16) -> bool {
+    let mut topics = body.topics.iter().flatten();
     version < 12 && topics.any(|topic| !topic.topic_id.is_zero() || topic.name.is_none())
 }
 
 /// The response has no error code of its own, so each topic gets it.
-fn reject_all(asked: &MetadataRequest) -> MetadataResponse {
-    let rejected = once_each(asked.topics.iter().flatten()).map(|topic| MetadataResponseTopic {
+fn reject_all(body: &MetadataRequest) -> MetadataResponse {
+    let rejected = once_each(body.topics.iter().flatten()).map(|topic| MetadataResponseTopic {
         error_code: ErrorCode::InvalidRequest.code(),
         name: Some(
             topic
                 .name
                 .as_deref()
-                .map_or_else(Str::default, Str::copy_from),
+                .map(Str::copy_from)
+                .unwrap_or_default(),
         ),
         topic_id: topic.topic_id,
         topic_authorized_operations: NOT_REQUESTED,
@@ -134,34 +127,43 @@ fn reject_all(asked: &MetadataRequest) -> MetadataResponse {
 }
 
 /// Version 0 requests all topics with an empty list, later versions with no list.
-fn names_all(asked: &MetadataRequest, version: i16) -> bool {
-    match &asked.topics {
+fn names_all(body: &MetadataRequest, version: i16) -> bool {
+    match &body.topics {
         None => true,
         Some(topics) => version == 0 && topics.is_empty(),
     }
 }
 
 /// The requested topics that do not exist, and that the client may see and create.
-fn missing_topics(image: &Image, access: &Access, asked: &MetadataRequest) -> BTreeSet<TopicName> {
+fn missing_topics(image: &Image, access: &Access, body: &MetadataRequest) -> BTreeSet<TopicName> {
     let allows =
         |operation, name: &TopicName| access.allows(operation, ResourceType::Topic, name.as_str());
-    let names = asked
-        .topics
-        .iter()
-        .flatten()
-        .filter(|topic| topic.topic_id.is_zero());
 
-    names
-        .filter_map(|topic| TopicName::new(topic.name.as_deref()?).ok())
-        // coordinators create the internal topics, with special settings
-        .filter(|name| image.topic(name.as_str()).is_none() && !is_internal(name.as_str()))
-        .filter(|name| allows(Operation::Describe, name))
-        .filter(|name| access.allows_cluster(Operation::Create) || allows(Operation::Create, name))
-        .collect()
+    let mut missing = BTreeSet::new();
+    for topic in body.topics.iter().flatten() {
+        if !topic.topic_id.is_zero() {
+            continue;
+        }
+        let Some(Ok(name)) = topic.name.as_deref().map(TopicName::new) else {
+            continue;
+        };
+
+        // Coordinators create the internal topics, with special settings.
+        if image.topic(name.as_str()).is_some() || is_internal(name.as_str()) {
+            continue;
+        }
+
+        if allows(Operation::Describe, &name)
+            && (access.allows_cluster(Operation::Create) || allows(Operation::Create, &name))
+        {
+            missing.insert(name);
+        }
+    }
+    missing
 }
 
 /// Whether all requested topics are `missing`.
-fn names_only(asked: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
+fn names_only(body: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
     let is_missing = |topic: &MetadataRequestTopic| {
         topic.topic_id.is_zero()
             && topic
@@ -169,7 +171,7 @@ fn names_only(asked: &MetadataRequest, missing: &BTreeSet<TopicName>) -> bool {
                 .as_deref()
                 .is_some_and(|name| missing.contains(name))
     };
-    !missing.is_empty() && asked.topics.iter().flatten().all(is_missing)
+    !missing.is_empty() && body.topics.iter().flatten().all(is_missing)
 }
 
 /// The field with the client's operations on the cluster: none, unless it may describe the cluster.
@@ -178,30 +180,34 @@ pub(super) fn cluster_operations(access: &Access, is_requested: bool) -> i32 {
         return NOT_REQUESTED;
     }
 
-    let operations = |()| access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME);
-    access
-        .check_cluster(Operation::Describe)
-        .map_or(0, operations)
+    match access.check_cluster(Operation::Describe) {
+        Ok(()) => access.authorized_operations(ResourceType::Cluster, CLUSTER_NAME),
+        Err(_) => 0,
+    }
 }
 
+/// The response without topics.
 fn cluster(broker: &Broker, image: &Image, listener: &str, operations: i32) -> MetadataResponse {
-    let brokers = image.brokers().filter(|one| !one.fenced).filter_map(|one| {
-        let endpoint = one.endpoint(listener)?;
-        Some(MetadataResponseBroker {
-            node_id: one.id.get(),
-            host: Str::copy_from(&endpoint.host),
-            port: i32::from(endpoint.port),
-            rack: one.rack.as_deref().map(Str::copy_from),
-            ..Default::default()
-        })
-    });
+    let mut brokers = Vec::new();
+    for registered in image.brokers() {
+        if !registered.fenced
+            && let Some(endpoint) = registered.endpoint(listener)
+        {
+            brokers.push(MetadataResponseBroker {
+                node_id: registered.id.get(),
+                host: Str::copy_from(&endpoint.host),
+                port: i32::from(endpoint.port),
+                rack: registered.rack.as_deref().map(Str::copy_from),
+                ..Default::default()
+            });
+        }
+    }
 
-    let brokers: Vec<MetadataResponseBroker> = brokers.collect();
     MetadataResponse {
         // with KRaft, clients send requests for the controller to any broker (KIP-590)
         controller_id: brokers
             .first()
-            .map_or(NodeId::NONE.get(), |one| one.node_id),
+            .map_or(NodeId::NONE.get(), |first| first.node_id),
         brokers,
         cluster_id: Some(Str::from(broker.config.cluster_id.clone())),
         cluster_authorized_operations: operations,
@@ -210,12 +216,12 @@ fn cluster(broker: &Broker, image: &Image, listener: &str, operations: i32) -> M
 }
 
 impl View<'_> {
-    fn answer(&self, asked: &MetadataRequestTopic) -> MetadataResponseTopic {
+    fn answer(&self, requested: &MetadataRequestTopic) -> MetadataResponseTopic {
         let unknown = |code: ErrorCode| MetadataResponseTopic {
             error_code: code.code(),
-            name: asked.name.as_deref().map(Str::copy_from),
-            topic_id: asked.topic_id,
-            is_internal: asked.name.as_deref().is_some_and(is_internal),
+            name: requested.name.as_deref().map(Str::copy_from),
+            topic_id: requested.topic_id,
+            is_internal: requested.name.as_deref().is_some_and(is_internal),
             topic_authorized_operations: NOT_REQUESTED,
             ..Default::default()
         };
@@ -225,8 +231,8 @@ impl View<'_> {
                 .check(Operation::Describe, ResourceType::Topic, name)
         };
 
-        if !asked.topic_id.is_zero() {
-            let Some(topic) = self.image.topic_by_id(asked.topic_id) else {
+        if !requested.topic_id.is_zero() {
+            let Some(topic) = self.image.topic_by_id(requested.topic_id) else {
                 return unknown(ErrorCode::UnknownTopicId);
             };
 
@@ -240,7 +246,7 @@ impl View<'_> {
             };
         }
 
-        let name = asked.name.as_deref().unwrap_or_default();
+        let name = requested.name.as_deref().unwrap_or_default();
         if let Err(code) = check(name) {
             return MetadataResponseTopic {
                 is_internal: false,
@@ -322,13 +328,13 @@ pub(super) fn leader(image: &Image, partition: &Partition, listener: &str) -> No
 
 /// The replicas whose broker is not reachable, or whose log directory failed (KIP-858).
 pub(super) fn offline_replicas(image: &Image, partition: &Partition, listener: &str) -> Vec<i32> {
-    let is_there = |id: &NodeId| {
+    let is_online = |id: &NodeId| {
         is_reachable(image, *id, listener) && image.has_online_directory(partition, *id)
     };
     partition
         .replicas
         .iter()
-        .filter(|id| !is_there(id))
+        .filter(|id| !is_online(id))
         .map(|id| id.get())
         .collect()
 }
@@ -336,11 +342,11 @@ pub(super) fn offline_replicas(image: &Image, partition: &Partition, listener: &
 fn is_reachable(image: &Image, id: NodeId, listener: &str) -> bool {
     image
         .broker(id)
-        .is_some_and(|one| !one.fenced && one.endpoint(listener).is_some())
+        .is_some_and(|broker| !broker.fenced && broker.endpoint(listener).is_some())
 }
 
-pub(super) fn ids(of: &[NodeId]) -> Vec<i32> {
-    of.iter().map(|id| id.get()).collect()
+pub(super) fn ids(nodes: &[NodeId]) -> Vec<i32> {
+    nodes.iter().map(|id| id.get()).collect()
 }
 
 #[cfg(test)]
@@ -360,7 +366,7 @@ mod tests {
             ..Default::default()
         };
 
-        let asked = [
+        let body = [
             named("a"),
             named("b"),
             named("a"),
@@ -368,7 +374,7 @@ mod tests {
             of_id.clone(),
             named("a"),
         ];
-        let once: Vec<_> = once_each(asked.iter()).cloned().collect();
+        let once: Vec<_> = once_each(body.iter()).cloned().collect();
         assert_eq!(once, [named("a"), named("b"), of_id]);
     }
 }

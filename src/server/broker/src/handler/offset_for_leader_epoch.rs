@@ -20,8 +20,8 @@ use crate::partition::Partition;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: OffsetForLeaderEpochRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: OffsetForLeaderEpochRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let snapshot = broker.snapshot().await;
@@ -35,23 +35,24 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     };
 
     let mut seen = BTreeSet::new();
-    for topic in &asked.topics {
+    for topic in &body.topics {
         let mut answers = OffsetForLeaderTopicResult {
             topic: topic.topic.clone(),
             ..Default::default()
         };
-        let of = snapshot.allowed_topic_named(access, Operation::Describe, &topic.topic);
+        let allowed = snapshot.allowed_topic_named(access, Operation::Describe, &topic.topic);
 
         for partition in &topic.partitions {
+            // each partition once, so that a small request cannot cause a large response
             if !seen.insert((topic.topic.as_str(), partition.partition)) {
-                // each partition once, so that a small request cannot cause a large response
                 continue;
             }
 
-            let found = match of.and_then(|of| snapshot.partition_of(of, partition.partition)) {
-                Ok((at, _)) => find(&at, partition).await,
-                Err(code) => Err(code),
-            };
+            let found =
+                match allowed.and_then(|topic| snapshot.partition_of(topic, partition.partition)) {
+                    Ok((hosted, _)) => find(&hosted, partition).await,
+                    Err(code) => Err(code),
+                };
             answers.partitions.push(respond(partition.partition, found));
         }
 
@@ -63,14 +64,13 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
 
 async fn find(
     partition: &Partition,
-    asked: &OffsetForLeaderPartition,
+    query: &OffsetForLeaderPartition,
 ) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
     let readable = partition
-        .readable(LeaderEpoch(asked.current_leader_epoch))
+        .readable(LeaderEpoch(query.current_leader_epoch))
         .await?;
-    Ok(readable
-        .view
-        .end_offset_for_epoch(LeaderEpoch(asked.leader_epoch)))
+    let epoch = LeaderEpoch(query.leader_epoch);
+    Ok(readable.view.end_offset_for_epoch(epoch))
 }
 
 fn respond(
@@ -82,7 +82,7 @@ fn respond(
         Err(code) => (code, None),
     };
 
-    // the epoch is unknown
+    // An unknown epoch is answered like an error, but without an error code.
     let (epoch, end) = known.unwrap_or((LeaderEpoch::UNKNOWN, Offset(-1)));
     EpochEndOffset {
         error_code: code.code(),

@@ -83,38 +83,8 @@ impl LogOpening {
     /// Opens or creates the log.
     pub(crate) async fn open(&self, wanted: WantedLog) -> Hosted {
         let settings = self.settings.with(&wanted.settings, wanted.id.partition);
-        match self.find_and_open(&wanted, settings.log).await {
-            Ok(Opened {
-                directory,
-                log,
-                is_recreated,
-                is_gone,
-            }) => {
-                let mut partition = Partition::new(
-                    &self.runtime,
-                    &self.services,
-                    wanted.name,
-                    log,
-                    settings,
-                    &directory,
-                );
-
-                let is_lost =
-                    is_gone && wanted.replica.has_other_replicas && wanted.replica.is_eligible;
-                sometimes!("a log that the metadata lists was missing", is_lost);
-
-                partition
-                    .state
-                    .with(|state| {
-                        if is_lost {
-                            state.completeness = Completeness::LogLost;
-                        }
-                    })
-                    .await;
-
-                partition.is_recreated = is_recreated;
-                Hosted::Online(Arc::new(partition))
-            }
+        let opened = match self.find_and_open(&wanted, settings.log).await {
+            Ok(opened) => opened,
             Err(OutOfService {
                 reason, can_retry, ..
             }) => {
@@ -122,9 +92,33 @@ impl LogOpening {
                     "a partition whose log could not be opened was taken out of service alone"
                 );
                 tracing::error!(partition = %wanted.name, reason, "partition out of service");
-                Hosted::Offline { can_retry }
+                return Hosted::Offline { can_retry };
             }
-        }
+        };
+
+        let mut partition = Partition::new(
+            &self.runtime,
+            &self.services,
+            wanted.name,
+            opened.log,
+            settings,
+            &opened.directory,
+        );
+        partition.is_recreated = opened.is_recreated;
+
+        let is_lost =
+            opened.is_gone && wanted.replica.has_other_replicas && wanted.replica.is_eligible;
+        sometimes!("a log that the metadata lists was missing", is_lost);
+        partition
+            .state
+            .with(|state| {
+                if is_lost {
+                    state.completeness = Completeness::LogLost;
+                }
+            })
+            .await;
+
+        Hosted::Online(Arc::new(partition))
     }
 
     async fn find_and_open(
@@ -154,20 +148,19 @@ impl LogOpening {
             );
         }
 
-        opened.map(|(log, is_created)| {
-            let should_exist = is_created && !wanted.replica.is_new;
-            let is_gone = should_exist && (was_missing || directory.is_new());
+        let (log, is_created) = opened?;
+        let should_exist = is_created && !wanted.replica.is_new;
+        let is_gone = should_exist && (was_missing || directory.is_new());
 
-            // a replica that can lead and has no trace of a log never had one: its disk failed
-            // before the log was created
-            let can_lead = wanted.replica.is_eligible || wanted.replica.is_last_resort;
-            let is_recreated = should_exist && (is_gone || !can_lead);
-            Opened {
-                directory,
-                log,
-                is_recreated,
-                is_gone,
-            }
+        // a replica that can lead and has no trace of a log never had one: its disk failed
+        // before the log was created
+        let can_lead = wanted.replica.is_eligible || wanted.replica.is_last_resort;
+        let is_recreated = should_exist && (is_gone || !can_lead);
+        Ok(Opened {
+            directory,
+            log,
+            is_recreated,
+            is_gone,
         })
     }
 
@@ -180,7 +173,9 @@ impl LogOpening {
             match directory.disk().list(&dir).await {
                 Ok(entries) => {
                     found.push(directory.id());
-                    copies.extend(copied::is_marked(&entries).then_some(directory.id()));
+                    if copied::is_marked(&entries) {
+                        copies.push(directory.id());
+                    }
                 }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {
@@ -223,8 +218,7 @@ impl LogOpening {
 
         let online = self.directories.online_ids();
         let is_any_offline = self.directories.is_any_offline();
-        let placed = place(&found, wanted.replica, &online, is_any_offline);
-        let placed = placed.map_err(|error| {
+        let placed = place(&found, wanted.replica, &online, is_any_offline).map_err(|error| {
             OutOfService::permanent(explain(error, |id| by_id(id).disk().path()))
         })?;
         for other in found.into_iter().filter(|id| Some(*id) != placed) {
@@ -237,14 +231,16 @@ impl LogOpening {
     /// The directory for a new log.
     fn place_new(&self, wanted: &WantedLog) -> Result<LogDirectory, OutOfService> {
         if !wanted.replica.is_new && !wanted.replica.is_out_of_sync {
-            tracing::warn!(partition = %wanted.name, "no log directory has the log, so an empty one is created: if there \
-                were records on this node, the disk was replaced, or the directory was deleted or removed from log.dirs");
+            tracing::warn!(
+                partition = %wanted.name,
+                "no log directory has the log, so an empty one is created: if there were records \
+                 on this node, the disk was replaced, or the directory was deleted or removed from \
+                 log.dirs"
+            );
         }
 
-        let none = || OutOfService::permanent("no log directory is online".to_owned());
-        self.directories
-            .place(wanted.replica.assigned)
-            .ok_or_else(none)
+        let placed = self.directories.place(wanted.replica.assigned);
+        placed.ok_or_else(|| OutOfService::permanent("no log directory is online".to_owned()))
     }
 
     /// The log, and whether it was created now.
@@ -275,7 +271,11 @@ impl LogOpening {
                 sometimes!(
                     "a log that was too damaged to be opened was rebuilt from the other replicas"
                 );
-                tracing::warn!(partition = %wanted.name, %error, "the log is damaged, and is created again from the other replicas");
+                tracing::warn!(
+                    partition = %wanted.name,
+                    %error,
+                    "the log is damaged, and is created again from the other replicas"
+                );
                 self.removal.delete_now(directory, &dir).await;
                 self.directories.count_log(directory);
                 return Ok((create(directory, &dir, topic_id, config).await?, true));
@@ -303,18 +303,20 @@ impl LogOpening {
 /// What an operator must do.
 fn explain<'a>(error: PlacementError, path: impl Fn(DirectoryId) -> &'a str) -> String {
     match error {
-        PlacementError::TwoCopies(one, other) => {
-            let one = path(one);
-            let other = path(other);
+        PlacementError::TwoCopies(first, second) => {
+            let first = path(first);
+            let second = path(second);
             format!(
-                "it is in `{one}` and in `{other}`: move the wrong one away, and start the node again"
+                "it is in `{first}` and in `{second}`: move the wrong one away, and start the node \
+                 again"
             )
         }
         PlacementError::MaybeOutdated(copy) => {
             let copy = path(copy);
             format!(
-                "it is in a log directory that is offline, and the copy in `{copy}` may be outdated: repair that directory, or remove \
-                 it from log.dirs if the copy is the right one, and start the node again"
+                "it is in a log directory that is offline, and the copy in `{copy}` may be \
+                 outdated: repair that directory, or remove it from log.dirs if the copy is the \
+                 right one, and start the node again"
             )
         }
         PlacementError::MaybeOffline => {

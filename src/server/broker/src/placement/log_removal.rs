@@ -27,20 +27,15 @@ impl LogRemoval {
     /// Deletes the log in `dir`, which is not open, from all log directories if it belongs to the
     /// topic `id`. A log whose topic cannot be read is left alone.
     pub(crate) async fn delete_unopened(&self, dir: &str, id: TopicId) {
-        for directory in self
-            .directories
-            .all()
-            .iter()
-            .filter(|directory| !directory.has_failed())
-        {
+        for directory in self.directories.all() {
+            if directory.has_failed() {
+                continue;
+            }
+
             let disk = directory.disk();
             let points = directory.points();
-
-            if disk
-                .list(dir)
-                .await
-                .is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
-            {
+            let listed = disk.list(dir).await;
+            if listed.is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
                 continue;
             }
 
@@ -50,9 +45,8 @@ impl LogRemoval {
                     directory.forget_log(dir);
                     self.directories.uncount_log(directory);
 
-                    if let Err(error) =
-                        delete_dir(disk, points, dir, self.unique(), self.delay_ms).await
-                    {
+                    let deleted = delete_dir(disk, points, dir, self.unique(), self.delay_ms).await;
+                    if let Err(error) = deleted {
                         directory.fail(&error.to_string());
                     }
                 }
@@ -84,6 +78,7 @@ impl LogRemoval {
         dir: &str,
     ) -> Result<(), LogError> {
         directory.forget_log(dir);
+
         delete_dir(
             directory.disk(),
             directory.points(),
@@ -102,8 +97,8 @@ impl LogRemoval {
                 sometimes!("a second copy of a partition was set aside");
                 tracing::warn!(
                     directory = directory.disk().path(),
-                    "`{dir}` is in another log directory too, and is served from there: this copy is kept as `{aside}`; delete \
-                     it if you do not need it"
+                    "`{dir}` is in another log directory too, and is served from there: this copy \
+                     is kept as `{aside}`; delete it if you do not need it"
                 );
             }
             Err(error) => directory.fail(&error.to_string()),

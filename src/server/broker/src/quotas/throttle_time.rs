@@ -17,14 +17,16 @@ pub(super) fn of(ticket: Ticket, response: &Response) -> Duration {
 /// `response` with this throttle time; unchanged if its API or version has no such field.
 pub(super) fn with(ticket: Ticket, response: Response, time: Duration) -> Response {
     let millis = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
-    edit(ticket, &response, Some(millis))
-        .and_then(|(_, edited)| edited)
-        .unwrap_or(response)
+    match edit(ticket, &response, Some(millis)) {
+        Some((_, Some(edited))) => edited,
+        _ => response,
+    }
 }
 
 /// The throttle time of a response, and the response with the new one.
 type Edited = (i32, Option<Response>);
 
+/// Decodes `response` as an `M` and reads its `field`. With a `new` value, also encodes it again.
 fn edit_as<M: Message>(
     ticket: Ticket,
     response: &Response,
@@ -33,13 +35,15 @@ fn edit_as<M: Message>(
 ) -> Option<Edited> {
     let mut message: M = milena_wire::decode(body(ticket, response)?, ticket.version).ok()?;
     let old = *field(&mut message);
-    let edited = new.and_then(|new| {
-        *field(&mut message) = new;
-        Response::of(ticket, &message).ok()
-    });
-    Some((old, edited))
+    let Some(new) = new else {
+        return Some((old, None));
+    };
+
+    *field(&mut message) = new;
+    Some((old, Response::of(ticket, &message).ok()))
 }
 
+/// The bytes of `response` after its header; `None` if some of them are in files.
 fn body(ticket: Ticket, response: &Response) -> Option<Bytes> {
     let mut joined = BytesMut::with_capacity(response.len());
     for piece in &response.pieces {
@@ -59,9 +63,11 @@ macro_rules! responses_with_throttle_time {
     ($($key:ident => $module:ident::$message:ident,)*) => {
         fn edit(ticket: Ticket, response: &Response, new: Option<i32>) -> Option<Edited> {
             match ticket.key {
-                $(ApiKey::$key => edit_as::<messages::$module::$message>(ticket, response, new, |message| {
-                    &mut message.throttle_time_ms
-                }),)*
+                $(ApiKey::$key => {
+                    edit_as::<messages::$module::$message>(ticket, response, new, |message| {
+                        &mut message.throttle_time_ms
+                    })
+                })*
                 _ => None,
             }
         }
@@ -75,10 +81,12 @@ responses_with_throttle_time! {
     AddRaftVoter => add_raft_voter_response::AddRaftVoterResponse,
     AlterClientQuotas => alter_client_quotas_response::AlterClientQuotasResponse,
     AlterConfigs => alter_configs_response::AlterConfigsResponse,
-    AlterPartitionReassignments => alter_partition_reassignments_response::AlterPartitionReassignmentsResponse,
+    AlterPartitionReassignments =>
+        alter_partition_reassignments_response::AlterPartitionReassignmentsResponse,
     AlterReplicaLogDirs => alter_replica_log_dirs_response::AlterReplicaLogDirsResponse,
     AlterShareGroupOffsets => alter_share_group_offsets_response::AlterShareGroupOffsetsResponse,
-    AlterUserScramCredentials => alter_user_scram_credentials_response::AlterUserScramCredentialsResponse,
+    AlterUserScramCredentials =>
+        alter_user_scram_credentials_response::AlterUserScramCredentialsResponse,
     ApiVersions => api_versions_response::ApiVersionsResponse,
     ConsumerGroupDescribe => consumer_group_describe_response::ConsumerGroupDescribeResponse,
     ConsumerGroupHeartbeat => consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse,
@@ -99,15 +107,18 @@ responses_with_throttle_time! {
     DescribeGroups => describe_groups_response::DescribeGroupsResponse,
     DescribeLogDirs => describe_log_dirs_response::DescribeLogDirsResponse,
     DescribeProducers => describe_producers_response::DescribeProducersResponse,
-    DescribeShareGroupOffsets => describe_share_group_offsets_response::DescribeShareGroupOffsetsResponse,
+    DescribeShareGroupOffsets =>
+        describe_share_group_offsets_response::DescribeShareGroupOffsetsResponse,
     DescribeTopicPartitions => describe_topic_partitions_response::DescribeTopicPartitionsResponse,
     DescribeTransactions => describe_transactions_response::DescribeTransactionsResponse,
-    DescribeUserScramCredentials => describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse,
+    DescribeUserScramCredentials =>
+        describe_user_scram_credentials_response::DescribeUserScramCredentialsResponse,
     ElectLeaders => elect_leaders_response::ElectLeadersResponse,
     EndTxn => end_txn_response::EndTxnResponse,
     ExpireDelegationToken => expire_delegation_token_response::ExpireDelegationTokenResponse,
     FindCoordinator => find_coordinator_response::FindCoordinatorResponse,
-    GetTelemetrySubscriptions => get_telemetry_subscriptions_response::GetTelemetrySubscriptionsResponse,
+    GetTelemetrySubscriptions =>
+        get_telemetry_subscriptions_response::GetTelemetrySubscriptionsResponse,
     Heartbeat => heartbeat_response::HeartbeatResponse,
     IncrementalAlterConfigs => incremental_alter_configs_response::IncrementalAlterConfigsResponse,
     InitProducerId => init_producer_id_response::InitProducerIdResponse,
@@ -116,7 +127,8 @@ responses_with_throttle_time! {
     ListConfigResources => list_config_resources_response::ListConfigResourcesResponse,
     ListGroups => list_groups_response::ListGroupsResponse,
     ListOffsets => list_offsets_response::ListOffsetsResponse,
-    ListPartitionReassignments => list_partition_reassignments_response::ListPartitionReassignmentsResponse,
+    ListPartitionReassignments =>
+        list_partition_reassignments_response::ListPartitionReassignmentsResponse,
     ListTransactions => list_transactions_response::ListTransactionsResponse,
     Metadata => metadata_response::MetadataResponse,
     OffsetCommit => offset_commit_response::OffsetCommitResponse,
@@ -133,7 +145,9 @@ responses_with_throttle_time! {
     ShareGroupHeartbeat => share_group_heartbeat_response::ShareGroupHeartbeatResponse,
     StreamsGroupDescribe => streams_group_describe_response::StreamsGroupDescribeResponse,
     StreamsGroupHeartbeat => streams_group_heartbeat_response::StreamsGroupHeartbeatResponse,
-    StreamsGroupTopologyDescriptionUpdate => streams_group_topology_description_update_response::StreamsGroupTopologyDescriptionUpdateResponse,
+    StreamsGroupTopologyDescriptionUpdate =>
+        streams_group_topology_description_update_response::
+            StreamsGroupTopologyDescriptionUpdateResponse,
     SyncGroup => sync_group_response::SyncGroupResponse,
     TxnOffsetCommit => txn_offset_commit_response::TxnOffsetCommitResponse,
     UnregisterBroker => unregister_broker_response::UnregisterBrokerResponse,

@@ -15,11 +15,11 @@ use crate::handler::undecodable;
 
 /// Forwards the request and answers.
 pub async fn handle(broker: &Arc<Broker>, request: Request) -> ReplyFuture {
-    let asked: CreateTopicsRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: CreateTopicsRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
-    let response = create(broker, &request, asked).await;
+    let response = create(broker, &request, body).await;
     Reply::of(&request, &response).ready()
 }
 
@@ -36,31 +36,35 @@ async fn create(
         .map(|topic| topic.name.clone())
         .collect();
 
-    match broker
-        .controller
-        .change_for(from, ControllerRequest::CreateTopics(request), timeout)
-        .await
-    {
-        Ok(Changed {
-            reply: ControllerReply::CreateTopics(mut response),
-            is_shown,
-        }) => {
-            if !validate_only && !is_shown {
-                mark_late(broker, &mut response).await;
-            }
-            response
-        }
-        _ => CreateTopicsResponse {
-            topics: names
-                .into_iter()
-                .map(|name| CreatableTopicResult {
-                    name,
-                    error_code: ErrorCode::NotController.code(),
-                    ..Default::default()
-                })
-                .collect(),
+    let change = ControllerRequest::CreateTopics(request);
+    let result = broker.controller.change_for(from, change, timeout).await;
+    let Ok(Changed {
+        reply: ControllerReply::CreateTopics(mut response),
+        is_shown,
+    }) = result
+    else {
+        return no_controller(names);
+    };
+
+    if !validate_only && !is_shown {
+        mark_late(broker, &mut response).await;
+    }
+    response
+}
+
+/// The response if no controller answered.
+fn no_controller(names: Vec<Str>) -> CreateTopicsResponse {
+    let topics = names
+        .into_iter()
+        .map(|name| CreatableTopicResult {
+            name,
+            error_code: ErrorCode::NotController.code(),
             ..Default::default()
-        },
+        })
+        .collect();
+    CreateTopicsResponse {
+        topics,
+        ..Default::default()
     }
 }
 

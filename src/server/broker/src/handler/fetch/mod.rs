@@ -56,17 +56,17 @@ enum Client {
 
 /// Reads, waits if there are too few records, and answers. The wait ends with the connection.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> Call {
-    let asked: FetchRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: FetchRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error).into(),
     };
 
     let owner = access.caller().map(|caller| &caller.principal);
-    let (partitions, session) = match broker
+    let opened = broker
         .fetch_sessions
-        .open(&asked, request.version, owner)
-        .await
-    {
+        .open(&body, request.version, owner)
+        .await;
+    let (partitions, session) = match opened {
         Ok(opened) => opened,
         Err(code) => {
             let response = FetchResponse {
@@ -77,16 +77,17 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         }
     };
 
-    let consumer = || Consumer {
-        isolation: Isolation::from_code(asked.isolation_level),
-        rack: asked.rack_id.detached(),
-        version: request.version,
+    let client = match Follower::of(&body) {
+        Some(follower) => Client::Follower(follower),
+        None => Client::Consumer(Consumer {
+            isolation: Isolation::from_code(body.isolation_level),
+            rack: body.rack_id.detached(),
+            version: request.version,
+        }),
     };
-    let follower = Follower::of(&asked);
-    let account = if follower.is_some() {
-        None
-    } else {
-        broker.quotas.consumer_account(&request)
+    let account = match client {
+        Client::Follower(_) => None,
+        Client::Consumer(_) => broker.quotas.consumer_account(&request),
     };
 
     // more than the quota of a whole window could not be sent, so it is neither read nor waited for
@@ -97,16 +98,16 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     let fetch = Fetch {
         partitions,
         session,
-        client: follower.map_or_else(|| Client::Consumer(consumer()), Client::Follower),
+        client,
         access: access.clone(),
         account,
         version: request.version,
-        max_wait_ms: asked.max_wait_ms,
-        min_bytes: within_quota(asked.min_bytes),
-        max_bytes: within_quota(asked.max_bytes),
+        max_wait_ms: body.max_wait_ms,
+        min_bytes: within_quota(body.min_bytes),
+        max_bytes: within_quota(body.max_bytes),
     };
+    drop(body);
 
-    drop(asked);
     let wait = Duration::from_millis(u64::try_from(fetch.max_wait_ms).unwrap_or(0));
     let deadline = broker.runtime.clock.now().after(wait);
     let results = read(broker, &fetch).await;
@@ -116,7 +117,8 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     // clients must accept less than `min_bytes`: a broker that stops, or does not lead any more,
     // answers immediately
     if is_enough(&results, &fetch) || buggify!("fetch: answered before there is enough") {
-        return Call::ready(respond(broker, &connection.listener, ticket, fetch, results).await);
+        let reply = respond(broker, &connection.listener, ticket, fetch, results).await;
+        return Call::ready(reply);
     }
 
     let broker = broker.clone();
@@ -157,9 +159,10 @@ async fn respond(
     }
 
     if fetch.session != SessionUse::None {
-        match results.errors {
-            0..=ERRORS_MAX => fetch.partitions.answered(&results.response.responses),
-            _ => fetch.partitions = SessionPartitions::default(),
+        if results.errors <= ERRORS_MAX {
+            fetch.partitions.answered(&results.response.responses);
+        } else {
+            fetch.partitions = SessionPartitions::default();
         }
 
         // any client can claim to be a follower, but a real one fetches only partitions on this
@@ -205,6 +208,7 @@ fn throttle(
     results.response.throttle_time_ms = i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
 }
 
+/// Whether the fetch is answered with `results`, and does not wait for more.
 fn is_enough(results: &FetchResults, fetch: &Fetch) -> bool {
     results.errors > 0
         || results.has_more
@@ -226,10 +230,9 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
 
     // a fetch that has waited gets no records that were written after its permission was revoked
     let access = fetch.access.under(snapshot.image.acls());
-    let is_broker = match fetch.client {
-        Client::Follower(_) => Some(access.check_cluster(Operation::ClusterAction).is_ok()),
-        Client::Consumer(_) => None,
-    };
+    let is_follower = matches!(fetch.client, Client::Follower(_));
+    let is_broker = is_follower && access.check_cluster(Operation::ClusterAction).is_ok();
+
     let mut results = FetchResults::default();
     let limit = fetch.max_bytes.min(broker.config.server.fetch_max_bytes);
 
@@ -242,15 +245,19 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
         let topic = match &known {
             Some((name, topic)) if *name == entry.topic => topic,
             _ => {
-                let topic = match is_broker {
-                    None => topic_of(&snapshot, &access, &entry.topic, fetch.version),
-                    Some(true) => topic_of(&snapshot, &Access::OPEN, &entry.topic, fetch.version),
-                    Some(false) => Err(ErrorCode::TopicAuthorizationFailed),
+                let topic = if is_broker {
+                    topic_of(&snapshot, &Access::OPEN, &entry.topic, fetch.version)
+                } else if is_follower {
+                    Err(ErrorCode::TopicAuthorizationFailed)
+                } else {
+                    topic_of(&snapshot, &access, &entry.topic, fetch.version)
                 };
-                &known.insert((entry.topic.clone(), topic)).1
+                let (_, topic) = known.insert((entry.topic.clone(), topic));
+                &*topic
             }
         };
-        let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.asked.partition));
+
+        let found = topic.and_then(|topic| snapshot.partition_of(topic, entry.params.partition));
         let limit = ReadLimit {
             bytes: limit.saturating_sub(results.bytes),
             at_least_one_batch: results.bytes == 0,
@@ -261,13 +268,13 @@ async fn read_all(broker: &Broker, fetch: &Fetch) -> FetchResults {
             &snapshot,
             &fetch.client,
             found,
-            &entry.asked,
+            &entry.params,
             limit,
             &mut results,
-        );
-        let data = data.await;
-        results.has_more |=
-            matches!(fetch.client, Client::Follower(_)) && entry.starts_later(&data);
+        )
+        .await;
+
+        results.has_more |= is_follower && entry.starts_later(&data);
         if entry.is_news(&data) {
             results.add(&entry.topic, data);
         }
@@ -294,22 +301,22 @@ async fn read_partition(
     snapshot: &Snapshot,
     client: &Client,
     found: Result<Found, ErrorCode>,
-    asked: &PartitionFetch,
+    params: &PartitionFetch,
     limit: ReadLimit,
     results: &mut FetchResults,
 ) -> PartitionData {
     let read = match (found, client) {
         (Ok((partition, _)), Client::Follower(follower)) => {
-            follower.read(&partition, asked, limit, results).await
+            follower.read(&partition, params, limit, results).await
         }
         (Ok((partition, _)), Client::Consumer(consumer)) => {
             let server = &broker.config.server;
             let image = &snapshot.image;
             consumer
-                .read(server, image, &partition, asked, limit, results)
+                .read(server, image, &partition, params, limit, results)
                 .await
         }
         (Err(code), _) => Err(code),
     };
-    read.unwrap_or_else(|code| results.reject(asked, code))
+    read.unwrap_or_else(|code| results.reject(params, code))
 }

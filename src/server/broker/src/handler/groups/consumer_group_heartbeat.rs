@@ -16,10 +16,11 @@ use crate::handler::undecodable;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: ConsumerGroupHeartbeatRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: ConsumerGroupHeartbeatRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
+
     let refused = |error_code| ConsumerGroupHeartbeatResponse {
         error_code,
         ..Default::default()
@@ -28,10 +29,11 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
         return Reply::of(&request, &refused(ErrorCode::UnsupportedVersion.code())).ready();
     }
 
-    let allowed = access.check(Operation::Read, ResourceType::Group, &asked.group_id);
-    if let Err(code) =
-        allowed.and_then(|()| check_topics(access, asked.subscribed_topic_names.iter().flatten()))
-    {
+    let topics = body.subscribed_topic_names.iter().flatten();
+    let allowed = access
+        .check(Operation::Read, ResourceType::Group, &body.group_id)
+        .and_then(|()| check_topics(access, topics));
+    if let Err(code) = allowed {
         return Reply::of(&request, &refused(code.code())).ready();
     }
 
@@ -41,15 +43,15 @@ pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> 
     });
     let ticket = request.ticket();
     let caller = caller(&request);
-    let group = asked.group_id.clone();
+    let group = body.group_id.clone();
     let entropy = broker.runtime.entropy.random();
     let heartbeat = GroupRequest::ConsumerHeartbeat {
         caller: Caller { client, ..caller },
         entropy,
-        request: asked,
+        request: body,
     };
 
-    let answer = ask(broker, (access, Operation::Read), &group, heartbeat).await;
+    let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
     Box::pin(async move {
         let response = match answer.await {
             Ok(GroupReply::ConsumerHeartbeat(response)) => response,

@@ -15,20 +15,15 @@ use crate::handler::undecodable;
 
 /// Answers.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: HeartbeatRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: HeartbeatRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
-    let group = asked.group_id.clone();
-    let answer = ask(
-        broker,
-        (access, Operation::Read),
-        &group,
-        GroupRequest::Heartbeat(asked),
-    )
-    .await;
+    let group = body.group_id.clone();
+    let heartbeat = GroupRequest::Heartbeat(body);
+    let answer = ask(broker, access, Operation::Read, &group, heartbeat).await;
 
     Box::pin(async move {
         let response = match answer.await {

@@ -18,33 +18,24 @@ const PROTOCOL_SINCE: i16 = 5;
 
 /// Answers when the leader has sent the assignment.
 pub async fn handle(broker: &Arc<Broker>, access: &Access, request: Request) -> ReplyFuture {
-    let asked: SyncGroupRequest = match request.decode() {
-        Ok(asked) => asked,
+    let body: SyncGroupRequest = match request.decode() {
+        Ok(body) => body,
         Err(error) => return undecodable(&error),
     };
     let ticket = request.ticket();
 
-    let has_protocol = asked.protocol_type.is_some() && asked.protocol_name.is_some();
+    let has_protocol = body.protocol_type.is_some() && body.protocol_name.is_some();
     if request.version >= PROTOCOL_SINCE && !has_protocol {
-        let error_code = ErrorCode::InconsistentGroupProtocol.code();
-        return Reply::of(
-            ticket,
-            &SyncGroupResponse {
-                error_code,
-                ..Default::default()
-            },
-        )
-        .ready();
+        let response = SyncGroupResponse {
+            error_code: ErrorCode::InconsistentGroupProtocol.code(),
+            ..Default::default()
+        };
+        return Reply::of(ticket, &response).ready();
     }
 
-    let group = asked.group_id.clone();
-    let answer = ask(
-        broker,
-        (access, Operation::Read),
-        &group,
-        GroupRequest::SyncGroup(asked),
-    )
-    .await;
+    let group = body.group_id.clone();
+    let sync = GroupRequest::SyncGroup(body);
+    let answer = ask(broker, access, Operation::Read, &group, sync).await;
 
     Box::pin(async move {
         let response = match answer.await {
