@@ -196,11 +196,9 @@ fn settings(plan: &mut Plan, random: &mut Stream) {
     }
 
     for knobs in &mut plan.knobs {
-        *knobs = set
-            .iter()
-            .fold(std::mem::take(knobs), |knobs, (key, value)| {
-                knobs.with(key, value)
-            });
+        for (key, value) in set.iter() {
+            *knobs = std::mem::take(knobs).with(key, value);
+        }
     }
 }
 

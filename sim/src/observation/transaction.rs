@@ -100,7 +100,10 @@ impl fmt::Display for OfTransaction {
                 ..
             } => {
                 write!(f, "send #{record} to {tp} in transaction {transaction}")?;
-                source.map_or(Ok(()), |source| write!(f, ", the result of #{source}"))
+                if let Some(source) = source {
+                    write!(f, ", the result of #{source}")?;
+                }
+                Ok(())
             }
             Self::Appended(record, offset) => {
                 write!(f, "acknowledged #{record} at offset {offset}")
@@ -121,9 +124,10 @@ impl fmt::Display for OfTransaction {
                     f,
                     "fetched {tp}@{from}: to {next}, stable {stable}, hw {high_watermark}:"
                 )?;
-                records
-                    .iter()
-                    .try_for_each(|(offset, record)| write!(f, " #{record}@{offset}"))
+                for (offset, record) in records {
+                    write!(f, " #{record}@{offset}")?;
+                }
+                Ok(())
             }
             Self::Stable { tp, offset, .. } => write!(f, "stable offset of {tp} is {offset}"),
             Self::End { .. } => {

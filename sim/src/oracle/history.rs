@@ -15,16 +15,16 @@ pub(crate) const TP: PlanPartition = PlanPartition {
 /// Producers 0 (idempotent), 1 (acks=all) and 2 (acks=1, several in flight).
 pub(crate) fn plan() -> Plan {
     let mut plan = draw(0);
-    let mut one = plan.producers[0].clone();
+    let mut producer = plan.producers[0].clone();
     plan.producers.clear();
-    plan.topics
-        .iter_mut()
-        .for_each(|topic| topic.config = Default::default());
+    for topic in &mut plan.topics {
+        topic.config = Default::default();
+    }
 
     for (mode, in_flight) in [(Mode::Idempotent, 5), (Mode::All, 1), (Mode::Leader, 5)] {
-        one.mode = mode;
-        one.in_flight = in_flight;
-        plan.producers.push(one.clone());
+        producer.mode = mode;
+        producer.in_flight = in_flight;
+        plan.producers.push(producer.clone());
     }
 
     plan
@@ -159,13 +159,12 @@ pub(crate) fn fires_in(plan: &Plan, history: &[Observation]) -> Vec<&'static str
     let mut fired = Vec::new();
     for Registered { rule, watch, .. } in ORACLES {
         let mut oracle = watch(plan);
-        let shown = (1..)
-            .zip(history)
-            .filter(|(_, seen)| rule.observes.contains(&seen.kind()));
-        let broken = shown
-            .into_iter()
-            .any(|(tick, seen)| oracle.observe(seen, tick).is_err());
-        fired.extend(broken.then_some(rule.id));
+        for (tick, seen) in (1..).zip(history) {
+            if rule.observes.contains(&seen.kind()) && oracle.observe(seen, tick).is_err() {
+                fired.push(rule.id);
+                break;
+            }
+        }
     }
 
     fired

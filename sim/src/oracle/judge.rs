@@ -83,16 +83,17 @@ impl Judge {
         counts: &Arc<Mutex<Counts>>,
     ) -> Judge {
         let damage = plan.damage();
-        let rots = plan.repairs_corruption();
-        let held = ORACLES.iter().filter(|oracle| oracle.rule.holds_in(damage));
-        let held = held.filter(|oracle| !rots || !OF_ONE_REPLICA.contains(&oracle.rule.id));
-        let oracles = held
-            .map(|oracle| (oracle.rule, (oracle.watch)(plan)))
-            .collect();
-        let forgetful = (0..)
-            .zip(&plan.topics)
-            .map(|(index, _)| index)
-            .filter(|index| plan.may_lose_unsynced(*index));
+        let repairs_corruption = plan.repairs_corruption();
+        let mut oracles = Vec::new();
+        for oracle in ORACLES {
+            let is_suspended = repairs_corruption && OF_ONE_REPLICA.contains(&oracle.rule.id);
+            if oracle.rule.holds_in(damage) && !is_suspended {
+                oracles.push((oracle.rule, (oracle.watch)(plan)));
+            }
+        }
+
+        let topics = 0..plan.topics.len() as u16;
+        let forgetful = topics.filter(|topic| plan.may_lose_unsynced(*topic));
         let state = State {
             oracles,
             forgetful: forgetful.collect(),
@@ -176,16 +177,18 @@ impl Counts {
             Observation::Epochs { .. } | Observation::EpochTold { .. } => self.epochs += 1,
             Observation::Topics { .. } => self.topics_shown += 1,
             Observation::Waited(stall) => {
-                self.longest_stall = self
+                if self
                     .longest_stall
-                    .into_iter()
-                    .chain([*stall])
-                    .max_by_key(|one| one.span);
-                self.least_explained = self
+                    .is_none_or(|longest| stall.span >= longest.span)
+                {
+                    self.longest_stall = Some(*stall);
+                }
+                if self
                     .least_explained
-                    .into_iter()
-                    .chain([*stall])
-                    .max_by_key(|one| one.unexplained);
+                    .is_none_or(|worst| stall.unexplained >= worst.unexplained)
+                {
+                    self.least_explained = Some(*stall);
+                }
             }
             Observation::Did { what } => *self.did.entry(what).or_default() += 1,
             _ => {}

@@ -17,24 +17,16 @@ type States = BTreeMap<String, GroupState>;
 pub(crate) async fn told(client: &Client, groups: &[String]) -> Result<States, ClientError> {
     let mut states = States::new();
     for (group, offsets) in client.committed_offsets(groups).await? {
-        let offsets = offsets?.into_iter().map(|(at, committed)| {
-            (
-                at.to_string(),
-                (
-                    committed.offset,
-                    committed.leader_epoch.get(),
-                    committed.metadata,
-                ),
-            )
-        });
-
-        states.insert(
-            group,
-            GroupState {
-                offsets: offsets.collect(),
-                ..GroupState::default()
-            },
-        );
+        let mut state = GroupState::default();
+        for (partition, committed) in offsets? {
+            let stored = (
+                committed.offset,
+                committed.leader_epoch.get(),
+                committed.metadata,
+            );
+            state.offsets.insert(partition.to_string(), stored);
+        }
+        states.insert(group, state);
     }
 
     for (group, described) in client.describe_groups(groups).await? {
@@ -70,10 +62,9 @@ pub(crate) async fn replayed(client: &Client, plan: &Plan) -> Result<States, Cli
             let fetched = client
                 .fetch(&topic, partition, position, &FetchOptions::default())
                 .await?;
-            fetched
-                .records
-                .iter()
-                .for_each(|record| apply(&mut states, record));
+            for record in &fetched.records {
+                apply(&mut states, record);
+            }
             position = fetched.next_offset;
         }
     }

@@ -63,9 +63,16 @@ impl MemberPlan {
         let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
         let word = |key: &str| args.get::<String>(key).unwrap_or_default();
         let assignors = match Assignor::from_name(&word("assignor")) {
-            Some(one) => vec![one],
+            Some(assignor) => vec![assignor],
             None => ConsumerConfig::default().assignors,
         };
+        let protocol = match word("assignor").strip_prefix(SERVER_ASSIGNOR) {
+            Some(name) => GroupProtocol::Consumer {
+                assignor: Some(name.to_owned()),
+            },
+            None => GroupProtocol::Classic,
+        };
+        let unless_zero = |span: Duration| (!span.is_zero()).then_some(span);
 
         MemberPlan {
             key: MemberKey {
@@ -75,17 +82,11 @@ impl MemberPlan {
             topics: (number("topic") as u16, number("topics") as u16),
             session: Duration::from_millis(number("session_ms").max(1)),
             assignors,
-            protocol: match word("assignor").strip_prefix(SERVER_ASSIGNOR) {
-                Some(name) => GroupProtocol::Consumer {
-                    assignor: Some(name.to_owned()),
-                },
-                None => GroupProtocol::Classic,
-            },
+            protocol,
             instance: number("instance") as u16,
-            auto_commit: Some(Duration::from_millis(number("commit_ms")))
-                .filter(|interval| !interval.is_zero()),
+            auto_commit: unless_zero(Duration::from_millis(number("commit_ms"))),
             work_us: number("work_us"),
-            life: Some(Duration::from_micros(number("us"))).filter(|life| !life.is_zero()),
+            life: unless_zero(Duration::from_micros(number("us"))),
             end: word("end"),
         }
     }
@@ -176,10 +177,10 @@ pub(crate) async fn live(context: RunContext, plan: MemberPlan) {
         }
     }));
 
-    let (Some(until), incarnation) = (until, machine.incarnation()) else {
+    let incarnation = machine.incarnation();
+    let Some(until) = until else {
         return;
     };
-
     world.sleep_until(until).await;
 
     // the machine may run the next process already
@@ -254,7 +255,7 @@ impl Member {
             node,
             id,
             plan,
-            until: until.filter(|_| leaves),
+            until: if leaves { until } else { None },
             random,
             rebalances_since,
             assigned_in: None,
@@ -353,11 +354,13 @@ impl Member {
             let payload = Payload::decode(record.value.as_deref().unwrap_or_default());
             (record.offset, payload.ok().map(|payload| payload.record))
         });
+
         self.report(OfMember::Got {
             tp,
             generation,
             records: all.collect(),
         });
+
         self.work().await;
         self.report(OfMember::Processed { tp });
         if self.plan.auto_commit.is_none() {
@@ -398,10 +401,10 @@ impl Member {
             OfMember::Assigned(_) => self.rebalanced(),
             // with KIP-848 no assignment needs to follow
             OfMember::Revoked(_) if !self.plan.is_classic() => {}
-            _ => drop(
-                self.rebalances_since
-                    .get_or_insert(self.context.cluster.world.now()),
-            ),
+            _ => {
+                let now = self.context.cluster.world.now();
+                self.rebalances_since.get_or_insert(now);
+            }
         }
 
         self.report(what);
@@ -450,12 +453,14 @@ impl Member {
             return Next::GoesOn;
         }
 
-        for at in consumer.assignment() {
+        for partition in consumer.assignment() {
             let position = self
                 .runtime
-                .timeout(LOOK_INTERVAL, consumer.position(&at))
+                .timeout(LOOK_INTERVAL, consumer.position(&partition))
                 .await;
-            if let (Ok(Ok(position)), Some(tp)) = (position, plan_partition(&at)) {
+            if let Ok(Ok(position)) = position
+                && let Some(tp) = plan_partition(&partition)
+            {
                 self.context.members.reached(self.id.group, tp, position);
             }
         }
@@ -468,10 +473,10 @@ impl Member {
 }
 
 /// The partition in the plan.
-fn plan_partition(at: &TopicPartition) -> Option<PlanPartition> {
-    let topic = at.topic.as_str().strip_prefix('t')?.parse().ok()?;
+fn plan_partition(tp: &TopicPartition) -> Option<PlanPartition> {
+    let topic = tp.topic.as_str().strip_prefix('t')?.parse().ok()?;
     Some(PlanPartition {
         topic,
-        partition: u16::try_from(at.partition.get()).ok()?,
+        partition: u16::try_from(tp.partition.get()).ok()?,
     })
 }

@@ -43,24 +43,20 @@ pub(crate) async fn leader(
     tp: PlanPartition,
 ) -> Option<RpcClient> {
     let topic = tp.topic();
-    let shown = match context.cluster.plan().nodes {
-        1 => None,
-        _ => client
-            .describe_topics(std::slice::from_ref(&topic))
-            .await
-            .ok(),
-    };
-
-    let partition =
-        shown.and_then(|mut shown| shown.topics.remove(&topic)?.partitions.remove(&tp.index()));
-    let connection = match partition
-        .map(|partition| partition.leader)
-        .filter(|leader| *leader != NodeId::NONE)
+    let mut leader = NodeId::NONE;
+    if context.cluster.plan().nodes != 1
+        && let Ok(shown) = client.describe_topics(std::slice::from_ref(&topic)).await
+        && let Some(described) = shown.topics.get(&topic)
+        && let Some(partition) = described.partitions.get(&tp.index())
     {
-        Some(leader) => client.connection(leader).await,
-        None => client.any_connection().await,
-    };
-    connection.ok()
+        leader = partition.leader;
+    }
+
+    if leader == NodeId::NONE {
+        client.any_connection().await.ok()
+    } else {
+        client.connection(leader).await.ok()
+    }
 }
 
 /// A client on the machine of `runtime` that knows all nodes.

@@ -25,13 +25,25 @@ pub const LIMIT: Duration = Duration::from_secs(1200);
 const WORKERS: [&str; 3] = ["worker1", "worker2", "worker3"];
 const HTTP_PORT: u16 = 8083;
 /// Some clusters have only two brokers.
-const BROKER_SETTINGS: &str = "min.insync.replicas=2\nlog.roll.ms=10000\nlog.cleaner.backoff.ms=5000\n\
-    log.cleaner.min.cleanable.ratio=0.01\ngroup.min.session.timeout.ms=1000\ngroup.initial.rebalance.delay.ms=0\n\
-    offsets.topic.num.partitions=2\ntransaction.state.log.num.partitions=2\n\
-    offsets.topic.replication.factor=2\ntransaction.state.log.replication.factor=2\n";
+const BROKER_SETTINGS: &str = "\
+    min.insync.replicas=2\n\
+    log.roll.ms=10000\n\
+    log.cleaner.backoff.ms=5000\n\
+    log.cleaner.min.cleanable.ratio=0.01\n\
+    group.min.session.timeout.ms=1000\n\
+    group.initial.rebalance.delay.ms=0\n\
+    offsets.topic.num.partitions=2\n\
+    transaction.state.log.num.partitions=2\n\
+    offsets.topic.replication.factor=2\n\
+    transaction.state.log.replication.factor=2\n";
 /// Sessions are shorter than many faults, so that old owners of tasks come back.
-const WORKER_SETTINGS: &str = "session.timeout.ms=2000\nheartbeat.interval.ms=500\nrebalance.timeout.ms=10000\n\
-    offset.storage.partitions=2\nstatus.storage.partitions=1\nkey.converter=StringConverter\n\
+const WORKER_SETTINGS: &str = "\
+    session.timeout.ms=2000\n\
+    heartbeat.interval.ms=500\n\
+    rebalance.timeout.ms=10000\n\
+    offset.storage.partitions=2\n\
+    status.storage.partitions=1\n\
+    key.converter=StringConverter\n\
     value.converter=LongConverter\n";
 
 /// Runs `seed`.
@@ -54,37 +66,33 @@ pub async fn run_phases(world: World) -> Counts {
         .map(|host| HostPort { host, port: PORT })
         .collect();
     let workers = WORKERS.map(|name| boot_worker(&world, name, &brokers));
+
     let machine = world.node(TALLY_HOST);
     machine.boot_idle();
-
     let runtime = machine.runtime().expect("it was booted");
     let tally = Tally::new(&runtime);
     let user = User::new(&world, &runtime, brokers, &tally);
 
     machine.spawn("tally", async move {
-        let at = Endpoint {
+        let endpoint = Endpoint {
             host: String::new(),
             port: TALLY_PORT,
         };
         let http = ServerConfig::default().http;
-        let _server = Server::start(&runtime, &at, &http, tally)
+        let _server = Server::start(&runtime, &endpoint, &http, tally)
             .await
             .expect("the port is free");
         std::future::pending::<()>().await
     });
 
     until_brokers_serve(&nodes).await;
-    let until = world.now()
-        + world
-            .random(Salt::Faults)
-            .span(Duration::from_secs(20), Duration::from_secs(60));
+    let random = world.random(Salt::Faults);
+    let until = world.now() + random.span(Duration::from_secs(20), Duration::from_secs(60));
 
     let mut tasks = vec![machine.spawn("user", user.clone().work(until))];
     for worker in &workers {
-        tasks.push(machine.spawn(
-            "faults",
-            disturb(nodes.clone(), worker.clone(), until, 15_000),
-        ));
+        let faults = disturb(nodes.clone(), worker.clone(), until, 15_000);
+        tasks.push(machine.spawn("faults", faults));
     }
 
     let mut faults = 0;
@@ -121,7 +129,8 @@ fn boot_worker(world: &World, name: &str, brokers: &[HostPort]) -> Node {
     let mut config = WorkerConfig::new(settings).expect("valid settings");
     config.bootstrap = brokers.to_vec();
 
-    let (world, node) = (world.clone(), world.node(name));
+    let node = world.node(name);
+    let world = world.clone();
     node.boot(start(move |runtime| {
         let world = world.clone();
         let config = config.clone();

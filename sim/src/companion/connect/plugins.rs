@@ -40,15 +40,13 @@ struct Counter {
 }
 
 fn open_counter(context: Context) -> Opening<dyn Source> {
-    let stored = |stream| {
-        context
-            .offset(&json!({ "stream": stream }))
-            .and_then(|offset| offset["next"].as_i64())
-    };
-    let streams = (context.task..STREAMS).step_by(context.tasks);
-    let next = streams
-        .map(|stream| (stream, stored(stream).unwrap_or(0)))
-        .collect();
+    let mut next = BTreeMap::new();
+    for stream in (context.task..STREAMS).step_by(context.tasks) {
+        let offset = context.offset(&json!({ "stream": stream }));
+        let stored = offset.and_then(|offset| offset["next"].as_i64());
+        next.insert(stream, stored.unwrap_or(0));
+    }
+
     Box::pin(async move { Ok(Box::new(Counter { context, next }) as Box<dyn Source>) })
 }
 
@@ -71,11 +69,10 @@ impl Source for Counter {
             for (stream, next) in &mut self.next {
                 for _ in 0..runtime.random_below(4) {
                     let key = Data::schemaless(Value::String(format!("{connector}/{stream}")));
-                    batch.records.push(Record::new(
-                        connector.as_str(),
-                        key,
-                        Data::new(&long, Value::Int64(*next)),
-                    ));
+                    let value = Data::new(&long, Value::Int64(*next));
+                    batch
+                        .records
+                        .push(Record::new(connector.as_str(), key, value));
                     *next += 1;
                 }
 
@@ -100,33 +97,31 @@ fn open_sink(context: Context) -> Opening<dyn Sink> {
         .parse()
         .expect("a valid URL");
     let tally = HttpClient::new(&context.runtime, url, Duration::from_secs(2));
-    Box::pin(async move {
-        Ok(Box::new(Buffer {
-            tally,
-            numbers: Vec::new(),
-        }) as Box<dyn Sink>)
-    })
+    let sink: Box<dyn Sink> = Box::new(Buffer {
+        tally,
+        numbers: Vec::new(),
+    });
+    Box::pin(async move { Ok(sink) })
 }
 
 impl Sink for Buffer {
     fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>> {
-        self.numbers.extend(records.iter().map(|one| {
-            match (&one.record.key.value, &one.record.value.value) {
-                (Value::String(stream), Value::Int64(number)) => (stream.clone(), *number),
+        for SinkRecord { record, .. } in records {
+            match (&record.key.value, &record.value.value) {
+                (Value::String(stream), Value::Int64(number)) => {
+                    self.numbers.push((stream.clone(), *number))
+                }
                 other => panic!("no source wrote {other:?}"),
             }
-        }));
+        }
         Box::pin(async { Ok(()) })
     }
 
     fn flush(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let body = json!(std::mem::take(&mut self.numbers)).to_string();
-            match self
-                .tally
-                .send(Method::POST, "/", Some(("application/json", body.into())))
-                .await
-            {
+            let body = Some(("application/json", body.into()));
+            match self.tally.send(Method::POST, "/", body).await {
                 Ok(answer) if answer.status().is_success() => Ok(()),
                 _ => Err(Error::Retriable("the tally is unavailable".to_owned())),
             }

@@ -42,13 +42,12 @@ impl User {
         brokers: Vec<HostPort>,
         tally: &Arc<Tally>,
     ) -> User {
-        let counts = runtime.shared(Counts::new());
         User {
             world: world.clone(),
             runtime: runtime.clone(),
             brokers,
             tally: tally.clone(),
-            counts,
+            counts: runtime.shared(Counts::new()),
         }
     }
 
@@ -99,12 +98,8 @@ impl User {
             "topic.creation.default.replication.factor": self.brokers.len(),
         });
 
-        self.send(
-            Method::PUT,
-            &format!("/connectors/{name}/config"),
-            Some(config),
-        )
-        .await;
+        let target = format!("/connectors/{name}/config");
+        self.send(Method::PUT, &target, Some(config)).await;
     }
 
     /// Creates and resumes connectors as needed. Returns their states from before.
@@ -127,9 +122,8 @@ impl User {
                 None => self.configure(name).await,
                 Some("RUNNING") => {}
                 Some(_) => {
-                    _ = self
-                        .send(Method::PUT, &format!("/connectors/{name}/resume"), None)
-                        .await
+                    let target = format!("/connectors/{name}/resume");
+                    self.send(Method::PUT, &target, None).await;
                 }
             }
         }
@@ -143,6 +137,7 @@ impl User {
         let url = format!("{host}:{HTTP_PORT}").parse().expect("a valid URL");
         let body = body.map(|body| ("application/json", body.to_string().into()));
         let client = HttpClient::new(&self.runtime, url, Duration::from_secs(3));
+
         let answer = client.send(method.clone(), target, body).await.ok();
         let Some(answer) = answer.filter(|answer| !answer.status().is_server_error()) else {
             self.count("unanswered");
@@ -154,10 +149,10 @@ impl User {
             self.count("changes");
         }
 
-        answer
-            .status()
-            .is_success()
-            .then(|| serde_json::from_slice(answer.body()).unwrap_or_default())
+        if !answer.status().is_success() {
+        return None;
+        }
+        Some(serde_json::from_slice(answer.body()).unwrap_or_default())
     }
 
     /// Without faults, the tasks are spread evenly, every stream grows, and the sink gets all
@@ -181,40 +176,47 @@ impl User {
                 missing = format!("the tasks do not run evenly on all workers: {states}");
                 continue;
             }
+
             let Ok((lengths, repeated)) = self.read(&client).await else {
                 continue;
             };
             let Some(first) = &first else {
-                first = Some(lengths).filter(|lengths| lengths.len() == 2 * STREAMS);
+                if lengths.len() == 2 * STREAMS {
+                first = Some(lengths);
+                }
                 missing = "a stream is empty".to_owned();
                 continue;
             };
 
-            let tally = self.tally.numbers.with_now(|numbers| numbers.clone());
+            if let Some((stream, number)) = self.first_missing_in_sink(first) {
+            missing = format!("the sink has not got {number} of {stream}: {lengths:?}");
+            continue;
+            }
 
-            // a number that was written after the faults shows that nothing holds up readers
-            let has = |stream: &String, number| {
-                tally.get(stream).is_some_and(|all| all.contains(&number))
-            };
-            let absent = first.iter().find_map(|(stream, length)| {
-                Some((stream, (0..=*length).find(|n| !has(stream, *n))?))
-            });
-            match absent {
-                Some((stream, number)) => {
-                    missing = format!("the sink has not got {number} of {stream}: {lengths:?}")
-                }
-                None => {
                     let totals = [
                         ("numbers", lengths.values().sum::<i64>() as u64),
                         ("repeated by plain", repeated),
                     ];
                     return self.counts.with_now(|counts| counts.extend(totals));
-                }
-            }
         }
 
         self.world.fail("connect-live", missing);
     }
+
+/// The first stream and number that the sink has not flushed. Each stream must go one number
+/// beyond its length: a number that was written after the faults shows that nothing holds up
+/// readers.
+fn first_missing_in_sink<'a>(&self, lengths: &'a Lengths) -> Option<(&'a String, i64)> {
+let tally = self.tally.numbers.with_now(|numbers| numbers.clone());
+for (stream, length) in lengths {
+for number in 0..=*length {
+if !tally.get(stream).is_some_and(|flushed| flushed.contains(&number)) {
+return Some((stream, number));
+}
+}
+}
+None
+}
 
     /// Checks that no stream has a gap, and that only `plain` repeats numbers. Also returns how
     /// many.
@@ -226,10 +228,8 @@ impl User {
 
         let mut lengths = Lengths::new();
         let mut repeated = 0;
-        for (name, partition) in ["exact", "plain"]
-            .into_iter()
-            .flat_map(|name| (0..PARTITIONS).map(move |at| (name, at)))
-        {
+        let partitions = ["exact", "plain"].into_iter().flat_map(|name| (0..PARTITIONS).map(move |partition| (name, partition)));
+        for (name, partition) in partitions {
             let topic = TopicName::new(name).expect("a valid name");
             let mut reader = client.reader(&topic, PartitionIndex(partition), Offset::ZERO);
             loop {
@@ -237,11 +237,8 @@ impl User {
                 for record in fetched.records {
                     let stream =
                         String::from_utf8_lossy(&record.key.unwrap_or_default()).into_owned();
-                    let number = i64::from_be_bytes(
-                        record.value.unwrap_or_default()[..]
-                            .try_into()
-                            .expect("a long"),
-                    );
+                    let value = record.value.unwrap_or_default();
+                    let number = i64::from_be_bytes(value[..].try_into().expect("a long"));
 
                     let next = lengths.entry(stream.clone()).or_default();
                     match number.cmp(next) {
@@ -269,26 +266,22 @@ impl User {
 }
 
 fn is_running_evenly(states: &Value) -> bool {
-    let tasks = CONNECTORS.map(|name| {
-        states[name]["status"]["tasks"]
-            .as_array()
-            .cloned()
-            .unwrap_or_default()
-    });
-
-    let load = |host| {
-        let id = format!("{host}:{HTTP_PORT}");
-        tasks
-            .iter()
-            .flatten()
-            .filter(|task| task["worker_id"] == id)
-            .count()
+    let mut loads = [0_usize; WORKERS.len()];
+    for name in CONNECTORS {
+    let Some(tasks) = states[name]["status"]["tasks"].as_array() else {
+    return false;
     };
-    let loads = WORKERS.map(load);
-    tasks
-        .iter()
-        .all(|tasks| !tasks.is_empty() && tasks.iter().all(|task| task["state"] == "RUNNING"))
-        && loads
-            .iter()
-            .all(|load| loads.iter().all(|other| load.abs_diff(*other) <= 1))
+    if tasks.is_empty() || tasks.iter().any(|task| task["state"] != "RUNNING") {
+    return false;
+    }
+
+    for (load, host) in loads.iter_mut().zip(WORKERS) {
+    let id = format!("{host}:{HTTP_PORT}");
+    *load += tasks.iter().filter(|task| task["worker_id"] == id).count();
+    }
+    }
+
+    loads.sort_unstable();
+    let [least, .., most] = loads;
+    most - least <= 1
 }

@@ -41,10 +41,8 @@ impl User {
                 continue;
             };
 
-            if let Some(found) = self
-                .send(&INSTANCES, Method::GET, &format!("/schemas/ids/{id}"), None)
-                .await
-            {
+            let target = format!("/schemas/ids/{id}");
+            if let Some(found) = self.send(&INSTANCES, Method::GET, &target, None).await {
                 self.history
                     .with_now(|history| match found["schema"].as_str() {
                         Some(schema) => history.shown(id, schema),
@@ -61,17 +59,26 @@ impl User {
     }
 
     /// Registers a new schema with the field `name`. All such schemas are compatible.
-    async fn register(&self, at: &[&str], subject: &str, name: &str, is_kept: bool) -> Option<i32> {
-        let schema = json!({ "type": "record", "name": "R", "fields": [{ "name": name, "type": "int", "default": 0 }] });
+    async fn register(
+        &self,
+        instances: &[&str],
+        subject: &str,
+        name: &str,
+        is_kept: bool,
+    ) -> Option<i32> {
+        let field = json!({ "name": name, "type": "int", "default": 0 });
+        let schema = json!({ "type": "record", "name": "R", "fields": [field] });
         let floor = self.history.with_now(|history| history.highest_id());
         let body = json!({ "schema": schema.to_string() }).to_string();
+
         let target = format!("/subjects/{subject}/versions");
-        let attempt = || self.send(at, Method::POST, &target, Some(body.clone()));
+        let attempt = || self.send(instances, Method::POST, &target, Some(body.clone()));
         let answer = match attempt().await {
             // only for kept subjects: the first attempt may arrive late, and would undo a deletion
             None if is_kept => attempt().await?,
             answer => answer?,
         };
+
         let version = serde_json::from_value(answer.clone());
         let mut version: Version =
             version.unwrap_or_else(|_| panic!("a valid schema was refused: {answer}"));
@@ -82,23 +89,13 @@ impl User {
     }
 
     async fn delete(&self, subject: String) {
-        self.send(
-            &INSTANCES,
-            Method::DELETE,
-            &format!("/subjects/{subject}"),
-            None,
-        )
-        .await;
+        let soft = format!("/subjects/{subject}");
+        self.send(&INSTANCES, Method::DELETE, &soft, None).await;
 
+        let permanent = format!("/subjects/{subject}?permanent=true");
         let answer = self
-            .send(
-                &INSTANCES,
-                Method::DELETE,
-                &format!("/subjects/{subject}?permanent=true"),
-                None,
-            )
+            .send(&INSTANCES, Method::DELETE, &permanent, None)
             .await;
-
         if answer.is_some_and(|versions| versions.is_array()) {
             self.history.with_now(|history| {
                 history.deleted.insert(subject);
@@ -107,26 +104,20 @@ impl User {
         }
     }
 
-    /// The body of a response from one of the instances `at`; `None` if there is none, or a server
-    /// error.
+    /// The body of a response from one of `instances`; `None` if there is none, or a server error.
     async fn send(
         &self,
-        at: &[&str],
+        instances: &[&str],
         method: Method,
         target: &str,
         body: Option<String>,
     ) -> Option<Value> {
-        let host = self.world.random(Salt::Workload).pick(at);
+        let host = self.world.random(Salt::Workload).pick(instances);
         let url = format!("{host}:{HTTP_PORT}").parse().expect("a valid URL");
         let client = HttpClient::new(&self.runtime, url, Duration::from_secs(3));
-        match client
-            .send(
-                method,
-                target,
-                body.map(|body| ("application/json", body.into())),
-            )
-            .await
-        {
+
+        let body = body.map(|body| ("application/json", body.into()));
+        match client.send(method, target, body).await {
             Ok(response) if !response.status().is_server_error() => {
                 Some(serde_json::from_slice(response.body()).expect("every response is JSON"))
             }
@@ -143,10 +134,8 @@ impl User {
         for instance in INSTANCES {
             let all = loop {
                 let name = format!("{instance}_{}", self.world.now().as_millis());
-                if self
-                    .register(&[instance], "last", &name, true)
-                    .await
-                    .is_some()
+                let registered = self.register(&[instance], "last", &name, true).await;
+                if registered.is_some()
                     && let Some(all) = self.send(&[instance], Method::GET, "/schemas", None).await
                 {
                     break serde_json::from_value(all).expect("a list of versions");

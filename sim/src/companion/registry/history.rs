@@ -30,13 +30,12 @@ pub(super) struct History {
 
 impl History {
     pub(super) fn new(world: &World) -> History {
-        let (schemas, kept, deleted, counts) = Default::default();
         History {
             world: world.clone(),
-            schemas,
-            kept,
-            deleted,
-            counts,
+            schemas: BTreeMap::new(),
+            kept: BTreeSet::new(),
+            deleted: BTreeSet::new(),
+            counts: Counts::new(),
         }
     }
 
@@ -68,7 +67,9 @@ impl History {
         }
 
         self.shown(version.id, &version.schema);
-        self.kept.extend(is_kept.then(|| version.clone()));
+        if is_kept {
+            self.kept.insert(version.clone());
+        }
         self.count("registered");
     }
 

@@ -63,10 +63,8 @@ pub async fn run_phases(world: World) -> Counts {
         .map(|number| machine.spawn("user", user.clone().work(number, until)))
         .collect();
     for instance in &instances {
-        tasks.push(machine.spawn(
-            "faults",
-            disturb(nodes.clone(), instance.clone(), until, 6000),
-        ));
+        let faults = disturb(nodes.clone(), instance.clone(), until, 6000);
+        tasks.push(machine.spawn("faults", faults));
     }
 
     // calm times between faults let the instances compete
@@ -116,13 +114,15 @@ fn boot_instance(nodes: &Nodes, name: &str) -> Node {
             let mut config = ServerConfig::default();
             config.registry.replication_factor = Some(brokers.len() as i16);
             let registry = Registry::start(&runtime, brokers, &config.registry);
-            let at = Endpoint {
+
+            let endpoint = Endpoint {
                 host: String::new(),
                 port: HTTP_PORT,
             };
-            let _server = Server::start(&runtime, &at, &config.http, registry.clone())
+            let _server = Server::start(&runtime, &endpoint, &config.http, registry.clone())
                 .await
                 .expect("the port is free");
+
             if let Err(error) = registry.load().await {
                 world.fail("registry-live", error);
             }

@@ -82,13 +82,16 @@ impl History {
             }
         }
 
-        let index = |end: Offset| states.partition_point(|(since, _)| *since <= end) - 1;
+        let state_at = |end: Offset| states.partition_point(|(since, _)| *since <= end) - 1;
         for answer in std::mem::take(&mut self.answers) {
-            let (earlier, possible) = states[..=index(answer.to)].split_at(index(answer.from));
-            if !possible
+            let (earlier, possible) =
+                states[..=state_at(answer.to)].split_at(state_at(answer.from));
+            let explaining = possible
                 .iter()
-                .any(|(_, model)| model.explains(&answer.fact))
-            {
+                .filter(|(_, model)| model.explains(&answer.fact))
+                .count();
+
+            if explaining == 0 {
                 let check = match answer.fact {
                     Fact::Login { .. } => "security-login",
                     Fact::Access { .. } => "security-access",
@@ -108,10 +111,7 @@ impl History {
                 world.fail(check, message);
             }
 
-            if possible
-                .iter()
-                .any(|(_, model)| !model.explains(&answer.fact))
-            {
+            if explaining < possible.len() {
                 self.count("answers during a change");
             }
 

@@ -150,36 +150,44 @@ impl Model {
     }
 
     fn allows(&self, user: &str, (operation, resource_type, name): Need) -> bool {
-        let of_resource = self.acls.iter().filter(|acl| {
+        let is_of_resource = |acl: &&AccessControlEntryRecord| {
             let pattern = acl.resource_name.as_str();
-            acl.resource_type == resource_type
-                && match acl.pattern_type {
-                    PREFIXED => name.starts_with(pattern),
-                    _ => pattern == name || pattern == "*",
-                }
-        });
-        if of_resource.clone().next().is_none() {
+            let matches_name = match acl.pattern_type {
+                PREFIXED => name.starts_with(pattern),
+                _ => pattern == name || pattern == "*",
+            };
+            acl.resource_type == resource_type && matches_name
+        };
+        let acls: Vec<_> = self.acls.iter().filter(is_of_resource).collect();
+        if acls.is_empty() {
             return self.is_open;
         }
 
-        // the operator names only hosts that no client has
-        let permissions: Vec<i8> = of_resource
-            .filter(|acl| {
-                [user, "*"]
-                    .iter()
-                    .any(|name| acl.principal.strip_prefix("User:") == Some(name))
-            })
-            .filter(|acl| acl.host.as_str() == "*" && [operation, ALL].contains(&acl.operation))
-            .map(|acl| acl.permission_type)
-            .collect();
+        let mut permissions = Vec::new();
+        for acl in acls {
+            let principal = acl.principal.strip_prefix("User:");
+            let is_for_user = principal == Some(user) || principal == Some("*");
+            // The operator names only hosts that no client has.
+            let is_for_host = acl.host.as_str() == "*";
+            if is_for_user && is_for_host && [operation, ALL].contains(&acl.operation) {
+                permissions.push(acl.permission_type);
+            }
+        }
         permissions.contains(&ALLOW) && !permissions.contains(&DENY)
     }
 
+    /// The quota of the most specific entity that has one: a name comes before the default, and
+    /// the user before the client id.
     fn quota(&self, user: &str, client_id: &str, key: &str) -> Option<f64> {
         let choices = |name: &str| [Some(Some(name.to_owned())), Some(None), None];
-        let mut entities = choices(user)
-            .into_iter()
-            .flat_map(|user| choices(client_id).map(|id| (user.clone(), id)));
-        entities.find_map(|entity| self.quotas.get(&(entity, key.to_owned())).copied())
+        for user in choices(user) {
+            for client_id in choices(client_id) {
+                let entity = (user.clone(), client_id);
+                if let Some(rate) = self.quotas.get(&(entity, key.to_owned())) {
+                    return Some(*rate);
+                }
+            }
+        }
+        None
     }
 }

@@ -51,12 +51,10 @@ pub(super) struct Operator {
 
 impl Operator {
     pub(super) fn new(context: &Context) -> Operator {
-        let random = context.world.random(Salt::Workload);
-        let logins = Logins::new(&context.runtime, ADMIN);
         Operator {
             context: context.clone(),
-            random,
-            logins,
+            random: context.world.random(Salt::Workload),
+            logins: Logins::new(&context.runtime, ADMIN),
             connection: None,
         }
     }
@@ -137,8 +135,9 @@ impl Operator {
 
         let mut creations = Vec::new();
         for user in SCRAM_USERS.into_iter().chain([PLAIN_USER]) {
-            creations
-                .extend([TOPIC, model::GROUP].map(|kind| acl(user, ALL, (kind, LITERAL, "*"))));
+            for resource_type in [TOPIC, model::GROUP] {
+                creations.push(acl(user, ALL, (resource_type, LITERAL, "*")));
+            }
         }
 
         let grants = CreateAclsRequest {
@@ -166,17 +165,16 @@ impl Operator {
                 let creations = (0..self.random.between(1, 3))
                     .map(|_| self.some_acl())
                     .collect();
-                self.send(&CreateAclsRequest {
+                let request = CreateAclsRequest {
                     creations,
                     ..Default::default()
-                })
-                .await
-                .is_some()
+                };
+                self.send(&request).await.is_some()
             }
-            8..=12 => self
-                .send(&delete_request(self.some_filter()))
-                .await
-                .is_some(),
+            8..=12 => {
+                let request = delete_request(self.some_filter());
+                self.send(&request).await.is_some()
+            }
             13 | 14 => self.send(&self.new_password(user)).await.is_some(),
             15 => self.send(&self.delete_user(user)).await.is_some(),
             _ => self.send(&self.some_quota()).await.is_some(),
@@ -203,18 +201,13 @@ impl Operator {
         ]);
 
         let operation = *self.random.pick(&[ALL, ALL, READ, WRITE, ALTER_CONFIGS]);
+        let is_for_other_host = self.random.below(8) == 0;
+        let host = if is_for_other_host { OTHER_HOST } else { "*" };
+        let is_denial = self.random.below(4) == 0;
+
         AclCreation {
-            host: if self.random.below(8) == 0 {
-                OTHER_HOST
-            } else {
-                "*"
-            }
-            .into(),
-            permission_type: if self.random.below(4) == 0 {
-                DENY
-            } else {
-                ALLOW
-            },
+            host: host.into(),
+            permission_type: if is_denial { DENY } else { ALLOW },
             ..acl(self.some_user(), operation, resource)
         }
     }
@@ -306,11 +299,11 @@ impl Operator {
     }
 
     async fn send<R: Request>(&mut self, request: &R) -> Option<R::Response> {
-        if self
+        let is_connected = self
             .connection
             .as_ref()
-            .is_none_or(|connection| connection.broken().is_some())
-        {
+            .is_some_and(|connection| connection.broken().is_none());
+        if !is_connected {
             let broker = self.random.pick(&self.context.nodes.brokers()).clone();
             self.connection = self
                 .logins
@@ -350,10 +343,11 @@ fn principal(user: &str) -> Str {
 
 /// Allows `operation` on a resource type, a pattern type and a name.
 fn acl(user: &str, operation: i8, resource: (i8, i8, &'static str)) -> AclCreation {
+    let (resource_type, resource_pattern_type, name) = resource;
     AclCreation {
-        resource_type: resource.0,
-        resource_pattern_type: resource.1,
-        resource_name: resource.2.into(),
+        resource_type,
+        resource_pattern_type,
+        resource_name: name.into(),
         principal: principal(user),
         host: "*".into(),
         operation,

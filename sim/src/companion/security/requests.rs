@@ -84,7 +84,7 @@ impl Requests {
         Requests {
             connection,
             session: FetchSession::default(),
-            positions: partitions.map(|at| (at, 0)).collect(),
+            positions: partitions.map(|partition| (partition, 0)).collect(),
         }
     }
 
@@ -97,6 +97,7 @@ impl Requests {
         let mut batch = BatchBuilder::new(Compression::None);
         batch.append(Timestamp(EPOCH_MS), None, Some(&vec![b'x'; size]), &[]);
         let batch = batch.build(Offset::ZERO);
+
         let partition = |index| PartitionProduceData {
             index,
             records: Some(batch.clone().into()),
@@ -114,6 +115,7 @@ impl Requests {
             topic_data,
             ..Default::default()
         };
+
         let response = self
             .connection
             .call_at(TOPIC_IDS_SINCE - 1, &request)
@@ -134,36 +136,33 @@ impl Requests {
 
     /// Reads all topics: first from their start, then from their end.
     pub(super) async fn fetch(&mut self) -> Result<Outcome, RpcError> {
-        let news = self
-            .session
-            .next_request(self.positions.clone().into_iter().collect());
-        let topics = news
-            .wanted
-            .chunk_by(|one, next| one.0.0 == next.0.0)
-            .map(|of_topic| {
-                let partitions =
-                    of_topic
-                        .iter()
-                        .map(|&((_, partition), fetch_offset)| FetchPartition {
-                            partition,
-                            fetch_offset,
-                            partition_max_bytes: 1_000,
-                            ..Default::default()
-                        });
+        let positions = self.positions.clone().into_iter().collect();
+        let changes = self.session.next_request(positions);
 
-                FetchTopic {
-                    topic: of_topic[0].0.0.into(),
-                    partitions: partitions.collect(),
+        let mut topics: Vec<FetchTopic> = Vec::new();
+        for &((topic, partition), fetch_offset) in &changes.wanted {
+            let partition = FetchPartition {
+                partition,
+                fetch_offset,
+                partition_max_bytes: 1_000,
+                ..Default::default()
+            };
+            match topics.last_mut() {
+                Some(last) if last.topic.as_str() == topic => last.partitions.push(partition),
+                _ => topics.push(FetchTopic {
+                    topic: topic.into(),
+                    partitions: vec![partition],
                     ..Default::default()
-                }
-            });
+                }),
+            }
+        }
 
         let request = FetchRequest {
             max_wait_ms: 300,
             min_bytes: 1,
-            session_id: news.id,
-            session_epoch: news.epoch,
-            topics: topics.collect(),
+            session_id: changes.id,
+            session_epoch: changes.epoch,
+            topics,
             ..Default::default()
         };
 
@@ -217,6 +216,7 @@ impl Requests {
             topics,
             ..Default::default()
         };
+
         let response = self.connection.call_at(COMMIT_BY_NAME, &request).await?;
         let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
         let codes = partitions
@@ -248,6 +248,7 @@ impl Requests {
             resources: vec![resource],
             ..Default::default()
         };
+
         let response = self.connection.call(&request).await?;
         let codes = response
             .responses

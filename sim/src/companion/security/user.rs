@@ -42,13 +42,11 @@ struct Visit {
 
 impl User {
     pub(super) fn new(context: &Context, name: &'static str) -> User {
-        let random = context.world.random(Salt::Workload);
-        let logins = Logins::new(&context.runtime, name);
         User {
             context: context.clone(),
-            random,
+            random: context.world.random(Salt::Workload),
             name,
-            logins,
+            logins: Logins::new(&context.runtime, name),
         }
     }
 
@@ -91,17 +89,19 @@ impl User {
         let broker = starting
             .unwrap_or_else(|| self.random.pick(&brokers))
             .clone();
+
         let client_id = *self.random.pick(&CLIENT_IDS);
         let (scram, password) = self.password();
+
         let (from, connected) = loop {
             let from = nodes.known_by(&broker);
             let was_starting = nodes.is_starting(&broker);
 
-            match self
+            let connected = self
                 .logins
                 .connect(&broker, client_id, scram, &password)
-                .await
-            {
+                .await;
+            match connected {
                 Err(error) if error.is_refused() && was_starting => {
                     self.context.world.sleep(RETRY).await
                 }
@@ -109,6 +109,7 @@ impl User {
                 connected => break (from, connected),
             }
         };
+
         let is_accepted = connected.is_ok();
         self.context.count(if is_accepted {
             "logins"
@@ -118,16 +119,13 @@ impl User {
 
         match scram {
             Some(mechanism) => {
-                self.report(
-                    &broker,
-                    from,
-                    Fact::Login {
-                        user: self.name,
-                        mechanism,
-                        password,
-                        is_accepted,
-                    },
-                );
+                let fact = Fact::Login {
+                    user: self.name,
+                    mechanism,
+                    password,
+                    is_accepted,
+                };
+                self.report(&broker, from, fact);
             }
             None if is_accepted != (password == fixed_password(self.name)) => {
                 self.context.world.fail(
@@ -138,13 +136,11 @@ impl User {
             None => {}
         }
 
-        let requests = Requests::new(connected.ok()?);
-        let is_early = starting.is_some();
         Some(Visit {
-            requests,
+            requests: Requests::new(connected.ok()?),
             broker,
             client_id,
-            is_early,
+            is_early: starting.is_some(),
             muted_until: Duration::ZERO,
             allowed: BTreeSet::new(),
         })
@@ -154,14 +150,12 @@ impl User {
     fn password(&self) -> (Option<i8>, String) {
         let is_old = self.context.phase() == Phase::Faults && self.random.below(4) == 0;
         if self.name == PLAIN_USER {
-            return (
-                None,
-                if is_old {
-                    "wrong".to_owned()
-                } else {
-                    fixed_password(self.name)
-                },
-            );
+            let password = if is_old {
+                "wrong".to_owned()
+            } else {
+                fixed_password(self.name)
+            };
+            return (None, password);
         }
 
         self.context.history.with_now(|history| {
@@ -185,8 +179,8 @@ impl User {
         } = &self.context;
 
         // some clients ignore the throttle time
-        let is_early = self.random.below(3) == 0 && self.context.phase() == Phase::Faults;
-        if !is_early && world.now() < visit.muted_until {
+        let ignores_throttle = self.random.below(3) == 0 && self.context.phase() == Phase::Faults;
+        if !ignores_throttle && world.now() < visit.muted_until {
             world.sleep_until(visit.muted_until).await;
         }
 
@@ -202,21 +196,14 @@ impl User {
 
         let outcome = match work {
             Work::Produce => {
-                visit
-                    .requests
-                    .produce(
-                        topic,
-                        self.random.between(RECORD_BYTES.0, RECORD_BYTES.1) as usize,
-                    )
-                    .await
+                let size = self.random.between(RECORD_BYTES.0, RECORD_BYTES.1) as usize;
+                visit.requests.produce(topic, size).await
             }
             Work::Fetch => visit.requests.fetch().await,
             Work::Commit => visit.requests.commit(topic).await,
             Work::Configure => {
-                visit
-                    .requests
-                    .configure(topic, self.random.next_u64() >> 24)
-                    .await
+                let value = self.random.next_u64() >> 24;
+                visit.requests.configure(topic, value).await
             }
         }?;
 
@@ -243,26 +230,22 @@ impl User {
             ErrorCode::TopicAuthorizationFailed.code(),
             ErrorCode::GroupAuthorizationFailed.code(),
         ];
-        let decided = outcome
-            .codes
-            .iter()
-            .filter(|(_, code)| *code == 0 || denials.contains(code));
+        let mut decisions = BTreeSet::new();
+        for &(topic, code) in &outcome.codes {
+            if code == 0 || denials.contains(&code) {
+                decisions.insert((topic, code == 0));
+            }
+        }
 
-        for (topic, is_allowed) in decided
-            .map(|(topic, code)| (*topic, *code == 0))
-            .collect::<BTreeSet<_>>()
-        {
+        for (topic, is_allowed) in decisions {
             // a deposed controller may deny by older metadata than the broker has
             if is_allowed || work != Work::Configure {
-                self.report(
-                    &visit.broker,
-                    from,
-                    Fact::Access {
-                        user: self.name,
-                        needs: work.needs(topic),
-                        is_allowed,
-                    },
-                );
+                let fact = Fact::Access {
+                    user: self.name,
+                    needs: work.needs(topic),
+                    is_allowed,
+                };
+                self.report(&visit.broker, from, fact);
             }
 
             self.context.count(match (work, is_allowed) {
@@ -303,20 +286,15 @@ impl User {
             Work::Commit | Work::Configure => return,
         };
 
-        let user = self.name;
-        let client_id = visit.client_id;
         let is_throttled = !outcome.throttle.is_zero();
-        self.report(
-            &visit.broker,
-            from,
-            Fact::Charge {
-                user,
-                client_id,
-                key,
-                bytes: outcome.bytes,
-                is_throttled,
-            },
-        );
+        let fact = Fact::Charge {
+            user: self.name,
+            client_id: visit.client_id,
+            key,
+            bytes: outcome.bytes,
+            is_throttled,
+        };
+        self.report(&visit.broker, from, fact);
 
         if is_throttled {
             self.context.count(event);

@@ -68,12 +68,8 @@ impl User {
         let mut topics = vec![NewTopic::new(INPUT, PARTITIONS, 3)];
         topics.extend(OUTPUTS.map(|topic| NewTopic::new(topic, 1, 3)));
 
-        for created in self
-            .client
-            .create_topics(&topics)
-            .await
-            .expect("there are no faults yet")
-        {
+        let results = self.client.create_topics(&topics).await;
+        for created in results.expect("there are no faults yet") {
             created.result.expect("there are no faults yet");
         }
     }
@@ -128,19 +124,17 @@ impl User {
         let is_exactly_once = self.guarantee == Guarantee::ExactlyOnce;
         let mut outputs = Vec::new();
 
-        // without transactions, an instance that has lost its tasks may overwrite newer aggregates
-        for topic in OUTPUTS
-            .into_iter()
-            .filter(|topic| is_exactly_once || *topic == COPIES)
-        {
-            outputs.push((
-                topic,
-                by_key(
-                    self.read(topic, 1)
-                        .await
-                        .ok_or("the output cannot be read")?,
-                ),
-            ));
+        for topic in OUTPUTS {
+            // Without transactions, an instance that has lost its tasks may overwrite newer
+            // aggregates.
+            if !is_exactly_once && topic != COPIES {
+                continue;
+            }
+            let records = self
+                .read(topic, 1)
+                .await
+                .ok_or("the output cannot be read")?;
+            outputs.push((topic, by_key(records)));
         }
 
         let input = self
@@ -149,28 +143,29 @@ impl User {
             .ok_or("the input cannot be read")?;
         let mut driver = TestDriver::new(&topology());
         let mut outcome = Ok(input.len() as u64);
-        input.into_iter().for_each(|(key, number)| {
+        for (key, number) in input {
             driver
                 .send(INPUT, key, number, 0)
-                .expect("the record is valid")
-        });
+                .expect("the record is valid");
+        }
 
         for (topic, found) in outputs {
             let expected = driver
                 .read::<i64, i64>(topic)
                 .expect("the topology writes numbers");
-            for (key, expected) in by_key(
-                expected
-                    .into_iter()
-                    .filter_map(|record| record.key.zip(record.value)),
-            ) {
+            let expected = expected
+                .into_iter()
+                .filter_map(|record| record.key.zip(record.value));
+
+            for (key, expected) in by_key(expected) {
                 let values = found.get(&key).map_or(&[][..], Vec::as_slice);
                 let result = expected.last();
                 let seen = || {
                     format!("key {key} of {topic} has {values:?}, but the test driver {expected:?}")
                 };
-                let is_exact =
-                    values.is_sorted_by(|one, next| one < next) && values.last() <= result;
+
+                let is_rising = values.is_sorted_by(|value, next| value < next);
+                let is_exact = is_rising && values.last() <= result;
                 if is_exactly_once && !is_exact {
                     self.world.fail("streams-exactly-once", seen());
                 }
@@ -209,12 +204,9 @@ impl User {
                     .reader(&name(topic), PartitionIndex(partition), Offset::ZERO);
             loop {
                 let fetched = reader.next(&options).await.ok()?;
-                all.extend(
-                    fetched
-                        .records
-                        .into_iter()
-                        .map(|record| (long(record.key), long(record.value))),
-                );
+                for record in fetched.records {
+                    all.push((long(record.key), long(record.value)));
+                }
                 if fetched.next_offset >= fetched.last_stable_offset.offset() {
                     break;
                 }
@@ -227,8 +219,8 @@ impl User {
 
 fn by_key(records: impl IntoIterator<Item = (i64, i64)>) -> Updates {
     let mut updates = Updates::new();
-    records
-        .into_iter()
-        .for_each(|(key, value)| updates.entry(key).or_default().push(value));
+    for (key, value) in records {
+        updates.entry(key).or_default().push(value);
+    }
     updates
 }

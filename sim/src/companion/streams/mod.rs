@@ -25,7 +25,8 @@ const INSTANCES: [&str; 3] = ["streams1", "streams2", "streams3"];
 const BROKER_SETTINGS: &str = "min.insync.replicas=2\ndefault.replication.factor=3\n\
     offsets.topic.replication.factor=3\noffsets.topic.num.partitions=1\n\
     transaction.state.log.replication.factor=3\ntransaction.state.log.min.isr=2\n\
-    transaction.state.log.num.partitions=1\ntransaction.abort.timed.out.transaction.cleanup.interval.ms=1000\n\
+    transaction.state.log.num.partitions=1\n\
+    transaction.abort.timed.out.transaction.cleanup.interval.ms=1000\n\
     group.streams.min.session.timeout.ms=3000\ngroup.streams.session.timeout.ms=3000\n\
     group.streams.min.heartbeat.interval.ms=1000\ngroup.streams.heartbeat.interval.ms=1000\n\
     group.streams.initial.rebalance.delay.ms=0\nlog.roll.ms=5000\nlog.cleaner.backoff.ms=2000\n\
@@ -75,11 +76,9 @@ pub async fn run_phases(world: World) -> Counts {
     let random = world.random(Salt::Faults);
     let until = world.now() + random.span(Duration::from_secs(8), Duration::from_secs(20));
     let mut tasks = vec![machine.spawn("input", user.clone().send_until(until))];
-    tasks.extend(
-        instances
-            .iter()
-            .map(|instance| machine.spawn("faults", instance.clone().disturb(until))),
-    );
+    for instance in &instances {
+        tasks.push(machine.spawn("faults", instance.clone().disturb(until)));
+    }
 
     let mut faults = 0;
     while world.now() < until {
@@ -88,13 +87,8 @@ pub async fn run_phases(world: World) -> Counts {
             .sleep(random.span(Duration::from_secs(2), Duration::from_secs(8)))
             .await;
 
-        faults += inject_faults(
-            &nodes,
-            until
-                .saturating_sub(world.now())
-                .min(Duration::from_secs(3)),
-        )
-        .await;
+        let time_left = until.saturating_sub(world.now());
+        faults += inject_faults(&nodes, time_left.min(Duration::from_secs(3))).await;
     }
 
     nodes.heal();
@@ -118,17 +112,17 @@ pub async fn run_phases(world: World) -> Counts {
         .run(|_| user.send_last_and_check())
         .await
         .expect("nothing kills the machine");
+
+    let starts = instances
+        .iter()
+        .map(|instance| instance.node.incarnation())
+        .sum();
     let mut counts = counts.with_now(|counts| counts.clone());
-    counts.extend([("records", records), ("broker faults", faults)]);
-
-    counts.insert(
-        "starts",
-        instances
-            .iter()
-            .map(|instance| instance.node.incarnation())
-            .sum(),
-    );
-
+    counts.extend([
+        ("records", records),
+        ("broker faults", faults),
+        ("starts", starts),
+    ]);
     counts
 }
 
@@ -150,19 +144,13 @@ fn client(nodes: &Nodes, runtime: &Runtime) -> Client {
         .map(|host| HostPort { host, port: PORT })
         .collect();
 
-    let request_timeout = Duration::from_secs(4);
-    let connect_timeout = Duration::from_secs(2);
-    let api_timeout = Duration::from_secs(8);
-    Client::new(
-        runtime,
-        brokers,
-        ClientConfig {
-            request_timeout,
-            connect_timeout,
-            api_timeout,
-            ..ClientConfig::default()
-        },
-    )
+    let config = ClientConfig {
+        request_timeout: Duration::from_secs(4),
+        connect_timeout: Duration::from_secs(2),
+        api_timeout: Duration::from_secs(8),
+        ..ClientConfig::default()
+    };
+    Client::new(runtime, brokers, config)
 }
 
 fn draw_config(world: &World) -> StreamsConfig {
@@ -177,7 +165,7 @@ fn draw_config(world: &World) -> StreamsConfig {
     config.threads = *random.pick(&[1, 1, 1, 2]);
     config.memory_bytes = config.threads * *random.pick(&[16 << 10, 16 << 10, 64 << 10]);
     config.cache_bytes = *random.pick(&[0, 1 << 20]);
-    config.standby_replicas = Some(1).filter(|_| random.below(2) == 0);
+    config.standby_replicas = (random.below(2) == 0).then_some(1);
     config.commit_interval = Some(millis(100, 1500));
     config.transaction_timeout = millis(2000, 6000);
     config.save_interval = millis(500, 8000);
@@ -233,15 +221,13 @@ impl Instance {
                 before[3] + u64::from(on_disk),
             ];
 
-            for (index, name) in [
+            let names = [
                 "commits",
                 "aborts",
                 "restored",
                 "seconds with state on disk",
-            ]
-            .into_iter()
-            .enumerate()
-            {
+            ];
+            for (index, name) in names.into_iter().enumerate() {
                 self.counts.with_now(|counts| {
                     *counts.entry(name).or_default() += now[index] - before[index]
                 });

@@ -50,29 +50,36 @@ pub(super) struct Anomalies {
 
 impl Anomalies {
     fn new(plan: &Plan) -> Anomalies {
-        let all = (0..).zip(&plan.producers);
-        let ordered = all.filter(|(_, one)| one.mode == Mode::Idempotent || one.in_flight == 1);
+        let mut ordered = BTreeSet::new();
+        for (index, producer) in (0..).zip(&plan.producers) {
+            if producer.mode == Mode::Idempotent || producer.in_flight == 1 {
+                ordered.insert(index);
+            }
+        }
+
         Anomalies {
             history: History::default(),
             trimmed: Trimmed::new(plan),
-            ordered: ordered.map(|(index, _)| index).collect(),
+            ordered,
             acked: BTreeMap::new(),
             read: BTreeMap::new(),
         }
     }
 
     fn polled(&mut self, process: u16, tp: PlanPartition, records: &[ReadRecord]) {
-        let step = |record: &ReadRecord| {
-            Some((record.offset, value(record.payload.as_ref().ok()?.record)))
-        };
-        let records: Vec<_> = records.iter().filter_map(step).collect();
-        if !records.is_empty() {
-            let steps = vec![Step::Poll(tp, records)];
+        let mut polled = Vec::new();
+        for record in records {
+            if let Ok(payload) = &record.payload {
+                polled.push((record.offset, value(payload.record)));
+            }
+        }
+
+        if !polled.is_empty() {
             self.history.all.push(Transaction {
                 process,
                 fate: Fate::Committed,
                 ordered: false,
-                steps,
+                steps: vec![Step::Poll(tp, polled)],
             });
         }
     }
@@ -81,28 +88,29 @@ impl Anomalies {
     fn judge(&mut self) -> Result<(), String> {
         let mut history = std::mem::take(&mut self.history);
         let read = std::mem::take(&mut self.read);
-        let sends =
-            std::mem::take(&mut self.acked)
-                .into_iter()
-                .map(|(record, (tp, offset, at))| Transaction {
-                    process: record.producer,
-                    fate: if read.get(&tp).is_some_and(|asked| *asked < at) {
-                        Fate::Unknown
-                    } else {
-                        Fate::Committed
-                    },
-                    ordered: self.ordered.contains(&record.producer),
-                    steps: vec![Step::Send(tp, value(record), offset)],
-                });
+
+        let mut sends = Vec::new();
+        for (record, (tp, offset, acked_at)) in std::mem::take(&mut self.acked) {
+            let is_after_last_read = read.get(&tp).is_some_and(|read_at| *read_at < acked_at);
+            sends.push(Transaction {
+                process: record.producer,
+                fate: if is_after_last_read {
+                    Fate::Unknown
+                } else {
+                    Fate::Committed
+                },
+                ordered: self.ordered.contains(&record.producer),
+                steps: vec![Step::Send(tp, value(record), offset)],
+            });
+        }
         history.all.splice(0..0, sends);
         history.repeats = true;
 
-        let partitions: BTreeSet<PlanPartition> = history
+        let steps = history
             .all
             .iter()
-            .flat_map(|one| &one.steps)
-            .filter_map(partition_of)
-            .collect();
+            .flat_map(|transaction| &transaction.steps);
+        let partitions: BTreeSet<PlanPartition> = steps.filter_map(partition_of).collect();
         history.deleted = partitions
             .into_iter()
             .map(|tp| (tp, self.trimmed.most(tp)))

@@ -26,34 +26,27 @@ struct Graph {
 
 fn find(history: &History, logs: &Logs) -> Vec<Found> {
     let graph = graph(history, logs);
-    let mut wrong = Vec::new();
     if let Some(round) = cycle(&graph.reads) {
-        wrong.push(found(
-            "G1c",
-            format!("transactions {round:?} each read what the one before wrote"),
-        ));
-    } else {
-        let all = graph.reads.union(&graph.before).copied().collect();
-        if let Some(round) = cycle(&all) {
-            wrong.push(found(
-                "G2",
-                format!("transactions {round:?} each come before the next"),
-            ));
-        }
+        let how = format!("transactions {round:?} each read what the one before wrote");
+        return vec![found("G1c", how)];
     }
 
-    wrong
+    let all = graph.reads.union(&graph.before).copied().collect();
+    if let Some(round) = cycle(&all) {
+        let how = format!("transactions {round:?} each come before the next");
+        return vec![found("G2", how)];
+    }
+
+    Vec::new()
 }
 
 fn graph(history: &History, logs: &Logs) -> Graph {
     let mut writers: BTreeMap<Value, usize> = BTreeMap::new();
-    for (number, one) in history
-        .all
-        .iter()
-        .enumerate()
-        .filter(|(_, one)| one.fate != Fate::Aborted)
-    {
-        for step in &one.steps {
+    for (number, transaction) in history.all.iter().enumerate() {
+        if transaction.fate == Fate::Aborted {
+            continue;
+        }
+        for step in &transaction.steps {
             if let Step::Send(_, value, _) = step {
                 writers.insert(*value, number);
             }
@@ -62,14 +55,13 @@ fn graph(history: &History, logs: &Logs) -> Graph {
 
     let first = first_copies(logs);
     let mut graph = Graph::default();
-    for (number, one) in history
-        .all
-        .iter()
-        .enumerate()
-        .filter(|(_, one)| one.fate == Fate::Committed)
-    {
+    for (number, transaction) in history.all.iter().enumerate() {
+        if transaction.fate != Fate::Committed {
+            continue;
+        }
+
         let mut ends: BTreeMap<PlanPartition, Offset> = BTreeMap::new();
-        for step in &one.steps {
+        for step in &transaction.steps {
             let Step::Poll(tp, records) = step else {
                 continue;
             };
@@ -77,26 +69,36 @@ fn graph(history: &History, logs: &Logs) -> Graph {
             // an empty poll proves nothing, since it may have been sent before
             for (offset, value) in records {
                 ends.insert(*tp, *offset);
-                let writer = writers.get(value).filter(|writer| **writer != number);
-                graph.reads.extend(writer.map(|writer| (*writer, number)));
+                if let Some(&writer) = writers.get(value)
+                    && writer != number
+                {
+                    graph.reads.insert((writer, number));
+                }
             }
         }
 
         for (tp, end) in ends {
-            // a retry may have written a second copy after the one that was read, which does not
-            // count as missed
-            let later = logs
-                .0
-                .get(&tp)
-                .into_iter()
-                .flat_map(|log| log.range(end.next()..));
-            let mut later = later.filter_map(|(at, values)| Some((*at, values.first()?)));
-            let next = later.find(|(at, value)| first.get(&(tp, **value)) == Some(at));
-            let next = next.and_then(|(_, value)| writers.get(value));
-            graph.before.extend(
-                next.filter(|writer| **writer != number)
-                    .map(|writer| (number, *writer)),
-            );
+            let Some(log) = logs.0.get(&tp) else {
+                continue;
+            };
+
+            for (offset, values) in log.range(end.next()..) {
+                let Some(value) = values.first() else {
+                    continue;
+                };
+                // A retry may have written a second copy after the one that was read, which does
+                // not count as missed.
+                if first.get(&(tp, *value)) != Some(offset) {
+                    continue;
+                }
+
+                if let Some(&writer) = writers.get(value)
+                    && writer != number
+                {
+                    graph.before.insert((number, writer));
+                }
+                break;
+            }
         }
     }
 
@@ -107,11 +109,10 @@ fn graph(history: &History, logs: &Logs) -> Graph {
 fn first_copies(logs: &Logs) -> BTreeMap<(PlanPartition, Value), Offset> {
     let mut first = BTreeMap::new();
     for (tp, log) in &logs.0 {
-        for (offset, value) in log
-            .iter()
-            .flat_map(|(offset, values)| values.iter().map(move |one| (offset, one)))
-        {
-            first.entry((*tp, *value)).or_insert(*offset);
+        for (offset, values) in log {
+            for value in values {
+                first.entry((*tp, *value)).or_insert(*offset);
+            }
         }
     }
 
@@ -121,31 +122,35 @@ fn first_copies(logs: &Logs) -> BTreeMap<(PlanPartition, Value), Offset> {
 /// The shortest cycle, starting at its lowest transaction.
 fn cycle(edges: &BTreeSet<(usize, usize)>) -> Option<Vec<usize>> {
     let nodes: BTreeSet<usize> = edges.iter().map(|(from, _)| *from).collect();
-    nodes.into_iter().find_map(|start| {
-        // a breadth-first search gives a short message
-        let mut came_from: BTreeMap<usize, usize> = BTreeMap::new();
-        let mut queue = std::collections::VecDeque::from([start]);
-        while let Some(at) = queue.pop_front() {
-            for (_, to) in edges.range((at, 0)..=(at, usize::MAX)) {
-                if *to == start {
-                    let mut round = vec![start];
-                    let mut back = at;
-                    while back != start {
-                        round.insert(1, back);
-                        back = came_from[&back];
-                    }
-                    return Some(round);
-                }
+    nodes
+        .into_iter()
+        .find_map(|start| cycle_through(start, edges))
+}
 
-                if !came_from.contains_key(to) {
-                    came_from.insert(*to, at);
-                    queue.push_back(*to);
+/// The shortest cycle that contains `start`. A breadth-first search gives a short message.
+fn cycle_through(start: usize, edges: &BTreeSet<(usize, usize)>) -> Option<Vec<usize>> {
+    let mut came_from: BTreeMap<usize, usize> = BTreeMap::new();
+    let mut queue = std::collections::VecDeque::from([start]);
+    while let Some(from) = queue.pop_front() {
+        for (_, to) in edges.range((from, 0)..=(from, usize::MAX)) {
+            if *to == start {
+                let mut round = vec![start];
+                let mut back = from;
+                while back != start {
+                    round.insert(1, back);
+                    back = came_from[&back];
                 }
+                return Some(round);
+            }
+
+            if !came_from.contains_key(to) {
+                came_from.insert(*to, from);
+                queue.push_back(*to);
             }
         }
+    }
 
-        None
-    })
+    None
 }
 
 #[cfg(test)]

@@ -117,14 +117,14 @@ impl Logs {
             }
         };
 
-        for one in &history.all {
-            for step in &one.steps {
+        for transaction in &history.all {
+            for step in &transaction.steps {
                 match step {
                     Step::Send(tp, value, Some(offset)) => saw(*tp, *offset, *value),
                     Step::Poll(tp, records) => {
-                        records
-                            .iter()
-                            .for_each(|(offset, value)| saw(*tp, *offset, *value));
+                        for (offset, value) in records {
+                            saw(*tp, *offset, *value);
+                        }
                     }
                     Step::Send(_, _, None) | Step::Rebalance => {}
                 }

@@ -24,61 +24,47 @@ type Positions = BTreeMap<(u16, PlanPartition), (Offset, usize)>;
 fn find(history: &History, logs: &Logs) -> Vec<Found> {
     let mut wrong = Vec::new();
     let mut positions = Positions::new();
-    for (number, one) in history.all.iter().enumerate() {
-        for step in &one.steps {
-            match step {
-                Step::Rebalance => positions.retain(|(process, _), _| *process != one.process),
-                Step::Send(..) => {}
-                Step::Poll(tp, records) => {
-                    for (offset, _) in records {
-                        let before = positions.insert((one.process, *tp), (*offset, number));
-                        let Some((last, when)) = before else { continue };
+    for (number, transaction) in history.all.iter().enumerate() {
+        let process = transaction.process;
+        for step in &transaction.steps {
+            let (tp, records) = match step {
+                Step::Poll(tp, records) => (*tp, records),
+                Step::Rebalance => {
+                    positions.retain(|(owner, _), _| *owner != process);
+                    continue;
+                }
+                Step::Send(..) => continue,
+            };
 
-                        let after = last.next().max(history.deleted(*tp));
-                        wrong.extend(judge(
-                            logs,
-                            *tp,
-                            (last, after),
-                            *offset,
-                            when == number,
-                            one.process,
-                        ));
-                    }
+            for &(next, _) in records {
+                let before = positions.insert((process, tp), (next, number));
+                let Some((last, last_transaction)) = before else {
+                    continue;
+                };
+                let within = last_transaction == number;
+                let polls = || format!("process {process} polled {tp}@{last} and then {next}");
+
+                if next <= last {
+                    let name = if within {
+                        "int-nonmonotonic-poll"
+                    } else {
+                        "nonmonotonic-poll"
+                    };
+                    wrong.push(found(name, polls()));
+                    continue;
+                }
+
+                // Deleted records may be skipped.
+                let first_due = last.next().max(history.deleted(tp));
+                if let Some(skipped) = logs.between(tp, first_due, next) {
+                    let name = if within { "int-poll-skip" } else { "poll-skip" };
+                    wrong.push(found(name, format!("{}: {skipped} was skipped", polls())));
                 }
             }
         }
     }
 
     wrong
-}
-
-/// Checks a poll of `next` after one of `last`: known records from `after` on must not be skipped.
-fn judge(
-    logs: &Logs,
-    tp: PlanPartition,
-    (last, after): (Offset, Offset),
-    next: Offset,
-    within: bool,
-    process: u16,
-) -> Option<Found> {
-    if next <= last {
-        let name = if within {
-            "int-nonmonotonic-poll"
-        } else {
-            "nonmonotonic-poll"
-        };
-        return Some(found(
-            name,
-            format!("process {process} polled {tp}@{last} and then {next}"),
-        ));
-    }
-
-    let left_out = logs.between(tp, after, next)?;
-    let name = if within { "int-poll-skip" } else { "poll-skip" };
-    Some(found(
-        name,
-        format!("process {process} polled {tp}@{last} and then {next}: {left_out} was skipped"),
-    ))
 }
 
 #[cfg(test)]

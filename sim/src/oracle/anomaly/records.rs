@@ -41,17 +41,16 @@ fn find(history: &History, logs: &Logs) -> Vec<Found> {
 }
 
 fn doubled(logs: &Logs, wrong: &mut Vec<Found>) {
-    let mut at: BTreeMap<Value, (PlanPartition, Offset)> = BTreeMap::new();
+    let mut places: BTreeMap<Value, (PlanPartition, Offset)> = BTreeMap::new();
     for (tp, log) in &logs.0 {
-        for (offset, value) in log
-            .iter()
-            .flat_map(|(offset, values)| values.iter().map(move |one| (*offset, *one)))
-        {
-            if let Some((other, before)) = at.insert(value, (*tp, offset)) {
-                wrong.push(found(
-                    "duplicate",
-                    format!("{value} is at {other}@{before} and {tp}@{offset}"),
-                ));
+        for (offset, values) in log {
+            for value in values {
+                if let Some((other, before)) = places.insert(*value, (*tp, *offset)) {
+                    wrong.push(found(
+                        "duplicate",
+                        format!("{value} is at {other}@{before} and {tp}@{offset}"),
+                    ));
+                }
             }
         }
     }
@@ -66,7 +65,11 @@ fn polled(
 ) {
     let mut values = BTreeSet::new();
     let mut last = BTreeMap::new();
-    for step in history.all.iter().flat_map(|one| &one.steps) {
+    for step in history
+        .all
+        .iter()
+        .flat_map(|transaction| &transaction.steps)
+    {
         if let Step::Poll(tp, records) = step {
             for (offset, value) in records {
                 values.insert((*tp, *value));
@@ -81,8 +84,12 @@ fn polled(
 
 fn missing(history: &History, wrong: &mut Vec<Found>) {
     let (values, last) = polled(history);
-    for one in history.all.iter().filter(|one| one.fate == Fate::Committed) {
-        for step in &one.steps {
+    for transaction in &history.all {
+        if transaction.fate != Fate::Committed {
+            continue;
+        }
+
+        for step in &transaction.steps {
             let Step::Send(tp, value, offset) = step else {
                 continue;
             };
@@ -90,9 +97,8 @@ fn missing(history: &History, wrong: &mut Vec<Found>) {
                 continue;
             }
 
+            // A record without an offset may be among the deleted ones.
             let deleted = history.deleted(*tp);
-
-            // a record without an offset may be among the deleted ones
             if offset.map_or(deleted > Offset::ZERO, |offset| offset < deleted) {
                 continue;
             }
@@ -116,21 +122,20 @@ fn missing(history: &History, wrong: &mut Vec<Found>) {
 }
 
 fn seen_too_early(history: &History, wrong: &mut Vec<Found>) {
-    let aborted = history
-        .all
-        .iter()
-        .filter(|one| one.fate == Fate::Aborted)
-        .flat_map(|one| &one.steps);
-    let aborted: BTreeSet<Value> = aborted
-        .filter_map(|step| match step {
-            Step::Send(_, value, _) => Some(*value),
-            _ => None,
-        })
-        .collect();
+    let mut aborted = BTreeSet::new();
+    for transaction in &history.all {
+        for step in &transaction.steps {
+            if let Step::Send(_, value, _) = step
+                && transaction.fate == Fate::Aborted
+            {
+                aborted.insert(*value);
+            }
+        }
+    }
 
-    for one in &history.all {
+    for transaction in &history.all {
         let mut own = BTreeSet::new();
-        for step in &one.steps {
+        for step in &transaction.steps {
             match step {
                 Step::Send(_, value, _) => drop(own.insert(*value)),
                 Step::Poll(tp, records) => {

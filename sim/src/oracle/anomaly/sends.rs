@@ -20,22 +20,22 @@ pub(super) const CHECK: Check = Check {
 fn find(history: &History, logs: &Logs) -> Vec<Found> {
     let mut wrong = Vec::new();
     let mut last: BTreeMap<(u16, PlanPartition), (Offset, usize)> = BTreeMap::new();
-    for (number, one) in history.all.iter().enumerate() {
-        if one.fate == Fate::Aborted || !one.ordered {
+    for (number, transaction) in history.all.iter().enumerate() {
+        if transaction.fate == Fate::Aborted || !transaction.ordered {
             continue;
         }
 
-        for step in &one.steps {
+        for step in &transaction.steps {
             let Step::Send(tp, value, Some(offset)) = step else {
                 continue;
             };
 
-            let before = last.insert((one.process, *tp), (*offset, number));
-            let Some((before, when)) = before else {
+            let before = last.insert((transaction.process, *tp), (*offset, number));
+            let Some((before, last_transaction)) = before else {
                 continue;
             };
 
-            let within = when == number;
+            let within = last_transaction == number;
             if *offset < before {
                 let name = if within {
                     "int-nonmonotonic-send"

@@ -74,7 +74,7 @@ impl LatestValue {
     fn learn(&mut self, number: u64, offset: Offset, since: u64) {
         if let Some(key) = self.sent.get(&number) {
             let known = self.known.entry(*key).or_default();
-            if known.iter().all(|one| one.number < number) {
+            if known.iter().all(|record| record.number < number) {
                 known.push(Known {
                     number,
                     offset,
@@ -84,12 +84,13 @@ impl LatestValue {
         }
     }
 
-    /// The newest record of `key` that was known before `asked` and is below `end`, the end of the
-    /// log for this reader.
-    fn newest(&self, key: u16, (asked, end): (u64, Offset)) -> Option<Known> {
-        let is_due = |one: &&Known| {
-            one.since <= asked && (!self.leaders.may_be_old(asked) || one.offset < end)
-        };
+    /// The newest record of `key` that a read must return: it was known at the tick `requested_at`.
+    /// A former leader need not have it, if it is at or above `end`, the end of the log for this
+    /// reader.
+    fn newest(&self, key: u16, requested_at: u64, end: Offset) -> Option<Known> {
+        let may_be_old = self.leaders.may_be_old(requested_at);
+        let is_due =
+            |record: &&Known| record.since <= requested_at && (!may_be_old || record.offset < end);
         self.known.get(&key)?.iter().rev().find(is_due).copied()
     }
 
@@ -102,7 +103,8 @@ impl LatestValue {
 
     fn read(
         &mut self,
-        asked: (u64, Offset),
+        requested_at: u64,
+        end: Offset,
         at: Duration,
         records: &[KeyedRecord],
     ) -> Result<(), String> {
@@ -114,19 +116,18 @@ impl LatestValue {
         }
 
         for key in self.known.keys() {
-            let Some(newest) = self.newest(*key, asked) else {
+            let Some(newest) = self.newest(*key, requested_at, end) else {
                 continue;
             };
 
             let found = last.get(key);
-            if found.is_none_or(|found| *found < newest.offset)
-                && !self.may_be_gone(*key, newest, at)
-            {
+            let is_missing = found.is_none_or(|found| *found < newest.offset);
+            if is_missing && !self.may_be_gone(*key, newest, at) {
                 let Known { number, offset, .. } = newest;
-                let found = found.map_or_else(
-                    || "nothing of it".to_owned(),
-                    |found| format!("only @{found}"),
-                );
+                let found = match found {
+                    Some(found) => format!("only @{found}"),
+                    None => "nothing of it".to_owned(),
+                };
                 return Err(format!(
                     "key {key}: #{number} was at {offset}, and there is {found}"
                 ));
@@ -158,7 +159,7 @@ impl Oracle for LatestValue {
             Observation::KeyedAcked { number, offset } => self.learn(*number, *offset, tick),
             Observation::KeyedFollowed { records, .. } | Observation::KeyedRead { records, .. } => {
                 if let Observation::KeyedRead { asked, at, end, .. } = seen {
-                    self.read((*asked, *end), *at, records)?;
+                    self.read(*asked, *end, *at, records)?;
                 }
 
                 for KeyedRecord { offset, reported } in records {

@@ -23,10 +23,9 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    let leaders = Leaders::new(plan);
     Box::new(LogStart {
         is_cluster: plan.nodes > 1,
-        leaders,
+        leaders: Leaders::new(plan),
         trimmed: Trimmed::new(plan),
         reported: BTreeMap::new(),
     })
@@ -45,10 +44,10 @@ impl LogStart {
     /// The largest start that was known at `asked`.
     fn known(&self, tp: PlanPartition, asked: u64) -> Offset {
         let reported = self.reported.get(&tp).map_or(&[][..], Vec::as_slice);
-        let known = reported.partition_point(|(when, _)| *when <= asked);
-        known
-            .checked_sub(1)
-            .map_or(Offset::ZERO, |last| reported[last].1)
+        let known = reported.partition_point(|(tick, _)| *tick <= asked);
+        reported[..known]
+            .last()
+            .map_or(Offset::ZERO, |(_, start)| *start)
     }
 
     fn starts(
@@ -63,10 +62,10 @@ impl LogStart {
             return Err(format!("{tp} started at {before} and later at {offset}"));
         }
 
-        let may = self.trimmed.below(tp, offset);
-        if offset > may {
+        let allowed = self.trimmed.below(tp, offset);
+        if offset > allowed {
             return Err(format!(
-                "{tp} starts at {offset}, but deletion was requested below {may} only"
+                "{tp} starts at {offset}, but deletion was requested below {allowed} only"
             ));
         }
 

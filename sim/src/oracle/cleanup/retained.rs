@@ -38,21 +38,27 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
             .iter()
             .all(|fault| fault.data_loss() == DataLoss::Nothing && !fault.needs_restart());
 
-    let of = |key: &str, is_told: bool| {
-        let limit = |topic: &crate::plan::Topic| {
+    let mut ms = BTreeMap::new();
+    let mut bytes = BTreeMap::new();
+    for (index, topic) in (0..).zip(&plan.topics) {
+        let limit = |key| {
             topic
                 .config
                 .get::<i64>(key)
                 .ok()
                 .filter(|limit| *limit >= 0)
         };
-        let limits = (0..)
-            .zip(&plan.topics)
-            .filter_map(|(index, topic)| Some((index, limit(topic)?)));
-        limits.filter(|_| is_told).collect::<BTreeMap<u16, i64>>()
-    };
-    let ms = of("retention.ms", is_steady);
-    let bytes = of("retention.bytes", is_steady && is_whole);
+        if is_steady && let Some(limit) = limit("retention.ms") {
+            ms.insert(index, limit);
+        }
+        if is_steady
+            && is_whole
+            && let Some(limit) = limit("retention.bytes")
+        {
+            bytes.insert(index, limit);
+        }
+    }
+
     Box::new(Retained {
         ms,
         bytes,
@@ -91,18 +97,17 @@ impl Retained {
         let left = young.split_off(&start);
         let gone = std::mem::replace(young, left);
         let now = EPOCH_MS + at.as_millis() as i64;
-        match gone
-            .into_iter()
-            .find(|(offset, time)| *offset >= asked && time.get() + limit >= now)
-        {
-            Some((offset, time)) => {
+        for (offset, time) in gone {
+            let was_requested = offset < asked;
+            if !was_requested && time.get() + limit >= now {
                 let age = now - time.get();
-                Err(format!(
+                return Err(format!(
                     "{tp}@{offset} was deleted at an age of {age} ms at most, and retention.ms is {limit}"
-                ))
+                ));
             }
-            None => Ok(()),
         }
+
+        Ok(())
     }
 
     fn is_left(&self, tp: PlanPartition, batches: &[LogBatch]) -> Result<(), String> {

@@ -46,18 +46,18 @@ impl CommittedOffset {
     fn fetched(
         &mut self,
         group: u16,
-        (asked, offset, is_whole): (u64, Option<Offset>, bool),
+        requested_at: u64,
+        offset: Option<Offset>,
+        is_whole: bool,
         tick: u64,
     ) -> Result<(), String> {
         let commits = self.groups.entry(group).or_default();
-        let done_before = |than: u64| {
-            let done = commits
-                .iter()
-                .filter(move |(_, commit)| commit.done.is_some_and(|done| done <= than));
-            done.max_by_key(|(_, commit)| commit.sent)
-        };
 
-        let last = done_before(asked);
+        // The newest commit that had taken effect when the fetch was sent.
+        let last = commits
+            .iter()
+            .filter(|(_, commit)| commit.done.is_some_and(|done| done <= requested_at))
+            .max_by_key(|(_, commit)| commit.sent);
         let Some(offset) = offset else {
             return match last {
                 Some((last, _)) if !self.may_expire => Err(format!(
@@ -87,11 +87,8 @@ impl CommittedOffset {
             ));
         }
 
-        commits
-            .get_mut(&offset)
-            .expect("it was found")
-            .done
-            .get_or_insert(tick);
+        let commit = commits.get_mut(&offset).expect("it was found");
+        commit.done.get_or_insert(tick);
         Ok(())
     }
 }
@@ -123,7 +120,7 @@ impl Oracle for CommittedOffset {
                 offset,
                 is_whole,
             } => {
-                return self.fetched(*group, (*asked, *offset, *is_whole), tick);
+                return self.fetched(*group, *asked, *offset, *is_whole, tick);
             }
         }
 

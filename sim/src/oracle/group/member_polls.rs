@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use crate::observation::{MemberId, Observation, OfMember, RecordId};
+use crate::observation::{MemberId, Observation, OfMember, ReadRecord, RecordId};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::{Plan, PlanPartition};
@@ -31,9 +31,16 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 pub(super) struct MemberPolls {
     /// The last offset that each member got of each of its partitions.
     assigned: BTreeMap<(MemberId, PlanPartition), Option<Offset>>,
-    /// Members got nothing between these offsets.
-    gaps: Vec<(MemberId, PlanPartition, Offset, Offset)>,
+    gaps: Vec<Gap>,
     trimmed: Trimmed,
+}
+
+/// A member got nothing of a partition between the offsets `last` and `next`.
+struct Gap {
+    id: MemberId,
+    tp: PlanPartition,
+    last: Offset,
+    next: Offset,
 }
 
 impl MemberPolls {
@@ -55,7 +62,12 @@ impl MemberPolls {
                     return Err(format!("{id} got {tp}@{before} and then {offset}"));
                 }
                 Some(before) if *offset > before.next() => {
-                    self.gaps.push((id, tp, before, *offset))
+                    self.gaps.push(Gap {
+                        id,
+                        tp,
+                        last: before,
+                        next: *offset,
+                    });
                 }
                 _ => {}
             }
@@ -64,12 +76,8 @@ impl MemberPolls {
         Ok(())
     }
 
-    fn judge(
-        &self,
-        tp: PlanPartition,
-        records: &[crate::observation::ReadRecord],
-    ) -> Result<(), String> {
-        for (id, _, last, next) in self.gaps.iter().filter(|gap| gap.1 == tp) {
+    fn judge(&self, tp: PlanPartition, records: &[ReadRecord]) -> Result<(), String> {
+        for Gap { id, last, next, .. } in self.gaps.iter().filter(|gap| gap.tp == tp) {
             let is_left_out = |offset: Offset| {
                 offset > *last && offset < *next && !self.trimmed.may_be_gone(tp, offset)
             };

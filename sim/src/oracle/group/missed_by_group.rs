@@ -56,10 +56,11 @@ impl MissedByGroup {
             .get(&(group.to_owned(), tp))
             .unwrap_or(&nothing);
 
-        for (offset, record) in log
-            .iter()
-            .filter(|(offset, _)| !self.trimmed.may_be_gone(tp, **offset))
-        {
+        for (offset, record) in log {
+            if self.trimmed.may_be_gone(tp, *offset) {
+                continue;
+            }
+
             let name = record.map_or("a record".to_owned(), |record| record.to_string());
             match processed.get(offset) {
                 None => {
@@ -104,21 +105,20 @@ impl Oracle for MissedByGroup {
                     .extend(got);
             }
             Observation::ReadAll { tp, records, .. } => {
-                let all = records.iter().map(|record| {
-                    (
-                        record.offset,
-                        record.payload.as_ref().ok().map(|payload| payload.record),
-                    )
-                });
-                self.logs.insert(*tp, all.collect());
+                let mut log = Records::new();
+                for record in records {
+                    let payload = record.payload.as_ref().ok();
+                    log.insert(record.offset, payload.map(|payload| payload.record));
+                }
+                self.logs.insert(*tp, log);
             }
             Observation::Group {
                 group,
                 what: OfGroup::AtEnd { partitions },
             } => {
-                partitions
-                    .iter()
-                    .try_for_each(|tp| self.judge(group, *tp))?;
+                for tp in partitions {
+                    self.judge(group, *tp)?;
+                }
             }
             _ => {}
         }

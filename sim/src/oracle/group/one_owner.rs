@@ -32,8 +32,9 @@ pub(super) struct OneOwner {
     may_restart: bool,
 }
 
-fn is_same(one: MemberId, other: MemberId) -> bool {
-    one.process == other.process || (one.instance > 0 && one.instance == other.instance)
+fn is_same(owner: MemberId, member: MemberId) -> bool {
+    let is_same_static_member = owner.instance > 0 && owner.instance == member.instance;
+    owner.process == member.process || is_same_static_member
 }
 
 impl Oracle for OneOwner {

@@ -73,27 +73,24 @@ impl Reconciliation {
     fn check_owners(&mut self, id: &String, tick: u64) -> Result<(), String> {
         let own = &self.members[id];
         for (other_id, other) in self.members.iter().filter(|(other, _)| *other != id) {
-            for partition in own
-                .owned
-                .iter()
-                .filter(|one| own.claims(one) && other.claims(one))
-            {
-                self.shared
-                    .entry(([id.clone(), other_id.clone()], *partition))
-                    .or_insert(tick);
+            for partition in &own.owned {
+                if own.claims(partition) && other.claims(partition) {
+                    let owners = [id.clone(), other_id.clone()];
+                    self.shared.entry((owners, *partition)).or_insert(tick);
+                }
             }
         }
 
-        match self
-            .shared
-            .iter()
-            .find(|((both, _), since)| both.iter().all(|id| self.members[id].asked > **since))
-        {
-            Some((([one, other], partition), _)) => Err(format!(
-                "G1: members {one} and {other} both owned t0-{partition}"
-            )),
-            None => Ok(()),
+        for (([first, second], partition), since) in &self.shared {
+            let is_still_member = |id: &String| self.members[id].asked > *since;
+            if is_still_member(first) && is_still_member(second) {
+                return Err(format!(
+                    "G1: members {first} and {second} both owned t0-{partition}"
+                ));
+            }
         }
+
+        Ok(())
     }
 
     fn check_targets(&mut self, epoch: i32, members: &[DescribedMember]) -> Result<(), String> {
@@ -173,16 +170,20 @@ impl Oracle for Reconciliation {
                 members,
             } => {
                 let is_ordered = assignment_epoch <= epoch
-                    && members.iter().all(|one| one.epoch <= *assignment_epoch);
+                    && members
+                        .iter()
+                        .all(|member| member.epoch <= *assignment_epoch);
                 ensure(is_ordered, "G3: the epochs are out of order")?;
+
                 let has_arrived = assignment_epoch == epoch
                     && members
                         .iter()
-                        .all(|one| one.epoch == *epoch && one.owned == one.target);
+                        .all(|member| member.epoch == *epoch && member.owned == member.target);
                 ensure(
                     has_arrived || !is_at_rest,
                     "G4: a group at rest has not reached its target",
                 )?;
+
                 if assignment_epoch == epoch && !members.is_empty() {
                     self.check_targets(*epoch, members)?;
                 }

@@ -46,23 +46,22 @@ impl Oracle for QuorumBack {
         };
 
         let known = self.by_node.entry(node.clone()).or_default();
-        if let Some(before) = known.epoch.replace(*epoch).filter(|before| before > epoch) {
+        if let Some(before) = known.epoch.replace(*epoch)
+            && before > *epoch
+        {
             return Err(format!("the quorum's epoch fell from {before} to {epoch}"));
         }
-        let Some(high_watermark) = high_watermark else {
-            return Ok(());
-        };
 
-        match known
-            .high_watermark
-            .replace(*high_watermark)
-            .filter(|before| before > high_watermark)
+        if let Some(high_watermark) = *high_watermark
+            && let Some(before) = known.high_watermark.replace(high_watermark)
+            && before > high_watermark
         {
-            Some(before) => Err(format!(
+            return Err(format!(
                 "the quorum's high watermark fell from {before} to {high_watermark}"
-            )),
-            None => Ok(()),
+            ));
         }
+
+        Ok(())
     }
 }
 

@@ -46,10 +46,11 @@ pub(super) struct QuorumMajority {
 impl QuorumMajority {
     fn agree(&mut self, voters: &[NodeId], since: Offset, end: Offset) -> Result<(), String> {
         for ((from, others), to) in &self.in_force {
-            if others != voters && since.max(*from) < end.min(*to) {
-                let at = end.min(*to);
+            let overlap_start = since.max(*from);
+            let overlap_end = end.min(*to);
+            if others != voters && overlap_start < overlap_end {
                 return Err(format!(
-                    "the voters at {at} are {voters:?} on one node and {others:?} on another"
+                    "the voters at {overlap_end} are {voters:?} on one node and {others:?} on another"
                 ));
             }
         }
@@ -79,6 +80,7 @@ impl Oracle for QuorumMajority {
             } => {
                 self.agree(voters, *since, *end)?;
                 let Some(epoch) = led else { return Ok(()) };
+
                 let has_it = |voter: &&NodeId| {
                     *voter == node || self.fetched.get(&(**voter, *epoch)) >= Some(end)
                 };

@@ -57,28 +57,27 @@ impl Oracle for VoteKept {
 
         let highest = self.epochs.entry((*node, *start)).or_insert(epoch);
         *highest = epoch.max(*highest);
-        let before = self
-            .epochs
-            .range((*node, 0)..(*node, *start))
-            .map(|(_, epoch)| *epoch)
-            .max();
-        if let Some(before) = before.filter(|before| *before > epoch) {
+
+        let earlier_processes = self.epochs.range((*node, 0)..(*node, *start));
+        let before = earlier_processes.map(|(_, epoch)| *epoch).max();
+        if let Some(before) = before
+            && before > epoch
+        {
             return Err(format!(
                 "node {node} named epoch {before}, and names {epoch} after a restart"
             ));
         }
-        let Some(vote) = vote else { return Ok(()) };
 
-        match self
-            .votes
-            .insert((*node, epoch), vote)
-            .filter(|first| *first != vote)
+        if let Some(vote) = vote
+            && let Some(first) = self.votes.insert((*node, epoch), vote)
+            && first != vote
         {
-            Some(first) => Err(format!(
+            return Err(format!(
                 "node {node} voted for {first} and for {vote} in epoch {epoch}"
-            )),
-            None => Ok(()),
+            ));
         }
+
+        Ok(())
     }
 }
 

@@ -44,15 +44,14 @@ impl IdempotentDuplicate {
                 continue;
             }
 
-            let first = *self.at.entry(payload.record).or_insert((tp, record.offset));
-
-            // two records at one offset are reported by another oracle
-            if first.1 != record.offset || first.0 != tp {
-                let one = first;
-                let other = record.offset;
+            // Two records at one offset are reported by another oracle.
+            let place = (tp, record.offset);
+            let first = *self.at.entry(payload.record).or_insert(place);
+            if first != place {
+                let (first_tp, first_offset) = first;
                 return Err(format!(
-                    "{} is at {}@{} and at {tp}@{other}",
-                    payload.record, one.0, one.1
+                    "{} is at {first_tp}@{first_offset} and at {tp}@{}",
+                    payload.record, record.offset
                 ));
             }
         }

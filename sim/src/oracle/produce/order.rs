@@ -32,10 +32,15 @@ pub(super) struct Order {
 
 impl Order {
     pub(super) fn new(plan: &Plan) -> Order {
-        let ordered = (0..).zip(&plan.producers);
-        let ordered = ordered.filter(|(_, one)| one.mode != Mode::Idempotent && one.in_flight == 1);
+        let mut producers = BTreeSet::new();
+        for (index, producer) in (0..).zip(&plan.producers) {
+            if producer.mode != Mode::Idempotent && producer.in_flight == 1 {
+                producers.insert(index);
+            }
+        }
+
         Order {
-            producers: ordered.map(|(index, _)| index).collect(),
+            producers,
             acknowledged: BTreeMap::new(),
         }
     }
@@ -46,12 +51,13 @@ impl Order {
     /// ones, or closer to the start.
     fn may_be_deleted(&self, late: RecordId, early: (RecordId, Offset), start: Offset) -> bool {
         let acknowledged = |record: RecordId| self.acknowledged.get(&record).copied().flatten();
-        match (acknowledged(late), acknowledged(early.0)) {
-            (Some(before), Some(behind)) => {
-                early.1.get() - (behind.get() - before.get()) < start.get()
-            }
-            _ => false,
-        }
+        let (early, early_offset) = early;
+        let (Some(before), Some(behind)) = (acknowledged(late), acknowledged(early)) else {
+            return false;
+        };
+
+        let distance = behind.get() - before.get();
+        early_offset.get() - distance < start.get()
     }
 }
 
@@ -76,11 +82,11 @@ pub(super) fn first_appearances_in_order(
         }
 
         match last.get(&id.producer) {
-            Some(before) if before.0 > id => {
-                if !is_excused(id, *before) {
+            Some(&(previous, offset)) if previous > id => {
+                if !is_excused(id, (previous, offset)) {
                     return Err(format!(
-                        "{id} is at {tp}@{}, after {}",
-                        record.offset, before.0
+                        "{id} is at {tp}@{}, after {previous}",
+                        record.offset
                     ));
                 }
             }

@@ -15,8 +15,8 @@ pub struct Broken {
 
 impl Broken {
     /// Whether two nodes reach each other in both directions.
-    fn joined(&self, one: usize, other: usize) -> bool {
-        !self.cut.contains(&(one, other)) && !self.cut.contains(&(other, one))
+    fn joined(&self, node: usize, other: usize) -> bool {
+        !self.cut.contains(&(node, other)) && !self.cut.contains(&(other, node))
     }
 }
 
@@ -29,32 +29,32 @@ pub fn core(voters: &[usize], broken: &Broken) -> Option<BTreeSet<usize>> {
         "all subsets are tried, which only works for small quorums"
     );
 
-    let is_connected = |set: &BTreeSet<usize>| {
-        set.iter().all(|one| !broken.dead.contains(one))
-            && set
-                .iter()
-                .all(|one| set.iter().all(|other| broken.joined(*one, *other)))
-    };
+    let mut majorities = Vec::new();
+    for bits in 0_u32..1 << voters.len() {
+        let mut set = BTreeSet::new();
+        for (index, voter) in voters.iter().enumerate() {
+            if bits >> index & 1 == 1 {
+                set.insert(*voter);
+            }
+        }
 
-    let subsets = (0_u32..1 << voters.len()).map(|bits| {
-        let picked = voters
-            .iter()
-            .enumerate()
-            .filter(|(at, _)| bits >> at & 1 == 1);
-        picked.map(|(_, voter)| *voter).collect::<BTreeSet<usize>>()
-    });
-    let majorities = subsets.filter(|set| set.len() * 2 > voters.len() && is_connected(set));
-    majorities.min_by_key(|set| (voters.len() - set.len(), set.clone()))
+        let reaches_all = |node: &usize| set.iter().all(|other| broken.joined(*node, *other));
+        let is_majority = set.len() * 2 > voters.len();
+        if is_majority && set.is_disjoint(&broken.dead) && set.iter().all(reaches_all) {
+            majorities.push(set);
+        }
+    }
+
+    majorities
+        .into_iter()
+        .min_by_key(|set| (voters.len() - set.len(), set.clone()))
 }
 
 /// Whether a partition must accept records with acks=all: enough of its replicas with all committed
 /// records are in the core.
 pub fn must_take_records(core: &BTreeSet<usize>, eligible: &[usize], min_isr: usize) -> bool {
-    eligible
-        .iter()
-        .filter(|replica| core.contains(replica))
-        .count()
-        >= min_isr.max(1)
+    let in_core = eligible.iter().filter(|replica| core.contains(replica));
+    in_core.count() >= min_isr.max(1)
 }
 
 #[cfg(test)]

@@ -86,11 +86,11 @@ impl Disruptions {
     /// Adds one that begins `now` and lasts for `span`.
     pub(crate) fn add(&mut self, scope: Scope, now: Duration, span: Duration) {
         let until = Some(now + span);
-        match self
+        let ongoing = self
             .0
             .iter_mut()
-            .rfind(|known| known.scope == scope && known.until >= Some(now))
-        {
+            .rfind(|known| known.scope == scope && known.until >= Some(now));
+        match ongoing {
             Some(known) => known.until = known.until.max(until),
             None => self.0.push(Disruption {
                 scope,
@@ -104,14 +104,16 @@ impl Disruptions {
     fn during(&self, wait: &Wait) -> impl Iterator<Item = &Disruption> {
         self.0
             .iter()
-            .filter(|one| one.from <= wait.to && one.until.is_none_or(|until| until >= wait.from))
+            .filter(|disruption| disruption.from <= wait.to)
+            .filter(|disruption| disruption.until.is_none_or(|until| until >= wait.from))
     }
 
     /// When the last silence ended that was over at `time`.
     fn last_silence_before(&self, time: Duration) -> Option<Duration> {
-        let silences = self.0.iter().filter(|one| one.scope == Scope::Silence);
-        silences
-            .filter_map(|one| one.until)
+        self.0
+            .iter()
+            .filter(|disruption| disruption.scope == Scope::Silence)
+            .filter_map(|silence| silence.until)
             .filter(|end| *end < time)
             .max()
     }
@@ -120,18 +122,23 @@ impl Disruptions {
     pub(crate) fn stall(&self, wait: &Wait) -> Stall {
         let mut explained_to = wait.from;
         let mut unexplained = Duration::ZERO;
-        for one in self.during(wait).filter(|one| one.scope.explains(wait)) {
-            unexplained = unexplained.max(one.from.saturating_sub(explained_to));
-            explained_to = explained_to.max(one.until.unwrap_or(wait.to));
+        for disruption in self.during(wait) {
+            if disruption.scope.explains(wait) {
+                unexplained = unexplained.max(disruption.from.saturating_sub(explained_to));
+                explained_to = explained_to.max(disruption.until.unwrap_or(wait.to));
+            }
         }
-
         unexplained = unexplained.max(wait.to.saturating_sub(explained_to));
+
         let mut limit = match wait.what {
             Awaited::Rebalance(timeout) | Awaited::StableOffset(_, timeout) => LIMIT + timeout,
             Awaited::Record(_) | Awaited::Commit | Awaited::Transaction => LIMIT,
         };
 
-        if self.during(wait).any(|one| one.scope == Scope::Silence) {
+        if self
+            .during(wait)
+            .any(|disruption| disruption.scope == Scope::Silence)
+        {
             limit += wait.timeout.max(CONNECT) * LOST_REQUESTS;
         } else if let Some(end) = self.last_silence_before(wait.from) {
             // it may be queued behind a request that was lost then

@@ -47,21 +47,22 @@ impl Oracle for AboveHighWatermark {
             ));
         }
 
-        match broker {
-            // the reply may have left before a power loss, a replaced disk, or a recovery that took
-            // a corrupted batch for a torn tail
-            Some(_)
-                if self.plan.may_lose_unsynced(tp.topic)
-                    || self.plan.damage() >= Damage::Corrupted =>
-            {
-                Ok(())
-            }
-            Some(broker) if last.offset >= *broker => Err(format!(
+        let Some(broker) = broker else {
+            return Ok(());
+        };
+
+        // The reply may have left before a power loss, a replaced disk, or a recovery that took a
+        // corrupted batch for a torn tail.
+        let may_have_fallen =
+            self.plan.may_lose_unsynced(tp.topic) || self.plan.damage() >= Damage::Corrupted;
+        if last.offset >= *broker && !may_have_fallen {
+            return Err(format!(
                 "{tp}@{} was given, and the broker's high watermark is {broker}",
                 last.offset
-            )),
-            _ => Ok(()),
+            ));
         }
+
+        Ok(())
     }
 }
 

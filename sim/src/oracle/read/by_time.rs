@@ -51,10 +51,8 @@ impl Known {
             offset, timestamp, ..
         } in records
         {
-            if let Some(reported) = self
-                .reported
-                .get(offset)
-                .filter(|reported| *reported != timestamp)
+            if let Some(reported) = self.reported.get(offset)
+                && reported != timestamp
             {
                 return Err(format!(
                     "{offset} is of {timestamp:?}, and a search told {reported:?} of it"
@@ -77,9 +75,11 @@ impl Known {
         gone: Offset,
     ) -> Result<(), String> {
         if let Some((reported, offset)) = found {
-            if let Some((at, _)) = self.read.get(&offset).filter(|(at, _)| *at != reported) {
+            if let Some((timestamp, _)) = self.read.get(&offset)
+                && *timestamp != reported
+            {
                 return Err(format!(
-                    "{offset} is of {at:?}, and a search told {reported:?} of it"
+                    "{offset} is of {timestamp:?}, and a search told {reported:?} of it"
                 ));
             }
 
@@ -91,10 +91,8 @@ impl Known {
                 ));
             }
 
-            if let Some(before) = self
-                .reported
-                .insert(offset, reported)
-                .filter(|before| *before != reported)
+            if let Some(before) = self.reported.insert(offset, reported)
+                && before != reported
             {
                 return Err(format!(
                     "a search told {reported:?} of {offset}, and one before it {before:?}"
@@ -102,25 +100,22 @@ impl Known {
             }
         }
 
-        let fits = |offset: Offset, at: Timestamp| match (wanted, found) {
-            (Wanted::At(time), Some((_, first))) => at >= time && offset < first,
-            (Wanted::At(time), None) => at >= time,
-            (Wanted::Newest, Some((newest, _))) => at > newest,
-            // a record may have no timestamp
-            (Wanted::Newest, None) => at > Timestamp::NONE,
-        };
-
-        let mut known = self
-            .read
-            .range(gone..)
-            .filter(|(_, (_, since))| *since <= asked);
-
-        match known.find(|(offset, (at, _))| fits(**offset, *at)) {
-            Some((offset, (at, _))) => Err(format!(
-                "{wanted:?} was searched for, {offset} of {at:?} was there, and {found:?} was found"
-            )),
-            None => Ok(()),
+        for (&offset, &(timestamp, since)) in self.read.range(gone..) {
+            let is_better = match (wanted, found) {
+                (Wanted::At(time), Some((_, first))) => timestamp >= time && offset < first,
+                (Wanted::At(time), None) => timestamp >= time,
+                (Wanted::Newest, Some((newest, _))) => timestamp > newest,
+                // A record may have no timestamp.
+                (Wanted::Newest, None) => timestamp > Timestamp::NONE,
+            };
+            if since <= asked && is_better {
+                return Err(format!(
+                    "{wanted:?} was searched for, {offset} of {timestamp:?} was there, and {found:?} was found"
+                ));
+            }
         }
+
+        Ok(())
     }
 }
 

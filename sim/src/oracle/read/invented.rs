@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use crate::observation::{Observation, ReadRecord, RecordId};
+use crate::observation::{Observation, Payload, ReadRecord, RecordId};
 use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::{Plan, PlanPartition};
 
@@ -42,24 +42,19 @@ impl Invented {
     fn check(&self, tp: PlanPartition, records: &[ReadRecord]) -> Result<(), String> {
         for record in records {
             let at = format_args!("{tp}@{}", record.offset);
-            match &record.payload {
+            let Payload {
+                record: id,
+                tp: sent_to,
+            } = match &record.payload {
+                Ok(payload) => payload,
                 Err(problem) => return Err(format!("{at} holds {problem}")),
-                Ok(payload) if !self.sent.contains(&payload.record) => {
-                    return Err(format!(
-                        "{at} holds {}, which was never sent",
-                        payload.record
-                    ));
-                }
-                Ok(payload)
-                    if payload.tp != tp
-                        && !self.may_be_misdirected(payload.record, record.offset) =>
-                {
-                    return Err(format!(
-                        "{at} holds {}, sent to {}",
-                        payload.record, payload.tp
-                    ));
-                }
-                Ok(_) => {}
+            };
+
+            if !self.sent.contains(id) {
+                return Err(format!("{at} holds {id}, which was never sent"));
+            }
+            if *sent_to != tp && !self.may_be_misdirected(*id, record.offset) {
+                return Err(format!("{at} holds {id}, sent to {sent_to}"));
             }
         }
 

@@ -46,10 +46,8 @@ impl LatestBack {
     ) -> Result<(), String> {
         let reported = self.reported.get(&tp).map_or(&[][..], Vec::as_slice);
         let known = reported.partition_point(|(when, _)| *when <= asked);
-        if let Some((_, before)) = known
-            .checked_sub(1)
-            .map(|last| reported[last])
-            .filter(|(_, end)| *end > offset)
+        if let Some(&(_, before)) = reported[..known].last()
+            && before > offset
         {
             return Err(format!("{tp} ended at {before} and later at {offset}"));
         }

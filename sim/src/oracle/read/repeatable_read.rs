@@ -45,10 +45,10 @@ impl RepeatableRead {
         for record in records {
             let (before, _) = *read.entry(record.offset).or_insert((record.digest, tick));
             if before != record.digest {
-                let what = record
-                    .payload
-                    .as_ref()
-                    .map_or_else(Clone::clone, |it| it.record.to_string());
+                let what = match &record.payload {
+                    Ok(payload) => payload.record.to_string(),
+                    Err(problem) => problem.clone(),
+                };
                 return Err(format!(
                     "{tp}@{} was read before, with other bytes; now {what}",
                     record.offset

@@ -34,7 +34,10 @@ impl Oracle for InSync {
             return Ok(());
         };
 
-        if let Some(short) = counted.iter().find(|one| one.log_end < *high_watermark) {
+        if let Some(short) = counted
+            .iter()
+            .find(|replica| replica.log_end < *high_watermark)
+        {
             return Err(format!(
                 "{tp} is committed below {high_watermark}, and the log of node {}, which is in the ISR or ELR, ends at {}",
                 short.node, short.log_end

@@ -27,25 +27,26 @@ impl Oracle for ReplicasDiffer {
             return Ok(());
         };
 
-        for two in logs.windows(2) {
-            let (one, its) = &two[0];
-            let (other, others) = &two[1];
+        for pair in logs.windows(2) {
+            let (node, log) = &pair[0];
+            let (other_node, other_log) = &pair[1];
 
-            // only offsets that both have are compared
-            let start = its.first().max(others.first()).map(|(offset, _)| *offset);
-            let from = |log: &[(_, u64)]| {
-                log.iter()
-                    .filter(|(at, _)| Some(*at) >= start)
-                    .copied()
-                    .collect::<Vec<_>>()
-            };
-            let its = from(its);
-            let others = from(others);
-            if let Some((its, others)) = its.iter().zip(&others).find(|(its, others)| its != others)
-            {
-                return Err(format!(
-                    "{tp}: {one} has {its:?} where {other} has {others:?}"
-                ));
+            // Only offsets that both have are compared.
+            let start = log
+                .first()
+                .max(other_log.first())
+                .map(|(offset, _)| *offset);
+            let batches = log.iter().filter(|(offset, _)| Some(*offset) >= start);
+            let other_batches = other_log
+                .iter()
+                .filter(|(offset, _)| Some(*offset) >= start);
+
+            for (batch, other_batch) in batches.zip(other_batches) {
+                if batch != other_batch {
+                    return Err(format!(
+                        "{tp}: {node} has {batch:?} where {other_node} has {other_batch:?}"
+                    ));
+                }
             }
         }
 

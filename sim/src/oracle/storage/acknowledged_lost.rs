@@ -21,16 +21,16 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    let (at, somewhere) = Default::default();
     Box::new(AcknowledgedLost {
         trimmed: Trimmed::new(plan),
-        at,
-        somewhere,
+        at: BTreeMap::new(),
+        somewhere: BTreeMap::new(),
     })
 }
 
 pub(super) struct AcknowledgedLost {
     trimmed: Trimmed,
+    /// Records acknowledged with an offset.
     at: BTreeMap<PlanPartition, BTreeMap<Offset, Acknowledged>>,
     /// Records acknowledged without an offset, with the first time.
     somewhere: BTreeMap<(PlanPartition, RecordId), u64>,
@@ -57,20 +57,12 @@ impl AcknowledgedLost {
             };
 
             // an unreadable value is checked by another oracle
-            if record
-                .payload
-                .as_ref()
-                .is_ok_and(|payload| payload.record != expected.record)
+            if let Ok(payload) = &record.payload
+                && payload.record != expected.record
             {
-                let found = record
-                    .payload
-                    .as_ref()
-                    .map(|payload| payload.record.to_string());
                 return Err(format!(
                     "{} was acknowledged at {tp}@{}, where {} is now",
-                    expected.record,
-                    record.offset,
-                    found.unwrap_or_default()
+                    expected.record, record.offset, payload.record
                 ));
             }
         }
@@ -82,7 +74,8 @@ impl AcknowledgedLost {
     /// not deleted. The log starts at `start`.
     fn check_all(
         &self,
-        (tp, asked): (PlanPartition, u64),
+        tp: PlanPartition,
+        asked: u64,
         start: Offset,
         records: &[ReadRecord],
     ) -> Result<(), String> {
@@ -90,6 +83,7 @@ impl AcknowledgedLost {
         let there: BTreeSet<Offset> = records.iter().map(|record| record.offset).collect();
         let acked = self.at.get(&tp).into_iter().flatten();
         let deleted = self.trimmed.below(tp, start);
+
         let due = |offset, acked: &Acknowledged| {
             offset >= deleted && (acked.tick <= asked || offset < end)
         };
@@ -111,17 +105,15 @@ impl AcknowledgedLost {
             .iter()
             .filter_map(|record| Some(record.payload.as_ref().ok()?.record))
             .collect();
-        let mut somewhere = self
-            .somewhere
-            .iter()
-            .filter(|((at, _), tick)| *at == tp && **tick <= asked);
-
-        match somewhere.find(|((_, record), _)| !found.contains(record)) {
-            Some(((_, record), _)) => Err(format!(
-                "{record} was acknowledged at {tp} and is nowhere in it"
-            )),
-            None => Ok(()),
+        for (&(partition, record), &tick) in &self.somewhere {
+            if partition == tp && tick <= asked && !found.contains(&record) {
+                return Err(format!(
+                    "{record} was acknowledged at {tp} and is nowhere in it"
+                ));
+            }
         }
+
+        Ok(())
     }
 }
 
@@ -166,7 +158,7 @@ impl Oracle for AcknowledgedLost {
                 records,
             } => {
                 self.check_read(*tp, records)?;
-                self.check_all((*tp, *asked), *start, records)
+                self.check_all(*tp, *asked, *start, records)
             }
             _ => Ok(()),
         }

@@ -40,6 +40,7 @@ pub(super) struct CutInSilence {
     trimmed: Trimmed,
     /// Of each partition the acknowledged offsets, with their records and times.
     acked: BTreeMap<PlanPartition, BTreeMap<Offset, (RecordId, u64)>>,
+    /// The partitions that may lose records: unsynced ones, or above the recovery point.
     excused: BTreeSet<PlanPartition>,
     all_excused: bool,
     /// There are several nodes, and a new leader may know less than the one before.
@@ -67,18 +68,19 @@ impl CutInSilence {
     /// The partition ends at `end`, according to a request that was `asked` for after these records
     /// were acknowledged.
     fn ends_at(&self, tp: PlanPartition, asked: u64, end: Offset) -> Result<(), String> {
-        let behind = self
-            .acked
-            .get(&tp)
-            .into_iter()
-            .flat_map(|acked| acked.range(end..));
+        let Some(acked) = self.acked.get(&tp) else {
+            return Ok(());
+        };
 
-        match behind.into_iter().find(|(_, (_, when))| *when <= asked) {
-            Some((offset, (record, _))) => Err(format!(
-                "{record} was acknowledged at {tp}@{offset}, but {tp} serves and ends at {end}"
-            )),
-            None => Ok(()),
+        for (offset, (record, acked_at)) in acked.range(end..) {
+            if *acked_at <= asked {
+                return Err(format!(
+                    "{record} was acknowledged at {tp}@{offset}, but {tp} serves and ends at {end}"
+                ));
+            }
         }
+
+        Ok(())
     }
 
     fn is_excused(&self, tp: Option<PlanPartition>) -> bool {

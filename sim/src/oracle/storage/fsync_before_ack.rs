@@ -22,34 +22,40 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(FsyncBeforeAck::new(plan))
 }
 
-/// Only topics with the default `flush.messages`, since others do not promise it.
-pub(super) struct FsyncBeforeAck(BTreeSet<u16>, Trimmed);
+pub(super) struct FsyncBeforeAck {
+    /// The topics with the default `flush.messages`. Others do not promise it.
+    durable_topics: BTreeSet<u16>,
+    trimmed: Trimmed,
+}
 
 impl FsyncBeforeAck {
     pub(super) fn new(plan: &Plan) -> FsyncBeforeAck {
         let topics = (0..)
             .zip(&plan.topics)
             .filter(|(_, topic)| topic.is_durable());
-        FsyncBeforeAck(topics.map(|(index, _)| index).collect(), Trimmed::new(plan))
+        FsyncBeforeAck {
+            durable_topics: topics.map(|(index, _)| index).collect(),
+            trimmed: Trimmed::new(plan),
+        }
     }
 }
 
 impl Oracle for FsyncBeforeAck {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        self.1.take_in(seen);
+        self.trimmed.take_in(seen);
         match seen {
             // it may have been deleted before the acknowledgement arrived
             Observation::Acked {
                 tp,
                 offset: Some(offset),
                 ..
-            } if self.1.may_be_gone(*tp, *offset) => Ok(()),
+            } if self.trimmed.may_be_gone(*tp, *offset) => Ok(()),
             Observation::Acked {
                 record,
                 tp,
                 durable: Err(missing),
                 ..
-            } if self.0.contains(&tp.topic) => {
+            } if self.durable_topics.contains(&tp.topic) => {
                 Err(format!("{record} was acknowledged at {tp} and {missing}"))
             }
             _ => Ok(()),

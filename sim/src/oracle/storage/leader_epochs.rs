@@ -63,22 +63,21 @@ fn check(
 
     match known {
         EpochsKnown::Cache(cache) => {
-            let mut pairs = cache.iter().zip(batches);
-            match pairs
-                .find(|((offset, said), (_, epoch))| *offset >= deleted && *said != Some(*epoch))
-            {
-                Some(((offset, said), (_, epoch))) => Err(format!(
-                    "the batch at {offset} has epoch {epoch}, and its partition says {said:?}"
-                )),
-                None => Ok(()),
+            for ((offset, cached), (_, epoch)) in cache.iter().zip(batches) {
+                if *offset >= deleted && *cached != Some(*epoch) {
+                    return Err(format!(
+                        "the batch at {offset} has epoch {epoch}, and its partition says {cached:?}"
+                    ));
+                }
             }
+            Ok(())
         }
         EpochsKnown::Checkpoint(entries) | EpochsKnown::CheckpointStopped(entries) => {
             // an epoch without a batch starts at the end of the log
-            let behind = |entry: &&EpochStart| {
+            let has_batch = |entry: &&EpochStart| {
                 entry.start < end && (deleted == Offset::ZERO || entry.start > deleted)
             };
-            let mut entries: Vec<EpochStart> = entries.iter().filter(behind).copied().collect();
+            let mut entries: Vec<EpochStart> = entries.iter().filter(has_batch).copied().collect();
             let is_whole = matches!(known, EpochsKnown::CheckpointStopped(_));
 
             // the last epoch may have had no batch when the file was written, and a later epoch may
@@ -86,7 +85,7 @@ fn check(
             let is_past = |last: &EpochStart| {
                 of_batches
                     .iter()
-                    .any(|one| one.start == last.start && one.epoch > last.epoch)
+                    .any(|entry| entry.start == last.start && entry.epoch > last.epoch)
             };
             if !is_whole && entries.last().is_some_and(is_past) {
                 entries.pop();
@@ -134,7 +133,9 @@ impl Oracle for LeaderEpochs {
                     let batch = batches
                         .iter()
                         .find(|batch| batch.base <= *offset && *offset < batch.next);
-                    if let Some(batch) = batch.filter(|batch| batch.leader_epoch != *reported) {
+                    if let Some(batch) = batch
+                        && batch.leader_epoch != *reported
+                    {
                         let epoch = batch.leader_epoch;
                         return Err(format!(
                             "{tp}@{offset} has epoch {epoch}, but ListOffsets returned {reported}"

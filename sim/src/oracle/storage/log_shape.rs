@@ -39,20 +39,18 @@ impl Oracle for LogShape {
             }
         }
 
-        for pair in batches.windows(2) {
-            if pair[1].base != pair[0].next {
+        for (previous, batch) in batches.iter().zip(batches.iter().skip(1)) {
+            if batch.base != previous.next {
                 return Err(format!(
                     "{tp}: a batch at {} follows one that ends at {}",
-                    pair[1].base, pair[0].next
+                    batch.base, previous.next
                 ));
             }
 
-            if pair[1].leader_epoch < pair[0].leader_epoch {
-                let one = pair[0].leader_epoch;
-                let other = pair[1].leader_epoch;
+            if batch.leader_epoch < previous.leader_epoch {
                 return Err(format!(
-                    "{tp}@{}: leader epoch {other} after {one}",
-                    pair[1].base
+                    "{tp}@{}: leader epoch {} after {}",
+                    batch.base, batch.leader_epoch, previous.leader_epoch
                 ));
             }
         }

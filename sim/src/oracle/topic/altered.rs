@@ -26,22 +26,18 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    let begin = |(index, topic): (u16, &crate::plan::Topic)| {
-        let initial = topic
-            .config
-            .iter()
-            .map(|(key, value)| (key.to_owned(), value.to_owned()))
-            .collect();
+    let mut topics = BTreeMap::new();
+    for (index, planned) in (0..).zip(&plan.topics) {
+        let config = planned.config.iter();
+        let topic = Topic {
+            initial: config
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .collect(),
+            alterations: Vec::new(),
+        };
+        topics.insert(Plan::topic_name(index), topic);
+    }
 
-        (
-            Plan::topic_name(index),
-            Topic {
-                initial,
-                alterations: Vec::new(),
-            },
-        )
-    };
-    let topics = (0..).zip(&plan.topics).map(begin).collect();
     Box::new(Altered {
         brokers: Leaders::of_metadata(plan),
         topics,
@@ -80,20 +76,25 @@ enum Fate {
     Refused,
 }
 
+/// The values that `config` has for the keys of `register`.
+fn values_of(register: &Keys, config: &BTreeMap<String, String>) -> Keys {
+    register
+        .keys()
+        .map(|key| (key.clone(), config.get(key).cloned()))
+        .collect()
+}
+
 impl Topic {
     /// The alterations of exactly these keys that were not rejected.
     fn register<'a>(&'a self, keys: &'a Keys) -> impl Iterator<Item = &'a Alteration> {
-        let same =
-            move |one: &&Alteration| one.fate != Fate::Refused && one.keys.keys().eq(keys.keys());
-        self.alterations.iter().filter(same)
+        self.alterations.iter().filter(move |alteration| {
+            alteration.fate != Fate::Refused && alteration.keys.keys().eq(keys.keys())
+        })
     }
 
     /// The initial values of the keys of `register`.
     fn initial(&self, register: &Keys) -> Keys {
-        register
-            .keys()
-            .map(|key| (key.clone(), self.initial.get(key).cloned()))
-            .collect()
+        values_of(register, &self.initial)
     }
 
     /// Whether the alteration done by tick `done` was replaced by one that must be visible to a
@@ -109,29 +110,27 @@ impl Topic {
 
     /// The value of each register in `own`.
     fn registers(&self, own: &BTreeMap<String, String>) -> Vec<(Keys, Keys)> {
-        let found = |register: &Keys| {
-            register
-                .keys()
-                .map(|key| (key.clone(), own.get(key).cloned()))
-                .collect()
-        };
         self.alterations
             .iter()
-            .map(|one| (one.keys.clone(), found(&one.keys)))
+            .map(|alteration| (alteration.keys.clone(), values_of(&alteration.keys, own)))
             .collect()
     }
 
     /// Checks that each register has a value that was set at some time.
     fn was_once(&self, own: &BTreeMap<String, String>) -> Result<(), String> {
-        let never = self.registers(own).into_iter().find(|(register, found)| {
-            *found != self.initial(register)
-                && !self.register(register).any(|one| one.keys == *found)
-        });
-        never.map_or(Ok(()), |(_, found)| {
-            Err(format!("{found:?} is shown, and no alteration has set it"))
-        })
+        for (register, found) in self.registers(own) {
+            let was_set = self
+                .register(&register)
+                .any(|alteration| alteration.keys == found);
+            if !was_set && found != self.initial(&register) {
+                return Err(format!("{found:?} is shown, and no alteration has set it"));
+            }
+        }
+
+        Ok(())
     }
 
+    /// Checks that each register has a value that was current at the tick `asked` or later.
     fn shown(
         &mut self,
         asked: u64,
@@ -139,29 +138,30 @@ impl Topic {
         tick: u64,
     ) -> Result<(), String> {
         for (register, found) in &self.registers(own) {
-            let is_good = |one: &Alteration| match one.fate {
+            let may_be_current = |alteration: &Alteration| match alteration.fate {
                 Fate::Done(by) => !self.is_replaced(register, by, asked),
                 _ => true,
             };
             let same: Vec<&Alteration> = self
                 .register(register)
-                .filter(|one| one.keys == *found)
+                .filter(|alteration| alteration.keys == *found)
                 .collect();
+
             let is_initial = *found == self.initial(register);
             let is_still_initial = is_initial && !self.is_replaced(register, 0, asked);
-            if !is_still_initial && !same.iter().any(|one| is_good(one)) {
+            if !is_still_initial && !same.iter().copied().any(may_be_current) {
                 return Err(self.wrong(register, found, asked));
             }
 
             // a value that only one alteration has set shows that this alteration took effect
-            if let [one] = same[..]
+            if let [only] = same[..]
                 && !is_initial
             {
-                let number = one.number;
-                let one = self.find(number);
-                one.shown.get_or_insert(tick);
-                if one.fate == Fate::Unknown {
-                    one.fate = Fate::Done(tick);
+                let number = only.number;
+                let alteration = self.find(number);
+                alteration.shown.get_or_insert(tick);
+                if alteration.fate == Fate::Unknown {
+                    alteration.fate = Fate::Done(tick);
                 }
             }
         }
@@ -170,21 +170,24 @@ impl Topic {
     }
 
     fn find(&mut self, number: u64) -> &mut Alteration {
-        let alteration = self.alterations.iter_mut().find(|one| one.number == number);
+        let alteration = self
+            .alterations
+            .iter_mut()
+            .find(|alteration| alteration.number == number);
         alteration.expect("an alteration is sent before it ends or is shown")
     }
 
     fn wrong(&self, register: &Keys, found: &Keys, asked: u64) -> String {
         let last = self
             .register(register)
-            .filter(|one| matches!(one.fate, Fate::Done(by) if by <= asked))
+            .filter(|alteration| matches!(alteration.fate, Fate::Done(by) if by <= asked))
             .last();
-        let last = last.map_or("nothing was altered".to_owned(), |one| {
-            format!(
-                "alteration {} is the last one known to be done: {:?}",
-                one.number, one.keys
-            )
-        });
+        let last = match last {
+            Some(Alteration { number, keys, .. }) => {
+                format!("alteration {number} is the last one known to be done: {keys:?}")
+            }
+            None => "nothing was altered".to_owned(),
+        };
         format!("{found:?} is shown, and {last}")
     }
 }
@@ -199,11 +202,9 @@ impl Oracle for Altered {
         let topic = self.topics.entry(name.clone()).or_default();
         match what {
             OfConfig::Asked { number, keys } => {
-                let number = *number;
-                let keys = keys.clone();
                 topic.alterations.push(Alteration {
-                    number,
-                    keys,
+                    number: *number,
+                    keys: keys.clone(),
                     sent: tick,
                     fate: Fate::Unknown,
                     shown: None,
@@ -211,10 +212,10 @@ impl Oracle for Altered {
             }
             OfConfig::Acked { .. } if self.brokers.have_settled() => {}
             OfConfig::Acked { number } => {
-                let one = topic.find(*number);
+                let alteration = topic.find(*number);
                 // alterations that were shown before were done before
-                if one.fate == Fate::Unknown {
-                    one.fate = Fate::Done(tick);
+                if alteration.fate == Fate::Unknown {
+                    alteration.fate = Fate::Done(tick);
                 }
             }
             OfConfig::Refused { number } => topic.find(*number).fate = Fate::Refused,

@@ -69,12 +69,8 @@ impl Reborn {
             ));
         }
 
-        match self
-            .acked
-            .entry(id)
-            .or_default()
-            .insert(offset, (record, tick))
-        {
+        let acked = self.acked.entry(id).or_default();
+        match acked.insert(offset, (record, tick)) {
             Some((before, _)) if before != record => Err(format!(
                 "{before} and {record} were both acknowledged at {offset} of topic {id}"
             )),
@@ -100,27 +96,31 @@ impl Reborn {
             }
 
             let acked = self.acked.get(&id).and_then(|acked| acked.get(offset));
-            if let Some((expected, _)) = acked.filter(|(expected, _)| expected != record) {
+            if let Some((expected, _)) = acked
+                && expected != record
+            {
                 return Err(format!(
                     "{expected} was acknowledged at {offset} of topic {id}, which holds {record}"
                 ));
             }
         }
 
-        let Some(end) = end.filter(|_| !self.brokers.may_be_old(asked)) else {
+        if self.brokers.may_be_old(asked) {
+            return Ok(());
+        }
+        let (Some(end), Some(acked)) = (end, self.acked.get(&id)) else {
             return Ok(());
         };
 
-        let acked = self.acked.get(&id).into_iter().flatten();
-        match acked
-            .into_iter()
-            .find(|(offset, (_, when))| **offset >= end && *when <= asked)
-        {
-            Some((offset, (record, _))) => Err(format!(
-                "{record} was acknowledged at {offset} of topic {id}, which ends at {end}"
-            )),
-            None => Ok(()),
+        for (offset, (record, acked_at)) in acked.range(end..) {
+            if *acked_at <= asked {
+                return Err(format!(
+                    "{record} was acknowledged at {offset} of topic {id}, which ends at {end}"
+                ));
+            }
         }
+
+        Ok(())
     }
 
     /// Checks that every record is there that was acknowledged before the read was `asked` for.
@@ -131,13 +131,15 @@ impl Reborn {
         records: &[(Offset, Result<RecordId, String>)],
     ) -> Result<(), String> {
         let there: BTreeSet<Offset> = records.iter().map(|(offset, _)| *offset).collect();
-        let mut acked = self.acked.get(&id).into_iter().flatten();
-        match acked.find(|(offset, (_, when))| *when <= asked && !there.contains(offset)) {
-            Some((offset, (record, _))) => Err(format!(
-                "{record} was acknowledged at {offset} of topic {id} and is gone"
-            )),
-            None => Ok(()),
+        for (offset, (record, acked_at)) in self.acked.get(&id).into_iter().flatten() {
+            if *acked_at <= asked && !there.contains(offset) {
+                return Err(format!(
+                    "{record} was acknowledged at {offset} of topic {id} and is gone"
+                ));
+            }
         }
+
+        Ok(())
     }
 }
 
@@ -147,12 +149,12 @@ impl Oracle for Reborn {
         let (id, asked, what) = match seen {
             Observation::Reborn { id, asked, what } => (*id, *asked, what),
             Observation::Topics { asked, topics } => {
-                let back = topics
-                    .iter()
-                    .find(|shown| self.is_deleted(shown.id, *asked));
-                return back.map_or(Ok(()), |shown| {
-                    Err(format!("topic {} was deleted and is back", shown.id))
-                });
+                for shown in topics {
+                    if self.is_deleted(shown.id, *asked) {
+                        return Err(format!("topic {} was deleted and is back", shown.id));
+                    }
+                }
+                return Ok(());
             }
             _ => return Ok(()),
         };
@@ -189,12 +191,8 @@ impl Oracle for Reborn {
 
                 // after an election a fetch may return a lower high watermark, but ListOffsets may
                 // not (KIP-207)
-                self.read(
-                    id,
-                    asked,
-                    records,
-                    (*is_all || !self.is_cluster).then_some(*end),
-                )?;
+                let is_end_reliable = *is_all || !self.is_cluster;
+                self.read(id, asked, records, is_end_reliable.then_some(*end))?;
 
                 if *is_all {
                     self.is_whole(id, asked, records)

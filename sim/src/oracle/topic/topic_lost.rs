@@ -36,10 +36,8 @@ pub(super) struct TopicLost {
 impl TopicLost {
     /// After its deletion was requested, a topic may have another id.
     fn may_be_another(&mut self, topic: u16) {
-        if self
-            .made
-            .get(&topic)
-            .is_some_and(|before| self.doomed.contains(before))
+        if let Some(id) = self.made.get(&topic)
+            && self.doomed.contains(id)
         {
             self.made.remove(&topic);
             self.since.remove(&topic);
@@ -94,16 +92,12 @@ impl Oracle for TopicLost {
                 self.same(*topic, *id)
             }
             Observation::Topics { asked, topics } => {
-                let known = self.since.iter().filter(|(_, since)| **since <= *asked);
-                let known = known.filter(|(topic, _)| !self.doomed.contains(&self.made[topic]));
-                let gone = known.map(|(topic, _)| *topic);
-                let mut gone =
-                    gone.filter(|topic| !topics.iter().any(|shown| shown.topic == *topic));
-                if let Some(topic) = gone.next() {
-                    return Err(format!(
-                        "topic t{topic} was made with id {} and is gone",
-                        self.made[&topic]
-                    ));
+                for (topic, since) in &self.since {
+                    let id = self.made[topic];
+                    let must_exist = since <= asked && !self.doomed.contains(&id);
+                    if must_exist && !topics.iter().any(|shown| shown.topic == *topic) {
+                        return Err(format!("topic t{topic} was made with id {id} and is gone"));
+                    }
                 }
 
                 topics.iter().try_for_each(|shown| self.shown(shown, tick))

@@ -45,7 +45,7 @@ impl Oracle for AbortedRead {
                 self.transactions.insert(*record, *transaction);
             }
             OfTransaction::Committing(transaction) => {
-                drop(self.may_be_committed.insert(*transaction))
+                self.may_be_committed.insert(*transaction);
             }
             OfTransaction::Failed(transaction, why) => {
                 self.may_be_committed.remove(transaction);

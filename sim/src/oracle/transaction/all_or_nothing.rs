@@ -24,11 +24,18 @@ pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
 
 #[derive(Default)]
 struct AllOrNothing {
-    /// The transaction, partition and key of each record.
-    sent: BTreeMap<u64, (u64, PlanPartition, Option<u64>)>,
+    /// By the number of the record.
+    sent: BTreeMap<u64, Sent>,
     /// Since when each transaction is known to be committed.
     committed: BTreeMap<u64, u64>,
     reads: Vec<CommittedRead>,
+}
+
+/// A record that was sent.
+struct Sent {
+    transaction: u64,
+    tp: PlanPartition,
+    key: Option<u64>,
 }
 
 impl AllOrNothing {
@@ -36,21 +43,35 @@ impl AllOrNothing {
         let found: BTreeSet<u64> = end.records().map(|(.., record)| record).collect();
         let shown: BTreeSet<u64> = found
             .iter()
-            .filter_map(|record| Some(self.sent.get(record)?.0))
+            .filter_map(|record| self.sent.get(record))
+            .map(|sent| sent.transaction)
             .collect();
 
+        // Going backwards, a record is replaced if its key has been seen.
         let mut later_keys = BTreeSet::new();
         let mut replaced = BTreeSet::new();
-        for (record, (transaction, tp, key)) in self.sent.iter().rev() {
-            let is_committed = shown.contains(transaction)
-                || self
-                    .committed
-                    .get(transaction)
-                    .is_some_and(|since| *since <= asked);
+        for (
+            record,
+            Sent {
+                transaction,
+                tp,
+                key,
+            },
+        ) in self.sent.iter().rev()
+        {
+            let was_committed = self
+                .committed
+                .get(transaction)
+                .is_some_and(|since| *since <= asked);
+            if !was_committed && !shown.contains(transaction) {
+                continue;
+            }
 
-            if is_committed && key.is_some_and(|key| !later_keys.insert(key)) {
+            if let Some(key) = key
+                && !later_keys.insert(*key)
+            {
                 replaced.insert(*record);
-            } else if is_committed && !found.contains(record) {
+            } else if !found.contains(record) {
                 return Err(format!(
                     "transaction {transaction} is committed, but {tp} lacks its record #{record}"
                 ));
@@ -59,28 +80,21 @@ impl AllOrNothing {
 
         // each replica compacts its own log, so an earlier leader may have removed what the last
         // one still has
-        let kept = end
-            .records()
-            .filter(|(.., record)| !replaced.contains(record));
-        let places: BTreeMap<_, u64> = kept
-            .map(|(tp, offset, record)| ((tp, offset), record))
-            .collect();
+        let mut places = BTreeMap::new();
+        for (tp, offset, record) in end.records() {
+            if !replaced.contains(&record) {
+                places.insert((tp, offset), record);
+            }
+        }
 
-        for CommittedRead {
-            tp,
-            from,
-            next,
-            records,
-            ..
-        } in &self.reads
-        {
-            let mut due = places.range((*tp, *from)..(*tp, *next));
-            if let Some(((_, offset), record)) =
-                due.find(|((_, offset), record)| !records.contains(&(*offset, **record)))
-            {
-                return Err(format!(
-                    "a read of {tp} from {from} skipped the committed record #{record} at {offset}"
-                ));
+        for read in &self.reads {
+            let CommittedRead { tp, from, next, .. } = *read;
+            for (&(_, offset), &record) in places.range((tp, from)..(tp, next)) {
+                if !read.records.contains(&(offset, record)) {
+                    return Err(format!(
+                        "a read of {tp} from {from} skipped the committed record #{record} at {offset}"
+                    ));
+                }
             }
         }
 
@@ -102,18 +116,21 @@ impl Oracle for AllOrNothing {
                 key,
                 ..
             } => {
-                self.sent.insert(*record, (*transaction, *tp, *key));
+                let sent = Sent {
+                    transaction: *transaction,
+                    tp: *tp,
+                    key: *key,
+                };
+                self.sent.insert(*record, sent);
             }
             OfTransaction::Committed(transaction) => {
                 self.committed.entry(*transaction).or_insert(tick);
             }
             OfTransaction::Read(read) => {
-                for (transaction, ..) in read
-                    .records
-                    .iter()
-                    .filter_map(|(_, record)| self.sent.get(record))
-                {
-                    self.committed.entry(*transaction).or_insert(tick);
+                for (_, record) in &read.records {
+                    if let Some(sent) = self.sent.get(record) {
+                        self.committed.entry(sent.transaction).or_insert(tick);
+                    }
                 }
 
                 self.reads.push(read.clone());

@@ -80,13 +80,12 @@ impl Oracle for ExactlyOnce {
                 ));
             }
             OfTransaction::End { .. } => {
-                let mut inputs = event.records().filter(|(tp, ..)| INPUT.contains(tp));
-                if let Some((tp, offset, record)) =
-                    inputs.find(|(.., record)| !self.results.contains_key(record))
-                {
-                    return Err(format!(
-                        "#{record} at {tp}@{offset} has no result, although its offset is committed"
-                    ));
+                for (tp, offset, record) in event.records() {
+                    if INPUT.contains(&tp) && !self.results.contains_key(&record) {
+                        return Err(format!(
+                            "#{record} at {tp}@{offset} has no result, although its offset is committed"
+                        ));
+                    }
                 }
             }
             _ => {}

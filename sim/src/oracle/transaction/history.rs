@@ -46,10 +46,6 @@ pub(crate) fn end(records: &[u64]) -> OfTransaction {
 }
 
 pub(crate) fn fires(history: impl IntoIterator<Item = OfTransaction>) -> Vec<&'static str> {
-    crate::oracle::history::fires(
-        &history
-            .into_iter()
-            .map(Observation::Transaction)
-            .collect::<Vec<_>>(),
-    )
+    let history: Vec<_> = history.into_iter().map(Observation::Transaction).collect();
+    crate::oracle::history::fires(&history)
 }

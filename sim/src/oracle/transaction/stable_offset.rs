@@ -63,8 +63,9 @@ impl Oracle for StableOffset {
                     .get(tp)
                     .and_then(|all| all.iter().rfind(|(since, _)| since <= asked));
 
-                if let Some((_, before)) =
-                    before.filter(|(_, before)| before > offset && !self.leaders.may_be_old(*asked))
+                if let Some((_, before)) = before
+                    && before > offset
+                    && !self.leaders.may_be_old(*asked)
                 {
                     return Err(format!(
                         "the last stable offset of {tp} was {before} and later {offset}"
@@ -75,6 +76,7 @@ impl Oracle for StableOffset {
             }
             _ => return Ok(()),
         };
+
         let reported = self.reported.entry(*tp).or_default();
         if reported.last().is_none_or(|(_, last)| last < stable) {
             reported.push((tick, *stable));

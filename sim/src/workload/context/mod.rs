@@ -143,7 +143,10 @@ impl Progress {
 
     /// That operator has finished, with or without success.
     pub(crate) fn removal_ends(&self, now: Duration) {
-        self.with(|state| (state.removals, state.last_removal) = (state.removals - 1, Some(now)));
+        self.with(|state| {
+            state.removals -= 1;
+            state.last_removal = Some(now);
+        });
     }
 
     /// Whether an operator was removing a voter at any time after `time`.
@@ -161,11 +164,12 @@ impl Progress {
 
     /// Whether these producers have stopped and all their records have a result.
     pub(crate) fn all_answered(&self, producers: &[u16]) -> bool {
-        let done = |state: &mut State, one: &u16| {
-            state.producers_ended.contains(one)
-                && state.unanswered.get(one).is_none_or(|left| *left == 0)
-        };
-        self.with(|state| producers.iter().all(|one| done(state, one)))
+        self.with(|state| {
+            producers.iter().all(|producer| {
+                let unanswered = state.unanswered.get(producer).copied().unwrap_or(0);
+                state.producers_ended.contains(producer) && unanswered == 0
+            })
+        })
     }
 
     /// Consumer `reader` has read everything below `offset`.
@@ -178,7 +182,7 @@ impl Progress {
 
             if offset > *reached {
                 *reached = offset;
-                *steps = *steps + 1;
+                *steps += 1;
             }
         });
     }

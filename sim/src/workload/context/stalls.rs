@@ -31,8 +31,10 @@ struct State {
     failing: BTreeSet<usize>,
     /// The client machines that are broken forever.
     broken: BTreeSet<usize>,
-    /// How many faults make a node slow now, and until when the last one has an effect.
-    slow: (u32, Duration),
+    /// How many faults make a node slow now.
+    slow_faults: u32,
+    /// Until when the last such fault that has ended has an effect.
+    slow_until: Duration,
     /// Whether a node or a link is out.
     has_outage: bool,
     /// What was seen to end during an outage, which floors count once in a run.
@@ -62,8 +64,8 @@ impl Stalls {
 
     /// Whether a fault makes some node slow.
     pub(crate) fn is_slow(&self, now: Duration) -> bool {
-        let (faults, until) = self.lock().slow;
-        faults > 0 || now < until
+        let state = self.lock();
+        state.slow_faults > 0 || now < state.slow_until
     }
 }
 
@@ -99,25 +101,29 @@ impl RunContext {
             Impact::Disk => drop(self.stalls.lock().failing.insert(usize::from(fault.node()))),
             Impact::Unbounded => {
                 begin(Scope::All);
-                self.stalls.lock().slow.0 += 1;
+                self.stalls.lock().slow_faults += 1;
             }
             Impact::Client(client, after) => {
                 let machine = self.cluster.client(client).index();
                 let number = begin(Scope::Machine(machine));
                 fault.act(&self.cluster).await;
-                return match after {
+                match after {
                     Some(after) => end(number, after),
                     None => drop(self.stalls.lock().broken.insert(machine)),
-                };
+                }
+                return;
             }
             Impact::Slow(after) => {
                 let number = begin(Scope::All);
-                self.stalls.lock().slow.0 += 1;
+                self.stalls.lock().slow_faults += 1;
                 fault.act(&self.cluster).await;
                 // the slow node may have been fenced
                 end(number, after + self.failover());
-                let slow = &mut self.stalls.lock().slow;
-                return *slow = (slow.0 - 1, slow.1.max(world.now() + after));
+
+                let mut state = self.stalls.lock();
+                state.slow_faults -= 1;
+                state.slow_until = state.slow_until.max(world.now() + after);
+                return;
             }
         }
 

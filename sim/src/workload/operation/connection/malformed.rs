@@ -86,19 +86,20 @@ pub(crate) const OPERATION: Operation = Operation {
                 .expect("plans have known words only");
             let (records, due) = batch(fault);
             let request = request(args.get("partition").unwrap_or(0), records);
-            let asked = async {
+
+            let call = async {
                 let client = RpcClient::connect(&runtime, NODE, PORT, "malformed").await?;
                 client.call_at(VERSION, &request).await
             };
-            let Ok(Ok(reply)) = runtime.timeout(TIMEOUT, asked).await else {
+            let Ok(Ok(reply)) = runtime.timeout(TIMEOUT, call).await else {
                 return;
             };
 
-            for answer in reply
+            let answers = reply
                 .responses
                 .iter()
-                .flat_map(|topic| &topic.partition_responses)
-            {
+                .flat_map(|topic| &topic.partition_responses);
+            for answer in answers {
                 let got = ErrorCode::from_wire(answer.error_code)
                     .unwrap_or(ErrorCode::UnknownServerError);
                 context.observe(&Observation::Refused { fault, due, got });

@@ -41,19 +41,17 @@ pub(crate) const OPERATION: Operation = Operation {
                 return;
             };
 
-            if raw::send(&mut connection, &bytes(&what, &mut random))
-                .await
-                .is_err()
-            {
+            let noise = bytes(&what, &mut random);
+            if raw::send(&mut connection, &noise).await.is_err() {
                 return;
             }
 
             context.observe(&Observation::Did { what: "noise" });
-            if runtime
+
+            let closed = runtime
                 .timeout(TIMEOUT, raw::until_closed(&mut connection))
-                .await
-                .is_ok()
-            {
+                .await;
+            if closed.is_ok() {
                 context.observe(&Observation::Did {
                     what: "noise: the connection was ended",
                 });
@@ -63,21 +61,16 @@ pub(crate) const OPERATION: Operation = Operation {
 };
 
 fn bytes(what: &str, random: &mut Stream) -> Vec<u8> {
-    let some = (0..random.between(1, SOME as u64))
+    let body: Vec<u8> = (0..random.between(1, SOME as u64))
         .map(|_| random.below(256) as u8)
-        .collect::<Vec<u8>>();
-    let framed = |len: i32| {
-        len.to_be_bytes()
-            .into_iter()
-            .chain(some.iter().copied())
-            .collect()
-    };
+        .collect();
+    let framed = |len: i32| [&len.to_be_bytes()[..], &body[..]].concat();
 
     match what {
         "huge" => framed(i32::MAX),
         "negative" => framed(-1),
         "empty" => framed(0),
         "unknown" => raw::request(999, 1),
-        _ => framed(some.len() as i32),
+        _ => framed(body.len() as i32),
     }
 }

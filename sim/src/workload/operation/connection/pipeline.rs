@@ -43,10 +43,8 @@ pub(crate) const OPERATION: Operation = Operation {
                 } else {
                     raw::API_VERSIONS
                 };
-                if raw::send(&mut connection, &raw::request(api, *id))
-                    .await
-                    .is_err()
-                {
+                let request = raw::request(api, *id);
+                if raw::send(&mut connection, &request).await.is_err() {
                     return;
                 }
             }

@@ -19,13 +19,17 @@ pub(super) async fn connect(runtime: &Runtime) -> Result<Connection> {
 
 /// A request as a frame: ApiVersions (version 0) or Metadata of all topics (version 1).
 pub(super) fn request(api: i16, correlation: i32) -> Vec<u8> {
+    let version: i16 = if api == METADATA { 1 } else { 0 };
+    let client_id = b"raw";
+
     let mut body = Vec::new();
     body.extend(api.to_be_bytes());
-    body.extend(i16::from(api == METADATA).to_be_bytes());
+    body.extend(version.to_be_bytes());
     body.extend(correlation.to_be_bytes());
-    body.extend(3_i16.to_be_bytes());
-    body.extend(b"raw");
+    body.extend((client_id.len() as i16).to_be_bytes());
+    body.extend(client_id);
     if api == METADATA {
+        // A null array asks for all topics.
         body.extend((-1_i32).to_be_bytes());
     }
 
@@ -44,17 +48,21 @@ pub(super) async fn reply(connection: &mut Connection) -> Result<i32> {
     let mut head = [0; 8];
     connection.read.read_exact(&mut head).await?;
     let len = i32::from_be_bytes(head[..4].try_into().expect("four bytes"));
-    let rest = usize::try_from(len)
-        .ok()
-        .and_then(|len| len.checked_sub(4))
-        .filter(|rest| *rest <= REPLY_MAX);
-    let rest =
-        rest.ok_or_else(|| Error::new(ErrorKind::InvalidData, format!("a reply of {len} bytes")))?;
+    let correlation = i32::from_be_bytes(head[4..].try_into().expect("four bytes"));
+
+    // The length includes the correlation id.
+    let rest = match usize::try_from(len) {
+        Ok(len) if (4..=REPLY_MAX + 4).contains(&len) => len - 4,
+        _ => {
+            return Err(Error::new(
+                ErrorKind::InvalidData,
+                format!("a reply of {len} bytes"),
+            ));
+        }
+    };
     let mut body = vec![0; rest];
     connection.read.read_exact(&mut body).await?;
-    Ok(i32::from_be_bytes(
-        head[4..].try_into().expect("four bytes"),
-    ))
+    Ok(correlation)
 }
 
 /// Waits until the node closes the connection, and ignores replies.

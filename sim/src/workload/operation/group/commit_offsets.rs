@@ -17,6 +17,9 @@ use milena_wire::messages::offset_commit_request::{
 use milena_wire::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
+use milena_wire::messages::offset_fetch_response::{
+    OffsetFetchResponse, OffsetFetchResponsePartitions,
+};
 use milena_world::{Salt, Stream};
 
 use crate::observation::{Awaited, Observation, OfRegister};
@@ -190,24 +193,12 @@ impl Register {
             groups: vec![group],
             ..Default::default()
         };
+
         let asked = self.context.judge.tick();
         let may_be_old = self.may_be_replaced(node);
 
         let reply = connection.call_at(LAST_WITH_NAMES, &request).await.ok();
-        let group = reply.and_then(|reply| reply.groups.into_iter().next());
-        let group = group.filter(|group| group.error_code == ErrorCode::None.code());
-        let partition = group.and_then(|group| {
-            group
-                .topics
-                .into_iter()
-                .next()?
-                .partitions
-                .into_iter()
-                .next()
-        });
-
-        let Some(found) = partition.filter(|found| found.error_code == ErrorCode::None.code())
-        else {
+        let Some(found) = reply.and_then(fetched_partition) else {
             self.coordinator = None;
             return false;
         };
@@ -237,17 +228,27 @@ impl Register {
 
     /// The coordinator of the group, and a connection to it.
     async fn connection(&mut self) -> Option<(NodeId, RpcClient)> {
-        if let Some(known) = self
-            .coordinator
-            .as_ref()
-            .filter(|(_, known)| known.broken().is_none())
+        if let Some((node, connection)) = &self.coordinator
+            && connection.broken().is_none()
         {
-            return Some(known.clone());
+            return Some((*node, connection.clone()));
         }
 
         self.coordinator = coordinator(&self.client, &Register::group_id(self.group)).await;
         self.coordinator.clone()
     }
+}
+
+/// The only partition of a response, unless it or its group has an error.
+fn fetched_partition(response: OffsetFetchResponse) -> Option<OffsetFetchResponsePartitions> {
+    let group = response.groups.into_iter().next()?;
+    if group.error_code != ErrorCode::None.code() {
+        return None;
+    }
+
+    let topic = group.topics.into_iter().next()?;
+    let partition = topic.partitions.into_iter().next()?;
+    (partition.error_code == ErrorCode::None.code()).then_some(partition)
 }
 
 /// Looks for the coordinator of `group` once, and connects to it.
@@ -267,8 +268,11 @@ pub(super) async fn coordinator(client: &Client, group: &str) -> Option<(NodeId,
         .ok()?;
 
     let found = reply.coordinators.into_iter().next()?;
-    let is_found = found.error_code == ErrorCode::None.code();
-    let node = is_found.then_some(NodeId(found.node_id))?;
+    if found.error_code != ErrorCode::None.code() {
+        return None;
+    }
+
+    let node = NodeId(found.node_id);
     let connection = match client.connection(node).await {
         Ok(connection) => connection,
         Err(_) => {

@@ -35,11 +35,10 @@ pub(crate) const OPERATION: Operation = Operation {
             .map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
 
             while !context.progress.is_over() {
-                if client
+                let altered = client
                     .alter(Configured::Topic(GROUPS_TOPIC), &changes)
-                    .await
-                    .is_ok()
-                {
+                    .await;
+                if altered.is_ok() {
                     return context.observe(&Observation::Did {
                         what: COMPACT_GROUPS,
                     });

@@ -47,6 +47,7 @@ async fn disturb(context: &RunContext, args: &Args) {
         .into_iter()
         .find(|(key, node)| *key == member && node.is_up());
     let Some((_, machine)) = running else { return };
+
     let world = &context.cluster.world;
     let until = world.now() + Duration::from_micros(number("us"));
     let how: String = args.get("how").unwrap_or_default();
