@@ -9,7 +9,7 @@ use crate::plan::{Act, Args, Plan};
 /// Changes a plan with classic groups.
 pub(super) fn use_consumer_protocol(plan: &mut Plan) {
     let mut random = Stream::new(plan.seed, Salt::Workload, "consumer groups");
-    let mut pick = |of: &[u64]| of[random.below(of.len() as u64) as usize];
+    let mut pick = |values: &[u64]| values[random.below(values.len() as u64) as usize];
     let session_ms = pick(&[600, 1_000, 3_000]);
     let is_mixed = pick(&[0, 1, 1]) == 1;
 

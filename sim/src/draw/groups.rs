@@ -162,7 +162,7 @@ impl Draw {
 
 /// The settings of group coordinators, equal on all nodes.
 fn settings(plan: &mut Plan, random: &mut Stream) {
-    let mut pick = |of: &[u64]| of[random.below(of.len() as u64) as usize];
+    let mut pick = |values: &[u64]| values[random.below(values.len() as u64) as usize];
     let mut set = Args::new()
         .with(PARTITIONS, pick(&[1, 2, PARTITIONS_MAX]))
         .with("group.initial.rebalance.delay.ms", pick(&[0, 0, 100, 700]))
@@ -235,7 +235,8 @@ mod tests {
     #[test]
     fn a_plan_without_knobs_has_settings_that_short_runs_need() {
         let text = "milena-plan form=2\nworld seed=1 nodes=3\ntopic\n\
-                    act at_us=1 client=0 kind=commit-offsets commits=1 group=0 number=0 pause_us=1\n";
+                    act at_us=1 client=0 kind=commit-offsets commits=1 group=0 number=0 \
+                    pause_us=1\n";
         let plan: Plan = text.parse().expect("a plan");
         let settings = parse_properties(&plan.properties(0, 0), "plan").expect("properties");
         let (config, _) = ServerConfig::new(settings).expect("a configuration");

@@ -12,7 +12,7 @@ mod transactions;
 use milena_world::{Ratio, Salt, Stream, WINDOW};
 
 use crate::fault::disk::{replaced_disk, rot_vouched};
-use crate::fault::{Chance, FAMILIES, FaultSchedule};
+use crate::fault::{Chance, FAMILIES, Family, FaultSchedule};
 use crate::plan::{
     Act, Args, Codec, Fault, Last, Made, Mode, Plan, Producer, Reader, ReaderKind, Topic,
 };
@@ -52,25 +52,27 @@ pub fn draw(seed: u64) -> Plan {
 
 /// The plan of `seed` with this number of nodes.
 pub fn draw_nodes(seed: u64, nodes: u16) -> Plan {
-    let plan = draw_of(seed, nodes, None);
-    let plan = if nodes == 1 {
-        plan
-    } else {
-        with_long_outages(spread(plan))
-    };
+    let mut plan = draw_of(seed, nodes, None);
+    if nodes != 1 {
+        plan = with_long_outages(spread(plan));
+    }
     with_transactions(with_groups(with_interleaving(plan)))
 }
 
 /// The plan of `seed` with faults of `families` only, all of which it has. The last restart is also
 /// limited to them, and no `buggify!` site fires. It shows what these families find alone.
 pub fn draw_with(seed: u64, nodes: u16, families: &[String]) -> Plan {
-    let plan = draw_of(seed, nodes, Some(families));
-    let plan = with_transactions(with_groups(if nodes == 1 { plan } else { spread(plan) }));
-    let is_one = |name: &str| families.iter().any(|family| family == name);
+    let mut plan = draw_of(seed, nodes, Some(families));
+    if nodes != 1 {
+        plan = spread(plan);
+    }
+    let plan = with_transactions(with_groups(plan));
+
+    let has_family = |name: &str| families.iter().any(|family| family == name);
     let last = match plan.last {
-        Last::Kill if !is_one("kill") => Last::Nothing,
-        Last::Power if !is_one("power") => Last::Nothing,
-        Last::Stop if !is_one("stop") => Last::Nothing,
+        Last::Kill if !has_family("kill") => Last::Nothing,
+        Last::Power if !has_family("power") => Last::Nothing,
+        Last::Stop if !has_family("stop") => Last::Nothing,
         last => last,
     };
     Plan {
@@ -86,12 +88,11 @@ fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
     let mut chance = Stream::new(seed, Salt::Faults, "plan");
 
     // several nodes need time to detect that one is gone
-    let safety_ms = work.between(3_000, 15_000) * if nodes > 1 { 2 } else { 1 };
-    let safety_ms = if has_long_outages(seed, nodes) {
-        OUTAGES_MS
-    } else {
-        safety_ms
-    };
+    let mut safety_ms = work.between(3_000, 15_000) * if nodes > 1 { 2 } else { 1 };
+    if has_long_outages(seed, nodes) {
+        safety_ms = OUTAGES_MS;
+    }
+
     let clients = work.between(1, 3) as u16;
     let auto_partitions = config.between(1, PARTITIONS_MAX) as u16;
     let mut knobs: Vec<Args> = (0..config.between(1, 3))
@@ -109,7 +110,7 @@ fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
     flush_times(seed, &mut topics);
 
     let count = work.between(1, 4);
-    let of = Load {
+    let load = Load {
         clients,
         topics: topics.len() as u64,
         value_bytes,
@@ -117,12 +118,12 @@ fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
         safety_ms,
         count,
     };
-    let producers = (0..count).map(|_| producer(&mut work, &of)).collect();
+    let producers = (0..count).map(|_| producer(&mut work, &load)).collect();
     let readers = readers(&mut work, clients, topics.len() as u64);
     compaction(seed, &mut knobs);
     snapshots(seed, &mut knobs);
 
-    let faults = faults(seed, &mut chance, (safety_ms, clients, nodes), families);
+    let faults = faults(seed, &mut chance, safety_ms, clients, nodes, families);
     let (disks, mut faults) = disks(seed, faults);
     faults.retain(|fault| fault.is_possible(nodes));
 
@@ -148,18 +149,16 @@ fn draw_of(seed: u64, nodes: u16, families: Option<&[String]>) -> Plan {
     }
 }
 
-fn pick(random: &mut Stream, of: &[u64]) -> u64 {
-    of[random.below(of.len() as u64) as usize]
+fn pick(random: &mut Stream, values: &[u64]) -> u64 {
+    values[random.below(values.len() as u64) as usize]
 }
 
 /// The window of connections, with its own random stream. With a small one a client that does not
 /// read soon blocks its peer.
 fn window_bytes(seed: u64) -> u32 {
     let mut random = Stream::new(seed, Salt::Config, "window");
-    pick(
-        &mut random,
-        &[u64::from(WINDOW), u64::from(WINDOW), 4_096, 500],
-    ) as u32
+    let windows = [u64::from(WINDOW), u64::from(WINDOW), 4_096, 500];
+    pick(&mut random, &windows) as u32
 }
 
 /// How long a heartbeat takes at most without faults, in milliseconds for each node.
@@ -277,20 +276,18 @@ fn snapshots(seed: u64, knobs: &mut [Args]) {
     let mut random = Stream::new(seed, Salt::Config, "metadata snapshots");
     for knobs in knobs {
         if random.below(3) > 0 {
+            let snapshot_bytes = random.between(500, 6_000);
+            let retention_bytes = random.between(1, 20_000);
+            let snapshot_ms = random.between(0, 20_000);
+            let segment_bytes = random.between(8_000, 40_000);
             *knobs = std::mem::take(knobs)
                 .with(
                     "metadata.log.max.record.bytes.between.snapshots",
-                    random.between(500, 6_000),
+                    snapshot_bytes,
                 )
-                .with("metadata.max.retention.bytes", random.between(1, 20_000))
-                .with(
-                    "metadata.log.max.snapshot.interval.ms",
-                    random.between(0, 20_000),
-                )
-                .with(
-                    "internal.metadata.log.segment.bytes",
-                    random.between(8_000, 40_000),
-                );
+                .with("metadata.max.retention.bytes", retention_bytes)
+                .with("metadata.log.max.snapshot.interval.ms", snapshot_ms)
+                .with("internal.metadata.log.segment.bytes", segment_bytes);
         }
     }
 }
@@ -353,11 +350,13 @@ fn disks(seed: u64, faults: Vec<Fault>) -> (u16, Vec<Fault>) {
     } else {
         None
     };
-    let mut assign = |fault: Fault| {
+
+    let mut assigned = Vec::new();
+    for fault in faults {
         let any = random.below(disks);
-        fault.on_disk(only.unwrap_or(any) as u16)
-    };
-    (disks as u16, faults.into_iter().map(&mut assign).collect())
+        assigned.push(fault.on_disk(only.unwrap_or(any) as u16));
+    }
+    (disks as u16, assigned)
 }
 
 /// Settings that all producers share.
@@ -370,23 +369,24 @@ struct Load {
     count: u64,
 }
 
-fn producer(random: &mut Stream, of: &Load) -> Producer {
+fn producer(random: &mut Stream, load: &Load) -> Producer {
     let mode = Mode::ALL[random.below(Mode::ALL.len() as u64) as usize];
-    let records = random.between(20, 800 / of.count);
+    let records = random.between(20, 800 / load.count);
 
     // sends fill the fault phase: one pause after `burst` sends, which lasts half of the longest
     // pause on average
     let burst = pick(random, &[1, 1, 4, 30]);
-    let pause_us = of.safety_ms * 1_000 * burst * 2 / records * pick(random, &[1, 2, 3]) / 3;
+    let pause_us = load.safety_ms * 1_000 * burst * 2 / records * pick(random, &[1, 2, 3]) / 3;
+
     Producer {
-        client: random.below(u64::from(of.clients)) as u16,
-        topic: random.below(of.topics) as u16,
+        client: random.below(u64::from(load.clients)) as u16,
+        topic: random.below(load.topics) as u16,
         mode,
         in_flight: pick(random, &[1, 1, 2, 5]) as u16,
         codec: Codec::ALL[random.below(Codec::ALL.len() as u64) as usize],
         records,
-        value_bytes: of.value_bytes,
-        batch_bytes: pick(random, &[1, of.batch_bytes, of.batch_bytes]),
+        value_bytes: load.value_bytes,
+        batch_bytes: pick(random, &[1, load.batch_bytes, load.batch_bytes]),
         linger_us: pick(random, &[0, 1_000, 20_000]),
         pause_us,
         burst,
@@ -425,14 +425,12 @@ fn acts(seed: u64, safety_ms: u64, clients: u16) -> Vec<Act> {
         let mut random = Stream::new(seed, Salt::Workload, operation.name);
         if random.chance(Ratio::new(1, 3)) {
             let intensity = pick(&mut random, &[1, 2, 4, 8]);
-            let random = &mut random;
-            let acts = &mut acts;
             (operation.draw)(&mut Work {
-                random,
+                random: &mut random,
                 duration_us: safety_ms * 1_000,
                 clients,
                 intensity,
-                acts,
+                acts: &mut acts,
             });
         }
     }
@@ -447,18 +445,19 @@ fn beyond(random: &mut Stream, nodes: u16) -> &'static str {
     // like a torn tail, and a node that begins with such a log may be elected
     let is_possible =
         |name: &str| nodes == 1 || [replaced_disk::NAME, rot_vouched::NAME].contains(&name);
-    let weight = |family: &&crate::fault::Family| match family.chance {
+    let weight = |family: &Family| match family.chance {
         Chance::Beyond(weight) if is_possible(family.name) => weight,
         _ => 0,
     };
-    let mut left = random.below(FAMILIES.iter().map(weight).sum());
-    let picked = FAMILIES.iter().find(|family| {
-        let own = weight(family);
-        let before = left;
-        left = left.saturating_sub(own);
-        before < own
-    });
-    picked.expect("weights add up").name
+
+    let mut left = random.below(FAMILIES.iter().copied().map(weight).sum());
+    for family in FAMILIES {
+        if left < weight(family) {
+            return family.name;
+        }
+        left -= weight(family);
+    }
+    unreachable!("weights add up")
 }
 
 /// The faults of a seed. First it is drawn whether the seed goes beyond the promises and how many
@@ -467,7 +466,9 @@ fn beyond(random: &mut Stream, nodes: u16) -> &'static str {
 fn faults(
     seed: u64,
     random: &mut Stream,
-    (safety_ms, clients, nodes): (u64, u16, u16),
+    safety_ms: u64,
+    clients: u16,
+    nodes: u16,
     only: Option<&[String]>,
 ) -> Vec<Fault> {
     let mut faults = Vec::new();
@@ -483,18 +484,15 @@ fn faults(
         let is_there = match (only, family.chance) {
             (_, Chance::Between) if nodes == 1 => false,
             (Some(only), _) => only.iter().any(|name| name == family.name),
-            (None, Chance::Between) => random.chance(density),
-            (None, Chance::Usual) => random.chance(density),
+            (None, Chance::Between | Chance::Usual) => random.chance(density),
             (None, Chance::Beyond(_)) => beyond == Some(family.name),
         };
 
         if is_there {
             let intensity = pick(&mut random, &[1, 2, 4, 8]);
-            let duration_us = safety_ms * 1_000;
-            let random = &mut random;
             (family.draw)(&mut FaultSchedule {
-                random,
-                duration_us,
+                random: &mut random,
+                duration_us: safety_ms * 1_000,
                 clients,
                 nodes,
                 intensity,

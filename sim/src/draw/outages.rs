@@ -44,8 +44,9 @@ pub(super) fn with_long_outages(mut plan: Plan) -> Plan {
     }
 
     for knobs in &mut plan.knobs {
-        let set = |knobs: Args, (key, value): &(&str, u64)| knobs.without(key).with(key, value);
-        *knobs = settings.iter().fold(std::mem::take(knobs), set);
+        for (key, value) in &settings {
+            *knobs = std::mem::take(knobs).without(key).with(key, value);
+        }
     }
 
     let steady = &mut plan.producers[0];

@@ -35,11 +35,11 @@ pub(super) fn spread(mut plan: Plan) -> Plan {
     // either all faults affect one node, or each any of them, since one fault may reveal the damage
     // of another
     let only = (random.below(4) == 0).then(|| random.below(u64::from(plan.nodes)) as u16);
-    let faults = std::mem::take(&mut plan.faults);
-    plan.faults = faults
-        .into_iter()
-        .flat_map(|fault| assign(fault, plan.nodes, only, &mut random))
-        .collect();
+    for fault in std::mem::take(&mut plan.faults) {
+        plan.faults
+            .extend(assign(fault, plan.nodes, only, &mut random));
+    }
+
     corrupt_one_node(&mut plan);
     lone_acks(&mut plan);
     plan.broker_listener =
@@ -52,7 +52,7 @@ pub(super) fn spread(mut plan: Plan) -> Plan {
     let knobs = std::mem::take(&mut plan.knobs);
     plan.knobs = knobs
         .iter()
-        .map(|set| like(&knobs[0], set.clone()))
+        .map(|set| agree_with(&knobs[0], set.clone()))
         .collect();
 
     let mut random = Stream::new(plan.seed, Salt::Config, "balance");
@@ -65,16 +65,12 @@ pub(super) fn spread(mut plan: Plan) -> Plan {
     }
 
     let is_throttled = Stream::new(plan.seed, Salt::Config, "throttle").below(2) == 0;
-    for topic in plan
-        .topics
-        .iter_mut()
-        .filter(|topic| is_throttled && topic.made == Made::Admin)
-    {
-        topic.config = THROTTLED
-            .iter()
-            .fold(std::mem::take(&mut topic.config), |config, key| {
-                config.with(key, "*")
-            });
+    for topic in &mut plan.topics {
+        if is_throttled && topic.made == Made::Admin {
+            for key in THROTTLED {
+                topic.config = std::mem::take(&mut topic.config).with(key, "*");
+            }
+        }
     }
 
     plan
@@ -86,26 +82,22 @@ fn corrupt_one_node(plan: &mut Plan) {
     let mut random = Stream::new(plan.seed, Salt::Faults, "rot at one");
     let node = random.below(u64::from(plan.nodes)) as u16;
 
-    if plan
+    let has_rot = plan
         .faults
         .iter()
-        .all(|fault| fault.kind != rot_vouched::NAME)
-    {
+        .any(|fault| fault.kind == rot_vouched::NAME);
+    if !has_rot {
         return;
     }
 
     // if all replicas are needed to acknowledge, none can be spared for a rebuild
     plan.acts.retain(|act| act.kind != REASSIGN);
     if random.below(4) > 0 {
-        let faults = std::mem::take(&mut plan.faults).into_iter();
-        let moved = faults.map(|fault| {
+        for fault in &mut plan.faults {
             if fault.kind == rot_vouched::NAME {
-                fault.on_node(node)
-            } else {
-                fault
+                *fault = fault.clone().on_node(node);
             }
-        });
-        plan.faults = moved.collect();
+        }
     }
 
     for set in &mut plan.knobs {
@@ -125,13 +117,16 @@ fn lone_acks(plan: &mut Plan) {
 }
 
 /// `set` with the properties of `first` that must be equal on all nodes.
-fn like(first: &Args, set: Args) -> Args {
-    let agreed = AGREED
-        .iter()
-        .filter_map(|key| Some((*key, first.get::<u64>(key).ok()?)));
-    agreed.fold(set, |set, (key, value)| set.without(key).with(key, value))
+fn agree_with(first: &Args, mut set: Args) -> Args {
+    for key in AGREED {
+        if let Ok(value) = first.get::<u64>(key) {
+            set = set.without(key).with(key, value);
+        }
+    }
+    set
 }
 
+/// Gives `fault` its node: `only`, or else a random one. Some faults are repeated on all nodes.
 fn assign(fault: Fault, nodes: u16, only: Option<u16>, random: &mut Stream) -> Vec<Fault> {
     let any = random.below(u64::from(nodes)) as u16;
     if TOGETHER.contains(&fault.kind.as_str()) && random.below(6) == 0 {

@@ -40,6 +40,7 @@ pub(super) fn with_transactions(mut plan: Plan) -> Plan {
         kind: SETUP.to_owned(),
         args,
     });
+
     lives(work, 0, "write");
     for id in 1..=work.random.below(3) {
         lives(work, id, "process");
@@ -63,16 +64,12 @@ pub(super) fn with_transactions(mut plan: Plan) -> Plan {
     }
 
     for knobs in &mut plan.knobs {
+        let buffer_bytes = work.pick(&[1, 500, 5_242_880]);
+        let expiration_ms = work.pick(&[1_000, 604_800_000, 604_800_000]);
         *knobs = std::mem::take(knobs)
             .without("max.connections")
-            .with(
-                "transaction.state.log.load.buffer.size",
-                work.pick(&[1, 500, 5_242_880]),
-            )
-            .with(
-                "transactional.id.expiration.ms",
-                work.pick(&[1_000, 604_800_000, 604_800_000]),
-            );
+            .with("transaction.state.log.load.buffer.size", buffer_bytes)
+            .with("transactional.id.expiration.ms", expiration_ms);
     }
 
     plan.acts.sort_by_key(|act| act.at_us);

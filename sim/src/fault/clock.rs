@@ -37,9 +37,9 @@ pub(super) const FAMILY: Family = Family {
     draw: |schedule| {
         for _ in 0..schedule.times() {
             let at = schedule.moment();
-            let client =
-                schedule.client() as i64 - i64::from(schedule.random.below(2) == 0) * 1_000;
-            let args = Args::new().with("client", client.max(-1));
+            let client = schedule.client() as i64;
+            let is_of_node = schedule.random.below(2) == 0;
+            let args = Args::new().with("client", if is_of_node { -1 } else { client });
 
             if schedule.random.below(2) == 0 {
                 let ms = schedule.random.between(0, 2 * AHEAD_MAX_MS as u64) as i64 - AHEAD_MAX_MS;
@@ -76,10 +76,8 @@ pub(super) const FAMILY: Family = Family {
             act: |cluster, args| {
                 Box::pin(async move {
                     let node = machine(&cluster, &args);
-                    node.set_drift(
-                        args.number("ppm")
-                            .clamp(-milena_world::DRIFT_PPM_MAX, milena_world::DRIFT_PPM_MAX),
-                    );
+                    let most = milena_world::DRIFT_PPM_MAX;
+                    node.set_drift(args.number("ppm").clamp(-most, most));
                     cluster.world.sleep(args.span("us")).await;
                     node.set_drift(0);
                 })

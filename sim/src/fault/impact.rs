@@ -46,6 +46,11 @@ impl Fault {
         let under_way =
             losses + span("latency_us") + span("delay_us") + span("by_us") + span("slow_us");
         let client = || self.args.number("client");
+        let is_slow = || {
+            self.args
+                .get::<String>("harm")
+                .is_ok_and(|harm| harm == "slow")
+        };
 
         match self.kind.as_str() {
             "kill" | "power" | "stop" | "pause" | "absent" | "quorum-timing"
@@ -61,14 +66,7 @@ impl Fault {
             }
             _ if self.data_loss() >= DataLoss::Corruption => Impact::Unbounded,
             // the slow operation may come at any time
-            "file-fault"
-                if self
-                    .args
-                    .get::<String>("harm")
-                    .is_ok_and(|harm| harm == "slow") =>
-            {
-                Impact::Unbounded
-            }
+            "file-fault" if is_slow() => Impact::Unbounded,
             _ if self.needs_restart() => Impact::Disk,
             _ => Impact::Slow(under_way),
         }

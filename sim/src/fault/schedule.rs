@@ -48,6 +48,11 @@ impl FaultSchedule<'_> {
         self.random.between(low_us, high.clamp(low_us, high_us))
     }
 
+    /// One of `items`.
+    pub fn pick<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.random.below(items.len() as u64) as usize]
+    }
+
     /// A random client machine.
     pub fn client(&mut self) -> u64 {
         self.random.below(u64::from(self.clients))

@@ -178,8 +178,8 @@ impl fmt::Display for OfMember {
                 generation,
                 records,
             } => {
-                let [first, last] = [records.first(), records.last()]
-                    .map(|record| record.map_or(-1, |(offset, _)| offset.get()));
+                let first = records.first().map_or(-1, |(offset, _)| offset.get());
+                let last = records.last().map_or(-1, |(offset, _)| offset.get());
                 let generation =
                     generation.map_or("none".to_owned(), |generation| generation.to_string());
                 write!(f, "got {tp}@{first} to {last}, generation {generation}")

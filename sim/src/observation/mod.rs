@@ -704,22 +704,25 @@ impl fmt::Display for Observation {
 
 /// The name of a log.
 fn log_of(tp: Option<PlanPartition>) -> String {
-    tp.map_or_else(|| "a log of the node's own".to_owned(), |tp| tp.to_string())
+    match tp {
+        Some(tp) => tp.to_string(),
+        None => "a log of the node's own".to_owned(),
+    }
 }
 
 /// The result of a search by time.
 fn sought(found: Option<(Timestamp, Offset)>) -> String {
-    found.map_or_else(
-        || " is nowhere".to_owned(),
-        |(at, offset)| format!(" is {offset}, of {at:?}"),
-    )
+    match found {
+        Some((timestamp, offset)) => format!(" is {offset}, of {timestamp:?}"),
+        None => " is nowhere".to_owned(),
+    }
 }
 
 /// The log end of each replica.
 fn ends(counted: &[Counted]) -> String {
     counted
         .iter()
-        .map(|one| format!(" {}: {}", one.node, one.log_end))
+        .map(|replica| format!(" {}: {}", replica.node, replica.log_end))
         .collect()
 }
 
@@ -727,7 +730,7 @@ fn ends(counted: &[Counted]) -> String {
 fn shown(topics: &[Shown]) -> String {
     topics
         .iter()
-        .map(|one| format!(" t{} {} {}", one.topic, one.id, one.partitions))
+        .map(|shown| format!(" t{} {} {}", shown.topic, shown.id, shown.partitions))
         .collect()
 }
 
@@ -740,11 +743,13 @@ fn held(logs: &[(String, Vec<(Offset, u64)>)]) -> String {
 
 /// A short text for each record.
 fn keyed(records: &[KeyedRecord]) -> String {
-    let one = |record: &KeyedRecord| match &record.reported {
-        Ok((number, key, _)) => format!(" #{number}@{} k{key}", record.offset),
-        Err(what) => format!(" @{}: {what}", record.offset),
-    };
-    records.iter().map(one).collect()
+    records
+        .iter()
+        .map(|record| match &record.reported {
+            Ok((number, key, _)) => format!(" #{number}@{} k{key}", record.offset),
+            Err(what) => format!(" @{}: {what}", record.offset),
+        })
+        .collect()
 }
 
 impl Observation {
@@ -834,27 +839,24 @@ impl Observation {
                 mix(digest_of_partition(&payload.tp), payload.record.number)
             }
             Observation::Acked {
-                record,
-                tp: at,
-                offset,
-                ..
-            } => mix(
-                mix(digest_of_partition(at), record.number),
-                offset.map_or(-1, Offset::get) as u64,
-            ),
+                record, tp, offset, ..
+            } => {
+                let sent = mix(digest_of_partition(tp), record.number);
+                mix(sent, offset.map_or(-1, Offset::get) as u64)
+            }
             Observation::Fetched {
-                tp: at,
+                tp,
                 from,
                 records,
                 high_watermark,
                 ..
-            } => records
-                .iter()
-                .fold(
-                    mix(digest_of_partition(at), from.get() as u64),
-                    |sum, record| mix(sum, record.digest),
-                )
-                .wrapping_add(high_watermark.get() as u64),
+            } => {
+                let mut sum = mix(digest_of_partition(tp), from.get() as u64);
+                for record in records {
+                    sum = mix(sum, record.digest);
+                }
+                sum.wrapping_add(high_watermark.get() as u64)
+            }
             other => digest_of(other),
         }
     }

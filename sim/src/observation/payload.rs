@@ -47,9 +47,11 @@ impl Payload {
         value.put_u16(self.tp.partition);
 
         // the filler can be compressed and differs between records
-        value.extend(
-            (0..filler).map(|at| b'a' + ((self.record.number as usize + at / 7) % 26) as u8),
-        );
+        for index in 0..filler {
+            let letter = (self.record.number as usize + index / 7) % 26;
+            value.put_u8(b'a' + letter as u8);
+        }
+
         value.put_u64(digest(&value));
         value.freeze()
     }

@@ -49,7 +49,8 @@ impl fmt::Display for Stall {
             [self.from, self.span, self.unexplained, self.limit].map(|time| time.as_secs_f64());
         write!(
             f,
-            " waited {span:.3} s from {from:.3} s on; no fault explains {unexplained:.3} s, the limit is {limit:.3} s"
+            " waited {span:.3} s from {from:.3} s on; no fault explains {unexplained:.3} s, the \
+             limit is {limit:.3} s"
         )
     }
 }

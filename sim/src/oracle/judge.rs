@@ -69,7 +69,7 @@ const OF_ONE_REPLICA: [&str; 6] = [
 struct State {
     oracles: Vec<(Rule, Box<dyn Oracle>)>,
     /// The topics that may lose acknowledged records.
-    forgetful: BTreeSet<u16>,
+    lossy_topics: BTreeSet<u16>,
     only: Option<String>,
     tick: u64,
 }
@@ -93,10 +93,10 @@ impl Judge {
         }
 
         let topics = 0..plan.topics.len() as u16;
-        let forgetful = topics.filter(|topic| plan.may_lose_unsynced(*topic));
+        let lossy_topics = topics.filter(|topic| plan.may_lose_unsynced(*topic));
         let state = State {
             oracles,
-            forgetful: forgetful.collect(),
+            lossy_topics: lossy_topics.collect(),
             only: only.map(str::to_owned),
             tick: 0,
         };
@@ -121,7 +121,7 @@ impl Judge {
         node.note("op", seen.digest(), || seen.to_string());
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         counts.count(seen);
-        let broken = self.with(|state| state.take_in(seen, &mut counts));
+        let broken = self.with(|state| state.observe(seen, &mut counts));
         drop(counts);
         if let Some((rule, message)) = broken {
             self.world.fail(rule.id, message);
@@ -130,16 +130,17 @@ impl Judge {
 }
 
 impl State {
-    fn take_in(&mut self, seen: &Observation, counts: &mut Counts) -> Option<(Rule, String)> {
+    fn observe(&mut self, seen: &Observation, counts: &mut Counts) -> Option<(Rule, String)> {
         self.tick += 1;
         let mut first = None;
-        let forgets = seen
+        let may_lose = seen
             .tp()
-            .is_some_and(|tp| self.forgetful.contains(&tp.topic));
+            .is_some_and(|tp| self.lossy_topics.contains(&tp.topic));
         let kind = seen.kind();
 
         for (rule, oracle) in &mut self.oracles {
-            if !rule.observes.contains(&kind) || (forgets && !rule.holds_in(Damage::UnsyncedLost)) {
+            if !rule.observes.contains(&kind) || (may_lose && !rule.holds_in(Damage::UnsyncedLost))
+            {
                 continue;
             }
 

@@ -29,7 +29,7 @@ impl Leaders {
         }
     }
 
-    pub(super) fn take_in(&mut self, seen: &Observation, tick: u64) {
+    pub(super) fn observe(&mut self, seen: &Observation, tick: u64) {
         if matches!(seen, Observation::Settled) {
             self.settled.get_or_insert(tick);
         }

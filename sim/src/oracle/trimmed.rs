@@ -11,7 +11,7 @@ use crate::plan::{Plan, PlanPartition};
 /// Which records may have been deleted.
 pub(super) struct Trimmed {
     /// The largest offset below which deletion was requested, acknowledged or not.
-    asked: BTreeMap<PlanPartition, Offset>,
+    requested_below: BTreeMap<PlanPartition, Offset>,
     /// The topics with retention.
     retained: BTreeSet<u16>,
 }
@@ -22,15 +22,15 @@ impl Trimmed {
             .zip(&plan.topics)
             .filter(|(_, topic)| topic.has_retention());
         Trimmed {
-            asked: BTreeMap::new(),
+            requested_below: BTreeMap::new(),
             retained: topics.map(|(index, _)| index).collect(),
         }
     }
 
     /// Takes requests for deletion into account.
-    pub(super) fn take_in(&mut self, seen: &Observation) {
+    pub(super) fn observe(&mut self, seen: &Observation) {
         if let Observation::DeleteAsked { tp, to } = seen {
-            let most = self.asked.entry(*tp).or_insert(*to);
+            let most = self.requested_below.entry(*tp).or_insert(*to);
             *most = (*most).max(*to);
         }
     }
@@ -41,22 +41,25 @@ impl Trimmed {
     }
 
     /// The largest offset below which deletion was requested.
-    pub(super) fn asked(&self, tp: PlanPartition) -> Offset {
-        self.asked.get(&tp).copied().unwrap_or(Offset::ZERO)
+    pub(super) fn requested_below(&self, tp: PlanPartition) -> Offset {
+        self.requested_below
+            .get(&tp)
+            .copied()
+            .unwrap_or(Offset::ZERO)
     }
 
     /// Records below this offset may have been deleted, whatever the log start is.
-    pub(super) fn most(&self, tp: PlanPartition) -> Offset {
+    pub(super) fn deletable_below(&self, tp: PlanPartition) -> Offset {
         if self.is_retained(tp) {
             Offset(i64::MAX)
         } else {
-            self.asked(tp)
+            self.requested_below(tp)
         }
     }
 
     /// Whether the record at `offset` may be gone.
     pub(super) fn may_be_gone(&self, tp: PlanPartition, offset: Offset) -> bool {
-        offset < self.most(tp)
+        offset < self.deletable_below(tp)
     }
 
     /// Records below this offset may have been deleted from a log that starts at `start`.
@@ -64,7 +67,7 @@ impl Trimmed {
         if self.is_retained(tp) {
             start
         } else {
-            start.min(self.asked(tp))
+            start.min(self.requested_below(tp))
         }
     }
 }

@@ -18,6 +18,7 @@ use milena_client::{Client, ClientConfig, HostPort};
 use milena_rpc::RpcClient;
 use milena_runtime::{Lane, Runtime};
 use milena_types::NodeId;
+use milena_wire::Request;
 
 pub(crate) use context::{MemberKey, RunContext};
 pub(crate) use group_state::{replayed, told};
@@ -57,6 +58,12 @@ pub(crate) async fn leader(
     } else {
         client.connection(leader).await.ok()
     }
+}
+
+/// Sends `request` to any broker, once. `None` if there is no response.
+async fn call_any_broker<R: Request>(client: &Client, request: &R) -> Option<R::Response> {
+    let connection = client.any_connection().await.ok()?;
+    connection.call(request).await.ok()
 }
 
 /// A client on the machine of `runtime` that knows all nodes.

@@ -64,7 +64,7 @@ pub(crate) async fn read_all(
 
     let mut records: Vec<ReadRecord> = Vec::new();
     while position < end {
-        let fetched = match fetch(context, &node, client, tp, (position, None), &options).await {
+        let fetched = match fetch(context, &node, client, tp, position, None, &options).await {
             // retention may delete during the read
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                 let begins = latest(context, &node, client, tp, OffsetSpec::Earliest).await?;
@@ -82,16 +82,13 @@ pub(crate) async fn read_all(
         position = fetched.next_offset;
     }
 
-    context.judge.observe(
-        &node,
-        &Observation::ReadAll {
-            tp,
-            asked,
-            start,
-            records,
-        },
-    );
-
+    let seen = Observation::ReadAll {
+        tp,
+        asked,
+        start,
+        records,
+    };
+    context.judge.observe(&node, &seen);
     Ok(end)
 }
 
@@ -128,11 +125,11 @@ pub(crate) fn replicas(
     tp: PlanPartition,
 ) -> Vec<(String, Vec<(Offset, u64)>)> {
     let cluster = &context.cluster;
-    let here = || cluster.members().filter(|member| member.hosts(tp));
-    let mut logs: Vec<(String, Vec<(Offset, u64)>)> = here()
+    let hosts = || cluster.members().filter(|member| member.hosts(tp));
+    let mut logs: Vec<(String, Vec<(Offset, u64)>)> = hosts()
         .map(|member| (member.node.name(), digests(&member.disk_of(tp), tp)))
         .collect();
-    let most = if cluster.plan().topics[usize::from(tp.topic)].has_retention() {
+    let deletable_below = if cluster.plan().topics[usize::from(tp.topic)].has_retention() {
         Some(Offset(i64::MAX))
     } else {
         context.progress.deleted(tp)
@@ -140,12 +137,13 @@ pub(crate) fn replicas(
 
     // each replica deletes its old segments at its own time, and corrupted records in them are not
     // repaired
-    let begins = here()
+    let latest_start = hosts()
         .filter_map(|member| begins(&member.disk_of(tp), tp))
-        .max()
-        .min(most);
-    logs.iter_mut()
-        .for_each(|(_, log)| log.retain(|(base, _)| Some(*base) >= begins));
+        .max();
+    let start = latest_start.min(deletable_below);
+    for (_, log) in &mut logs {
+        log.retain(|(base, _)| Some(*base) >= start);
+    }
     logs
 }
 
@@ -153,39 +151,29 @@ pub(crate) fn replicas(
 pub(crate) async fn report_epochs(context: &RunContext, plan: &Plan) {
     for member in context.cluster.members() {
         for tp in plan.partitions().filter(|tp| member.hosts(*tp)) {
-            epochs_of_one(context, &member, tp).await;
+            report_epochs_of(context, &member, tp).await;
         }
     }
 }
 
-async fn epochs_of_one(context: &RunContext, member: &Cluster, tp: PlanPartition) {
+async fn report_epochs_of(context: &RunContext, member: &Cluster, tp: PlanPartition) {
     let disk = member.disk_of(tp);
     let (batches, end) = epochs_of(&disk, &disk.files(), tp);
+    let report = |known| {
+        let seen = Observation::Epochs {
+            tp,
+            known,
+            batches: batches.clone(),
+            end,
+        };
+        context.judge.observe(&member.node, &seen);
+    };
+
     let offsets: Vec<Offset> = batches.iter().map(|(base, _)| *base).collect();
     if let Some(cache) = member.epochs_at(tp, &offsets).await {
-        let known = EpochsKnown::Cache(offsets.into_iter().zip(cache).collect());
-        let batches = batches.clone();
-        context.judge.observe(
-            &member.node,
-            &Observation::Epochs {
-                tp,
-                known,
-                batches,
-                end,
-            },
-        );
+        report(EpochsKnown::Cache(offsets.into_iter().zip(cache).collect()));
     }
-
     if let Some(entries) = checkpoint(&disk, tp) {
-        let known = EpochsKnown::Checkpoint(entries);
-        context.judge.observe(
-            &member.node,
-            &Observation::Epochs {
-                tp,
-                known,
-                batches,
-                end,
-            },
-        );
+        report(EpochsKnown::Checkpoint(entries));
     }
 }

@@ -19,11 +19,12 @@ pub(super) const PROBE_REQUEST: Duration = Duration::from_secs(5);
 pub(crate) async fn produce(context: RunContext, runtime: Runtime, index: u16) {
     let plan = context.cluster.plan();
     let own = &plan.producers[usize::from(index)];
-    let mut random = Stream::new(plan.seed, Salt::Workload, &format!("p{index}"));
+    let name = format!("p{index}");
+    let mut random = Stream::new(plan.seed, Salt::Workload, &name);
     let client = client(
         &context,
         &runtime,
-        &format!("p{index}"),
+        &name,
         Duration::from_millis(own.request_ms),
     );
     let producer = Producer::new(&client, config(own));
@@ -78,27 +79,24 @@ pub(super) async fn send(
     match producer.send(value).await {
         Err(error) => {
             waited(context, payload, sent, false);
-            context.judge.observe(
-                &node,
-                &Observation::Failed {
-                    record,
-                    reason: error.to_string(),
-                },
-            )
+            let reason = error.to_string();
+            context
+                .judge
+                .observe(&node, &Observation::Failed { record, reason });
         }
         Ok(delivery) => {
             context.progress.sent(record.producer);
-            let context = context.clone();
-            let outcome = async move { outcome(context, node, (payload, sent), delivery).await };
-            drop(runtime.spawn(Lane::Data, "delivery", outcome));
+            let reporting = report_outcome(context.clone(), node, payload, sent, delivery);
+            drop(runtime.spawn(Lane::Data, "delivery", reporting));
         }
     }
 }
 
-async fn outcome(
+async fn report_outcome(
     context: RunContext,
     node: milena_world::Node,
-    (payload, sent): (Payload, Duration),
+    payload: Payload,
+    sent: Duration,
     delivery: Delivery,
 ) {
     let Payload { record, tp } = payload;
@@ -136,12 +134,8 @@ fn waited(
     sent: Duration,
     is_acknowledged: bool,
 ) {
-    let timeout = match context
-        .cluster
-        .plan()
-        .producers
-        .get(usize::from(record.producer))
-    {
+    let producers = &context.cluster.plan().producers;
+    let timeout = match producers.get(usize::from(record.producer)) {
         Some(own) if matches!(own.mode, Mode::Leader | Mode::NoAcks) => return,
         Some(own) => Duration::from_millis(own.request_ms),
         None => PROBE_REQUEST,

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use milena_client::{Client, ClientError, FetchOptions, Fetched, Isolation, OffsetSpec, Record};
 use milena_runtime::Runtime;
-use milena_types::{ErrorCode, Offset, Timestamp, TopicPartition};
+use milena_types::{ErrorCode, Offset, Timestamp};
 use milena_world::{Node, Salt, Stream, digest, mix};
 
+use super::transaction::named;
 use super::{RunContext, client, show_topics};
 use crate::observation::{Observation, Payload, ReadRecord, Wanted};
 use crate::plan::{PlanPartition, Reader, ReaderKind};
@@ -22,16 +23,12 @@ pub(crate) const PAUSE_AFTER_REPAIR: Duration = Duration::from_millis(5);
 pub(crate) async fn read(context: RunContext, runtime: Runtime, index: u16) {
     let plan = context.cluster.plan();
     let own = &plan.readers[usize::from(index)];
+    let name = format!("r{index}");
     let mut task = Reading {
         node: context.client_of(&runtime),
-        client: client(
-            &context,
-            &runtime,
-            &format!("r{index}"),
-            Duration::from_secs(3),
-        ),
+        client: client(&context, &runtime, &name, Duration::from_secs(3)),
         options: options(own),
-        random: Stream::new(plan.seed, Salt::Workload, &format!("r{index}")),
+        random: Stream::new(plan.seed, Salt::Workload, &name),
         context: context.clone(),
         runtime,
     };
@@ -55,7 +52,7 @@ pub(crate) async fn read(context: RunContext, runtime: Runtime, index: u16) {
                 ReaderKind::Offsets => task.ask_offsets(tp).await,
                 ReaderKind::Session => unreachable!("it reads all partitions at once"),
             };
-            task.rest(own, worked).await;
+            task.pause(own, worked).await;
         }
     }
 }
@@ -80,37 +77,29 @@ struct Reading {
 
 impl Reading {
     /// Waits before the next request, longer after an error.
-    async fn rest(&mut self, own: &Reader, worked: bool) {
+    async fn pause(&mut self, own: &Reader, worked: bool) {
         let mut pause = Duration::from_micros(self.random.between(0, own.pause_us));
         if self.context.progress.is_over() {
             pause = pause.min(PAUSE_AFTER_REPAIR);
         }
+        if !worked {
+            pause = pause.max(AFTER_ERROR);
+        }
 
-        self.runtime
-            .sleep(if worked {
-                pause
-            } else {
-                pause.max(AFTER_ERROR)
-            })
-            .await;
+        self.runtime.sleep(pause).await;
     }
 
     /// Follows all partitions, with one request for each broker.
     async fn follow_all(&mut self, own: &Reader, partitions: u16, index: u16) {
-        let partitions: Vec<PlanPartition> = (0..partitions)
-            .map(|partition| PlanPartition {
+        let starts = (0..partitions).map(|partition| {
+            let tp = PlanPartition {
                 topic: own.topic,
                 partition,
-            })
-            .collect();
-        let at = |tp: &PlanPartition| TopicPartition {
-            topic: tp.topic(),
-            partition: tp.index(),
-        };
+            };
+            (named(tp), Offset::ZERO)
+        });
 
-        let mut reader = self
-            .client
-            .session_reader(partitions.iter().map(|it| (at(it), Offset::ZERO)).collect());
+        let mut reader = self.client.session_reader(starts.collect());
         while !self.context.progress.readers_end() {
             let asked = self.context.judge.tick();
             let parts = reader.next(&self.options).await;
@@ -120,58 +109,61 @@ impl Reading {
                     topic: own.topic,
                     partition: part.partition.partition.get() as u16,
                 };
-                let from = part.from;
-                let mut position = part.from;
-
-                let reported = report(
-                    &self.context,
-                    &self.node,
+                let request = SentFetch {
                     tp,
-                    (from, Some(index), asked),
-                    part.fetched,
-                )
-                .await;
+                    from: part.from,
+                    reader: Some(index),
+                    asked,
+                };
 
-                match reported {
+                match report(&self.context, &self.node, request, part.fetched).await {
                     Ok(fetched) => self
                         .context
                         .progress
                         .reached(index, tp, fetched.next_offset),
                     Err(error) => {
-                        worked = self.begin_anew(tp, &mut position, &error).await;
+                        let mut position = part.from;
+                        worked = self.reset_offset(tp, &mut position, &error).await;
                         reader.seek(&part.partition, position);
                     }
                 }
             }
 
-            self.rest(own, worked).await;
+            self.pause(own, worked).await;
         }
     }
 
     /// Fetches once at the position; false after an error.
     async fn follow(&mut self, tp: PlanPartition, position: &mut Offset, reader: u16) -> bool {
-        let fetched = fetch(
-            &self.context,
-            &self.node,
-            &self.client,
-            tp,
-            (*position, Some(reader)),
-            &self.options,
-        );
-
-        match fetched.await {
+        match self.fetch(tp, *position, Some(reader)).await {
             Ok(fetched) => {
                 *position = fetched.next_offset;
                 self.context.progress.reached(reader, tp, *position);
                 true
             }
-            Err(error) => self.begin_anew(tp, position, &error).await,
+            Err(error) => self.reset_offset(tp, position, &error).await,
         }
     }
 
+    async fn fetch(
+        &self,
+        tp: PlanPartition,
+        from: Offset,
+        reader: Option<u16>,
+    ) -> Result<Fetched, ClientError> {
+        let Reading {
+            context,
+            node,
+            client,
+            options,
+            ..
+        } = self;
+        fetch(context, node, client, tp, from, reader, options).await
+    }
+
     /// If the next records were deleted, continues at the first remaining one
-    /// (`auto.offset.reset`).
-    async fn begin_anew(
+    /// (`auto.offset.reset`). Always returns false, since the fetch has failed.
+    async fn reset_offset(
         &self,
         tp: PlanPartition,
         position: &mut Offset,
@@ -190,21 +182,14 @@ impl Reading {
     async fn reread(&mut self, tp: PlanPartition, position: &mut Offset) -> bool {
         if self.random.below(8) == 0 {
             let end = u64::try_from(position.get()).unwrap_or(0);
-            *position = Offset(self.random.below(2) as i64 * self.random.between(0, end) as i64);
+            let is_random = self.random.below(2) == 1;
+            let random = Offset(self.random.between(0, end) as i64);
+            *position = if is_random { random } else { Offset::ZERO };
         }
 
-        match fetch(
-            &self.context,
-            &self.node,
-            &self.client,
-            tp,
-            (*position, None),
-            &self.options,
-        )
-        .await
-        {
+        match self.fetch(tp, *position, None).await {
             Ok(fetched) => *position = fetched.next_offset,
-            Err(error) => return self.begin_anew(tp, position, &error).await,
+            Err(error) => return self.reset_offset(tp, position, &error).await,
         }
 
         true
@@ -249,59 +234,42 @@ pub(super) async fn latest(
         .list_offsets(&topic, partition, spec, Isolation::ReadUncommitted)
         .await?;
 
-    if spec == OffsetSpec::Latest {
-        context.judge.observe(
-            node,
-            &Observation::Latest {
-                tp,
-                asked,
-                offset: found.offset,
-            },
-        );
-    }
+    let offset = found.offset;
+    let observe = |seen| context.judge.observe(node, &seen);
 
-    if spec == OffsetSpec::Earliest {
-        context.judge.observe(
-            node,
-            &Observation::LogStart {
-                tp,
-                asked,
-                offset: found.offset,
-                at: context.cluster.world.now(),
-            },
-        );
-    }
-
-    // the earliest offset of an empty log has no record
     let wanted = match spec {
-        OffsetSpec::At(time) => Some(Wanted::At(time)),
-        OffsetSpec::MaxTimestamp => Some(Wanted::Newest),
-        OffsetSpec::Earliest | OffsetSpec::Latest => None,
-    };
-    let is_record = found.offset >= Offset::ZERO;
-
-    if let Some(wanted) = wanted {
-        let record = is_record.then_some((found.timestamp, found.offset));
-        context.judge.observe(
-            node,
-            &Observation::ByTime {
+        OffsetSpec::Latest => {
+            observe(Observation::Latest { tp, asked, offset });
+            return Ok(offset);
+        }
+        // The earliest offset of an empty log has no record, so its epoch is not reported.
+        OffsetSpec::Earliest => {
+            let at = context.cluster.world.now();
+            observe(Observation::LogStart {
                 tp,
                 asked,
-                wanted,
-                found: record,
-            },
-        );
-    }
+                offset,
+                at,
+            });
+            return Ok(offset);
+        }
+        OffsetSpec::At(time) => Wanted::At(time),
+        OffsetSpec::MaxTimestamp => Wanted::Newest,
+    };
 
-    if wanted.is_some() && is_record {
-        let offset = found.offset;
+    let is_record = offset >= Offset::ZERO;
+    observe(Observation::ByTime {
+        tp,
+        asked,
+        wanted,
+        found: is_record.then_some((found.timestamp, offset)),
+    });
+    if is_record {
         let epoch = found.leader_epoch;
-        context
-            .judge
-            .observe(node, &Observation::EpochTold { tp, offset, epoch });
+        observe(Observation::EpochTold { tp, offset, epoch });
     }
 
-    Ok(found.offset)
+    Ok(offset)
 }
 
 /// Asks for the earliest offset of a log that is not empty, and reports its leader epoch to the
@@ -321,12 +289,12 @@ pub(crate) async fn epoch_of_first(
             Isolation::ReadUncommitted,
         )
         .await?;
-    let offset = found.offset;
-    let epoch = found.leader_epoch;
-    context.judge.observe(
-        &context.cluster.client(context.client),
-        &Observation::EpochTold { tp, offset, epoch },
-    );
+
+    context.observe(&Observation::EpochTold {
+        tp,
+        offset: found.offset,
+        epoch: found.leader_epoch,
+    });
     Ok(())
 }
 
@@ -337,26 +305,50 @@ pub(super) async fn fetch(
     node: &Node,
     client: &Client,
     tp: PlanPartition,
-    (from, reader): (Offset, Option<u16>),
+    from: Offset,
+    reader: Option<u16>,
     options: &FetchOptions,
 ) -> Result<Fetched, ClientError> {
     let asked = context.judge.tick();
     let fetched = client.fetch(&tp.topic(), tp.index(), from, options).await;
-    report(context, node, tp, (from, reader, asked), fetched).await
+    let request = SentFetch {
+        tp,
+        from,
+        reader,
+        asked,
+    };
+    report(context, node, request, fetched).await
 }
 
-/// Reports the result of a fetch that was sent at tick `asked`.
+/// A fetch whose result is reported to the judge.
+struct SentFetch {
+    tp: PlanPartition,
+    from: Offset,
+    /// The plan's consumer, if it follows the log.
+    reader: Option<u16>,
+    /// The tick at which it was sent.
+    asked: u64,
+}
+
+/// Reports the result of a fetch, and passes it on.
 async fn report(
     context: &RunContext,
     node: &Node,
-    tp: PlanPartition,
-    (from, reader, asked): (Offset, Option<u16>, u64),
+    request: SentFetch,
     fetched: Result<Fetched, ClientError>,
 ) -> Result<Fetched, ClientError> {
-    match fetched {
+    let SentFetch {
+        tp,
+        from,
+        reader,
+        asked,
+    } = request;
+    let observe = |seen| context.judge.observe(node, &seen);
+
+    match &fetched {
         Ok(fetched) => {
             let broker = context.cluster.high_watermark(tp).await;
-            let seen = Observation::Fetched {
+            observe(Observation::Fetched {
                 tp,
                 reader,
                 from,
@@ -365,63 +357,44 @@ async fn report(
                 next: fetched.next_offset,
                 high_watermark: fetched.high_watermark.offset(),
                 broker,
-            };
-            context.judge.observe(node, &seen);
-
-            let offset = fetched.log_start_offset.offset();
-            context.judge.observe(
-                node,
-                &Observation::LogStart {
-                    tp,
-                    asked,
-                    offset,
-                    at: context.cluster.world.now(),
-                },
-            );
-
-            Ok(fetched)
+            });
+            observe(Observation::LogStart {
+                tp,
+                asked,
+                offset: fetched.log_start_offset.offset(),
+                at: context.cluster.world.now(),
+            });
         }
-        Err(error) => {
-            if error.code() == Some(ErrorCode::OffsetOutOfRange) {
-                context
-                    .judge
-                    .observe(node, &Observation::OutOfRange { tp, from });
-            } else if let ClientError::Batch(reason) = &error {
-                context.judge.observe(
-                    node,
-                    &Observation::Damaged {
-                        tp,
-                        from,
-                        reason: reason.clone(),
-                    },
-                );
-            }
-
-            Err(error)
+        Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+            observe(Observation::OutOfRange { tp, from });
         }
+        Err(ClientError::Batch(reason)) => {
+            let reason = reason.clone();
+            observe(Observation::Damaged { tp, from, reason });
+        }
+        Err(_) => {}
     }
+
+    fetched
 }
 
 /// What oracles get of a record.
 pub(super) fn seen_record(record: &Record) -> ReadRecord {
     let part = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(1, |bytes| digest(bytes));
-    let headers = record.headers.iter().fold(0, |sum, header| {
-        mix(mix(sum, digest(&header.key)), part(&header.value))
-    });
-    let complete = mix(
-        mix(
-            mix(record.timestamp.get() as u64, part(&record.key)),
-            part(&record.value),
-        ),
-        headers,
-    );
+    let mut headers = 0;
+    for header in &record.headers {
+        headers = mix(headers, digest(&header.key));
+        headers = mix(headers, part(&header.value));
+    }
 
-    let value = record.value.as_deref().unwrap_or_default();
-    let payload = Payload::decode(value);
+    let mut complete = mix(record.timestamp.get() as u64, part(&record.key));
+    complete = mix(complete, part(&record.value));
+    complete = mix(complete, headers);
+
     ReadRecord {
         offset: record.offset,
         timestamp: record.timestamp,
         digest: complete,
-        payload,
+        payload: Payload::decode(record.value.as_deref().unwrap_or_default()),
     }
 }

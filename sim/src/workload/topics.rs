@@ -56,24 +56,27 @@ pub(crate) async fn show_topics(
     let asked = context.judge.tick();
     let cluster = client.list_topics().await?;
     let count = context.cluster.plan().topics.len() as u16;
-    let number = |name: &str| name.strip_prefix('t')?.parse().ok();
-    let index = |name: &str| number(name).filter(|index| *index < count || *index >= UNUSED_TOPICS);
-    let shown = cluster.topics.iter().filter_map(|(name, info)| {
-        Some(Shown {
-            topic: index(name.as_str())?,
-            id: info.id,
-            partitions: info.partitions.len(),
-        })
-    });
 
-    context.judge.observe(
-        node,
-        &Observation::Topics {
-            asked,
-            topics: shown.collect(),
-        },
-    );
+    let mut topics = Vec::new();
+    for (name, info) in &cluster.topics {
+        let number = name
+            .as_str()
+            .strip_prefix('t')
+            .and_then(|number| number.parse::<u16>().ok());
+        if let Some(topic) = number
+            && (topic < count || topic >= UNUSED_TOPICS)
+        {
+            topics.push(Shown {
+                topic,
+                id: info.id,
+                partitions: info.partitions.len(),
+            });
+        }
+    }
 
+    context
+        .judge
+        .observe(node, &Observation::Topics { asked, topics });
     Ok(())
 }
 

@@ -150,7 +150,7 @@ impl User {
         }
 
         if !answer.status().is_success() {
-        return None;
+            return None;
         }
         Some(serde_json::from_slice(answer.body()).unwrap_or_default())
     }
@@ -182,41 +182,44 @@ impl User {
             };
             let Some(first) = &first else {
                 if lengths.len() == 2 * STREAMS {
-                first = Some(lengths);
+                    first = Some(lengths);
                 }
                 missing = "a stream is empty".to_owned();
                 continue;
             };
 
             if let Some((stream, number)) = self.first_missing_in_sink(first) {
-            missing = format!("the sink has not got {number} of {stream}: {lengths:?}");
-            continue;
+                missing = format!("the sink has not got {number} of {stream}: {lengths:?}");
+                continue;
             }
 
-                    let totals = [
-                        ("numbers", lengths.values().sum::<i64>() as u64),
-                        ("repeated by plain", repeated),
-                    ];
-                    return self.counts.with_now(|counts| counts.extend(totals));
+            let totals = [
+                ("numbers", lengths.values().sum::<i64>() as u64),
+                ("repeated by plain", repeated),
+            ];
+            return self.counts.with_now(|counts| counts.extend(totals));
         }
 
         self.world.fail("connect-live", missing);
     }
 
-/// The first stream and number that the sink has not flushed. Each stream must go one number
-/// beyond its length: a number that was written after the faults shows that nothing holds up
-/// readers.
-fn first_missing_in_sink<'a>(&self, lengths: &'a Lengths) -> Option<(&'a String, i64)> {
-let tally = self.tally.numbers.with_now(|numbers| numbers.clone());
-for (stream, length) in lengths {
-for number in 0..=*length {
-if !tally.get(stream).is_some_and(|flushed| flushed.contains(&number)) {
-return Some((stream, number));
-}
-}
-}
-None
-}
+    /// The first stream and number that the sink has not flushed. Each stream must go one number
+    /// beyond its length: a number that was written after the faults shows that nothing holds up
+    /// readers.
+    fn first_missing_in_sink<'a>(&self, lengths: &'a Lengths) -> Option<(&'a String, i64)> {
+        let tally = self.tally.numbers.with_now(|numbers| numbers.clone());
+        for (stream, length) in lengths {
+            for number in 0..=*length {
+                if !tally
+                    .get(stream)
+                    .is_some_and(|flushed| flushed.contains(&number))
+                {
+                    return Some((stream, number));
+                }
+            }
+        }
+        None
+    }
 
     /// Checks that no stream has a gap, and that only `plain` repeats numbers. Also returns how
     /// many.
@@ -228,7 +231,9 @@ None
 
         let mut lengths = Lengths::new();
         let mut repeated = 0;
-        let partitions = ["exact", "plain"].into_iter().flat_map(|name| (0..PARTITIONS).map(move |partition| (name, partition)));
+        let partitions = ["exact", "plain"]
+            .into_iter()
+            .flat_map(|name| (0..PARTITIONS).map(move |partition| (name, partition)));
         for (name, partition) in partitions {
             let topic = TopicName::new(name).expect("a valid name");
             let mut reader = client.reader(&topic, PartitionIndex(partition), Offset::ZERO);
@@ -268,17 +273,17 @@ None
 fn is_running_evenly(states: &Value) -> bool {
     let mut loads = [0_usize; WORKERS.len()];
     for name in CONNECTORS {
-    let Some(tasks) = states[name]["status"]["tasks"].as_array() else {
-    return false;
-    };
-    if tasks.is_empty() || tasks.iter().any(|task| task["state"] != "RUNNING") {
-    return false;
-    }
+        let Some(tasks) = states[name]["status"]["tasks"].as_array() else {
+            return false;
+        };
+        if tasks.is_empty() || tasks.iter().any(|task| task["state"] != "RUNNING") {
+            return false;
+        }
 
-    for (load, host) in loads.iter_mut().zip(WORKERS) {
-    let id = format!("{host}:{HTTP_PORT}");
-    *load += tasks.iter().filter(|task| task["worker_id"] == id).count();
-    }
+        for (load, host) in loads.iter_mut().zip(WORKERS) {
+            let id = format!("{host}:{HTTP_PORT}");
+            *load += tasks.iter().filter(|task| task["worker_id"] == id).count();
+        }
     }
 
     loads.sort_unstable();

@@ -163,7 +163,8 @@ fn settings(is_open: bool) -> String {
          listener.name.plaintext.scram-sha-256.sasl.jaas.config={scram} required;\n\
          listener.name.plaintext.scram-sha-512.sasl.jaas.config={scram} required;\n\
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
-         super.users=User:{ADMIN}\nallow.everyone.if.no.acl.found={is_open}\nquota.window.num={SAMPLES}\n\
+         super.users=User:{ADMIN}\nallow.everyone.if.no.acl.found={is_open}\n\
+         quota.window.num={SAMPLES}\n\
          offsets.topic.num.partitions=1\noffsets.topic.replication.factor=2\n"
     )
 }

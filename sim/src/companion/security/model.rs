@@ -92,11 +92,11 @@ impl Model {
                     .remove(&(user.name.to_string(), user.mechanism));
             }
             MetadataRecord::ClientQuota(quota) => {
-                let name = |of: &str| {
+                let name = |entity_type: &str| {
                     let part = quota
                         .entity
                         .iter()
-                        .find(|part| part.entity_type.as_str() == of)?;
+                        .find(|part| part.entity_type.as_str() == entity_type)?;
                     Some(part.entity_name.as_ref().map(|name| name.to_string()))
                 };
 

@@ -73,8 +73,9 @@ impl Operator {
             ..Default::default()
         };
         let exists = [0, ErrorCode::TopicAlreadyExists.code()];
-        self.insist(&create, |done| {
-            done.topics
+        self.send_until(&create, |response| {
+            response
+                .topics
                 .iter()
                 .all(|topic| exists.contains(&topic.error_code))
         })
@@ -84,8 +85,11 @@ impl Operator {
             coordinator_keys: vec![GROUP.into()],
             ..Default::default()
         };
-        self.insist(&find, |done| {
-            done.coordinators.iter().all(|found| found.error_code == 0)
+        self.send_until(&find, |response| {
+            response
+                .coordinators
+                .iter()
+                .all(|found| found.error_code == 0)
         })
         .await;
         self.permit_everything().await;
@@ -107,8 +111,8 @@ impl Operator {
         loop {
             for (key, rate) in [(PRODUCE_RATE, RATES[1]), (FETCH_RATE, LAST_FETCH_RATE)] {
                 let request = quota_request(&[("user", None)], key, Some(rate));
-                self.insist(&request, |done| {
-                    done.entries.iter().all(|entry| entry.error_code == 0)
+                self.send_until(&request, |response| {
+                    response.entries.iter().all(|entry| entry.error_code == 0)
                 })
                 .await;
             }
@@ -126,8 +130,9 @@ impl Operator {
             permission_type: DENY,
             ..any_acl()
         });
-        self.insist(&denials, |done| {
-            done.filter_results
+        self.send_until(&denials, |response| {
+            response
+                .filter_results
                 .iter()
                 .all(|filter| filter.error_code == 0)
         })
@@ -144,15 +149,15 @@ impl Operator {
             creations,
             ..Default::default()
         };
-        self.insist(&grants, |done| {
-            done.results.iter().all(|result| result.error_code == 0)
+        self.send_until(&grants, |response| {
+            response.results.iter().all(|result| result.error_code == 0)
         })
         .await;
 
         for user in SCRAM_USERS {
             let request = self.new_password(user);
-            self.insist(&request, |done| {
-                done.results.iter().all(|result| result.error_code == 0)
+            self.send_until(&request, |response| {
+                response.results.iter().all(|result| result.error_code == 0)
             })
             .await;
         }
@@ -316,7 +321,11 @@ impl Operator {
     }
 
     /// Repeats `request` until it `succeeds`.
-    async fn insist<R: Request>(&mut self, request: &R, succeeds: impl Fn(&R::Response) -> bool) {
+    async fn send_until<R: Request>(
+        &mut self,
+        request: &R,
+        succeeds: impl Fn(&R::Response) -> bool,
+    ) {
         let world = self.context.world.clone();
         let until = world.now() + TIMEOUT / 2;
 

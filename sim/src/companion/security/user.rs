@@ -29,7 +29,7 @@ pub(super) struct User {
 }
 
 /// A connection, and what has happened on it.
-struct Visit {
+struct Session {
     requests: Requests,
     broker: String,
     client_id: &'static str,
@@ -52,7 +52,7 @@ impl User {
 
     pub(super) async fn work(mut self) {
         loop {
-            if let Some(mut visit) = self.visit().await {
+            if let Some(mut session) = self.log_in().await {
                 let most = if self.context.phase() == Phase::Settled {
                     3
                 } else {
@@ -60,7 +60,7 @@ impl User {
                 };
 
                 for _ in 0..self.random.between(1, most) {
-                    if self.request(&mut visit).await.is_err() {
+                    if self.request(&mut session).await.is_err() {
                         self.context.count("unanswered");
                         break;
                     }
@@ -80,7 +80,7 @@ impl User {
     }
 
     /// Logs in at some broker. All users but the first prefer one that is about to start.
-    async fn visit(&mut self) -> Option<Visit> {
+    async fn log_in(&mut self) -> Option<Session> {
         let nodes = self.context.nodes.clone();
         let brokers = nodes.brokers();
         let starting = brokers
@@ -136,7 +136,7 @@ impl User {
             None => {}
         }
 
-        Some(Visit {
+        Some(Session {
             requests: Requests::new(connected.ok()?),
             broker,
             client_id,
@@ -170,7 +170,7 @@ impl User {
         })
     }
 
-    async fn request(&self, visit: &mut Visit) -> Result<(), RpcError> {
+    async fn request(&self, session: &mut Session) -> Result<(), RpcError> {
         let Context {
             world,
             nodes,
@@ -180,8 +180,8 @@ impl User {
 
         // some clients ignore the throttle time
         let ignores_throttle = self.random.below(3) == 0 && self.context.phase() == Phase::Faults;
-        if !ignores_throttle && world.now() < visit.muted_until {
-            world.sleep_until(visit.muted_until).await;
+        if !ignores_throttle && world.now() < session.muted_until {
+            world.sleep_until(session.muted_until).await;
         }
 
         let missing = history.with_now(|history| history.missing(self.name));
@@ -191,41 +191,41 @@ impl User {
             &missing[..]
         });
         let topic = *self.random.pick(&TOPICS);
-        let from = nodes.known_by(&visit.broker);
+        let from = nodes.known_by(&session.broker);
         let sent = world.now();
 
         let outcome = match work {
             Work::Produce => {
                 let size = self.random.between(RECORD_BYTES.0, RECORD_BYTES.1) as usize;
-                visit.requests.produce(topic, size).await
+                session.requests.produce(topic, size).await
             }
-            Work::Fetch => visit.requests.fetch().await,
-            Work::Commit => visit.requests.commit(topic).await,
+            Work::Fetch => session.requests.fetch().await,
+            Work::Commit => session.requests.commit(topic).await,
             Work::Configure => {
                 let value = self.random.next_u64() >> 24;
-                visit.requests.configure(topic, value).await
+                session.requests.configure(topic, value).await
             }
         }?;
 
-        if world.now() < visit.muted_until {
+        if world.now() < session.muted_until {
             world.fail(
                 "security-mute",
                 format!(
                     "{} answered {} while it was throttled",
-                    visit.broker, self.name
+                    session.broker, self.name
                 ),
             );
-        } else if sent < visit.muted_until {
+        } else if sent < session.muted_until {
             self.context.count("requests held back");
         }
 
-        visit.muted_until = sent + outcome.throttle;
-        self.report_access(visit, from, work, &outcome);
-        self.report_charge(visit, from, work, &outcome);
+        session.muted_until = sent + outcome.throttle;
+        self.report_access(session, from, work, &outcome);
+        self.report_charge(session, from, work, &outcome);
         Ok(())
     }
 
-    fn report_access(&self, visit: &mut Visit, from: Offset, work: Work, outcome: &Outcome) {
+    fn report_access(&self, session: &mut Session, from: Offset, work: Work, outcome: &Outcome) {
         let denials = [
             ErrorCode::TopicAuthorizationFailed.code(),
             ErrorCode::GroupAuthorizationFailed.code(),
@@ -245,7 +245,7 @@ impl User {
                     needs: work.needs(topic),
                     is_allowed,
                 };
-                self.report(&visit.broker, from, fact);
+                self.report(&session.broker, from, fact);
             }
 
             self.context.count(match (work, is_allowed) {
@@ -257,12 +257,12 @@ impl User {
             });
 
             if is_allowed {
-                visit.allowed.insert((work, topic));
-            } else if visit.allowed.remove(&(work, topic)) {
+                session.allowed.insert((work, topic));
+            } else if session.allowed.remove(&(work, topic)) {
                 self.context.count("revoked on an open connection");
             }
 
-            if std::mem::take(&mut visit.is_early) {
+            if std::mem::take(&mut session.is_early) {
                 self.context.count(if is_allowed {
                     "allowed after a start"
                 } else {
@@ -278,7 +278,7 @@ impl User {
         }
     }
 
-    fn report_charge(&self, visit: &Visit, from: Offset, work: Work, outcome: &Outcome) {
+    fn report_charge(&self, session: &Session, from: Offset, work: Work, outcome: &Outcome) {
         let (key, event) = match work {
             Work::Produce => (PRODUCE_RATE, "produce throttled"),
             Work::Fetch if outcome.bytes > 0 => (FETCH_RATE, "oversized fetches served"),
@@ -289,12 +289,12 @@ impl User {
         let is_throttled = !outcome.throttle.is_zero();
         let fact = Fact::Charge {
             user: self.name,
-            client_id: visit.client_id,
+            client_id: session.client_id,
             key,
             bytes: outcome.bytes,
             is_throttled,
         };
-        self.report(&visit.broker, from, fact);
+        self.report(&session.broker, from, fact);
 
         if is_throttled {
             self.context.count(event);

@@ -17,7 +17,7 @@ pub(crate) const FAMILY: Family = Family {
             // writes are the most frequent operation, and the most difficult to handle
             let op = match schedule.random.below(2) {
                 0 => "write",
-                _ => OP_NAMES[schedule.random.below(OP_NAMES.len() as u64) as usize],
+                _ => schedule.pick(OP_NAMES),
             };
 
             // sometimes nothing works any more, like a file system that shut down after its first

@@ -20,11 +20,8 @@ pub(crate) const FAMILY: Family = Family {
             } else {
                 "sync"
             };
-            schedule.add(
-                at,
-                "failed-sync",
-                Args::new().with("op", op).with("times", 1),
-            );
+            let args = Args::new().with("op", op).with("times", 1);
+            schedule.add(at, "failed-sync", args);
             let later = at + schedule.span(100, 3_000_000);
             schedule.add(later, "evict", Args::new());
         }

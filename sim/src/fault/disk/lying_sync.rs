@@ -16,12 +16,9 @@ pub(crate) const FAMILY: Family = Family {
     draw: |schedule| {
         let at = schedule.moment();
         let us = schedule.span(10_000, 5_000_000);
-        let percent = [10, 50, 100][schedule.random.below(3) as usize];
-        schedule.add(
-            at,
-            "lying-sync",
-            Args::new().with("us", us).with("percent", percent),
-        );
+        let percent = schedule.pick(&[10, 50, 100]);
+        let args = Args::new().with("us", us).with("percent", percent);
+        schedule.add(at, "lying-sync", args);
 
         let later = at + schedule.span(1_000, 5_000_000);
         let down = schedule.span(1_000, 500_000);

@@ -46,11 +46,9 @@ pub(crate) const FAMILY: Family = Family {
                 cluster.observe(&Observation::Misdirected);
 
                 let times = u32::try_from(args.number("times")).unwrap_or(1).max(1);
-                let op = DiskOp::Write;
-                let effect = DiskEffect::Misdirect;
                 cluster.disk().inject(DiskFault {
                     when: When::Next(times),
-                    ..DiskFault::once(op, effect).under("t")
+                    ..DiskFault::once(DiskOp::Write, DiskEffect::Misdirect).under("t")
                 });
             })
         },

@@ -57,12 +57,10 @@ pub(super) const DEAD_DISK: Kind = Kind {
     affects_disk: true,
     act: |cluster, _| {
         Box::pin(async move {
-            let dead = |op| {
-                cluster
-                    .disk()
-                    .inject(DiskFault::rate(op, DiskEffect::Eio, Ratio::ONE))
-            };
-            OPS.iter().for_each(|(_, op)| dead(*op));
+            for (_, op) in OPS {
+                let fault = DiskFault::rate(*op, DiskEffect::Eio, Ratio::ONE);
+                cluster.disk().inject(fault);
+            }
         })
     },
 };
@@ -80,10 +78,9 @@ pub(super) const EVICT: Kind = Kind {
 /// The operation in `args`.
 pub(super) fn op(args: &Args) -> DiskOp {
     let name: String = args.get("op").expect("a disk error has an operation");
-    OPS.iter()
-        .find(|(known, _)| *known == name)
-        .expect("plans hold known operations only")
-        .1
+    let known = OPS.iter().find(|(known, _)| *known == name);
+    let (_, op) = known.expect("plans hold known operations only");
+    *op
 }
 
 /// Adds a fault for the next operations in `args`.

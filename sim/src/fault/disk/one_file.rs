@@ -16,8 +16,7 @@ pub(crate) const FAMILY: Family = Family {
     draw: |schedule| {
         for _ in 0..schedule.times() {
             let at = schedule.moment();
-            let op = ["read", "write", "write", "sync", "open", "set-len"]
-                [schedule.random.below(6) as usize];
+            let op = schedule.pick(&["read", "write", "write", "sync", "open", "set-len"]);
             let effect = if schedule.random.below(3) == 0 {
                 "enospc"
             } else {
@@ -34,8 +33,8 @@ pub(crate) const FAMILY: Family = Family {
             match schedule.random.below(3) {
                 0 => {
                     let kinds = FileKind::NAMES;
-                    let file = kinds[schedule.random.below(kinds.len() as u64) as usize];
-                    let effect = ["eio", "enospc", "slow"][schedule.random.below(3) as usize];
+                    let file = schedule.pick(kinds);
+                    let effect = schedule.pick(&["eio", "enospc", "slow"]);
                     let args = Args::new()
                         .with("file", file)
                         .with("op", op)

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::cluster::{durable_claims, records_below};
 use crate::fault::{Chance, Family, Kind};
 use crate::observation::{Observation, Rot};
-use crate::plan::{Args, DataLoss, PlanPartition};
+use crate::plan::{Args, DataLoss};
 
 /// How long to wait for a recovery point above zero.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,7 +28,7 @@ pub(crate) const FAMILY: Family = Family {
             let at = schedule.moment();
             let which = schedule.random.below(1_000_000);
             schedule.add(at, NAME, Args::new().with("which", which));
-            let kind = ["kill", "power", "stop"][schedule.random.below(3) as usize];
+            let kind = schedule.pick(&["kill", "power", "stop"]);
             let later = at + schedule.span(10_000, 5_000_000);
             let down = schedule.span(1_000, 500_000);
             schedule.add(later, kind, Args::new().with("down_us", down));
@@ -48,21 +48,19 @@ pub(crate) const FAMILY: Family = Family {
                 while cluster.world.now() < until {
                     let disk = cluster.disk();
                     let claims = durable_claims(&disk, &cluster.plan().moved());
-                    let vouched = |tp: &PlanPartition| {
-                        let point = *claims.get(&tp.to_string())?;
-                        records_below(&disk, *tp, point, which)
-                    };
 
-                    let mut partitions = cluster.plan().partitions();
-                    if let Some((tp, (path, bit))) =
-                        partitions.find_map(|tp| vouched(&tp).map(|found| (tp, found)))
-                    {
-                        cluster.observe(&Observation::Rotted {
-                            tp: Some(tp),
-                            rot: Rot::Vouched,
-                        });
-                        disk.flip_bit(&path, bit);
-                        return;
+                    for tp in cluster.plan().partitions() {
+                        if let Some(recovery_point) = claims.get(&tp.to_string())
+                            && let Some((path, bit)) =
+                                records_below(&disk, tp, *recovery_point, which)
+                        {
+                            cluster.observe(&Observation::Rotted {
+                                tp: Some(tp),
+                                rot: Rot::Vouched,
+                            });
+                            disk.flip_bit(&path, bit);
+                            return;
+                        }
                     }
 
                     cluster.world.sleep(POLL_INTERVAL).await;

@@ -14,13 +14,10 @@ pub(crate) const FAMILY: Family = Family {
     draw: |schedule| {
         for _ in 0..schedule.times() {
             let at = schedule.moment();
-            let percent = [5, 20, 60][schedule.random.below(3) as usize];
+            let percent = schedule.pick(&[5, 20, 60]);
             let us = schedule.span(100_000, 10_000_000);
-            schedule.add(
-                at,
-                "short-reads",
-                Args::new().with("percent", percent).with("us", us),
-            );
+            let args = Args::new().with("percent", percent).with("us", us);
+            schedule.add(at, "short-reads", args);
         }
     },
     kinds: &[Kind {

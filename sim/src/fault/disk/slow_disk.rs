@@ -22,7 +22,7 @@ pub(crate) const FAMILY: Family = Family {
             if which == 0 {
                 schedule.add(at, "stall", Args::new().with("us", us));
             } else if which == 1 {
-                let percent = [10, 30, 60][schedule.random.below(3) as usize];
+                let percent = schedule.pick(&[10, 30, 60]);
                 let by = schedule.span(10_000, 3_000_000);
                 let args = Args::new()
                     .with("us", us * 4)

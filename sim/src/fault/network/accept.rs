@@ -10,7 +10,8 @@ use crate::plan::{Args, DataLoss};
 /// The family.
 pub(crate) const FAMILY: Family = Family {
     name: "accept",
-    what: "the node accepts connections slowly, has no file descriptors left, or refuses connections",
+    what: "the node accepts connections slowly, has no file descriptors left, or refuses \
+           connections",
     counter: "net: refused",
     chance: Chance::Usual,
     draw: |schedule| {
@@ -19,14 +20,8 @@ pub(crate) const FAMILY: Family = Family {
             let args = Args::new()
                 .with("us", schedule.span(100_000, 5_000_000))
                 .with("delay_us", schedule.span(1_000, 2_000_000))
-                .with(
-                    "error_percent",
-                    [0, 10, 50][schedule.random.below(3) as usize],
-                )
-                .with(
-                    "refuse_percent",
-                    [0, 10, 50][schedule.random.below(3) as usize],
-                );
+                .with("error_percent", schedule.pick(&[0, 10, 50]))
+                .with("refuse_percent", schedule.pick(&[0, 10, 50]));
             schedule.add(at, "accept", args);
         }
     },

@@ -11,7 +11,8 @@ const HOW: &[&str] = &["dead", "dark", "mute", "deaf", "slow"];
 /// The family.
 pub(crate) const FAMILY: Family = Family {
     name: "outcast",
-    what: "a client machine is dead, without power, unable to send or receive, or very slow forever",
+    what: "a client machine is dead, without power, unable to send or receive, or very slow \
+           forever",
     counter: "did: outcast",
     chance: Chance::Usual,
     draw: |schedule| {
@@ -22,12 +23,9 @@ pub(crate) const FAMILY: Family = Family {
 
         let at = schedule.moment();
         let client = schedule.random.between(1, u64::from(schedule.clients) - 1);
-        let how = HOW[schedule.random.below(HOW.len() as u64) as usize];
-        schedule.add(
-            at,
-            "outcast",
-            Args::new().with("client", client).with("how", how),
-        );
+        let how = schedule.pick(HOW);
+        let args = Args::new().with("client", client).with("how", how);
+        schedule.add(at, "outcast", args);
     },
     kinds: &[Kind {
         name: "outcast",

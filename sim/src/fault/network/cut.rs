@@ -2,6 +2,7 @@
 
 use milena_runtime::BoxFuture;
 
+use super::set_blocked;
 use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, Kind};
 use crate::plan::{Args, DataLoss};
@@ -17,7 +18,7 @@ pub(crate) const FAMILY: Family = Family {
             let at = schedule.moment();
             let client = schedule.client();
             let us = schedule.span(1_000, 10_000_000);
-            let way = ["both", "in", "out"][schedule.random.below(3) as usize];
+            let way = schedule.pick(&["both", "in", "out"]);
             let args = Args::new()
                 .with("client", client)
                 .with("us", us)
@@ -41,22 +42,10 @@ pub(super) fn act(cluster: Cluster, args: Args) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let way: String = args.get("way").expect("a cut has a direction");
         let client = cluster.client(args.number("client"));
-        let block = |blocked: bool| {
-            if way != "out" {
-                cluster
-                    .world
-                    .link(&client, &cluster.node, |link| link.blocked = blocked);
-            }
 
-            if way != "in" {
-                cluster
-                    .world
-                    .link(&cluster.node, &client, |link| link.blocked = blocked);
-            }
-        };
-        block(true);
+        set_blocked(&cluster, &client, &way, true);
         cluster.world.sleep(args.span("us")).await;
-        block(false);
+        set_blocked(&cluster, &client, &way, false);
         cluster.keep_broken_clients();
     })
 }

@@ -17,7 +17,7 @@ pub(crate) const FAMILY: Family = Family {
             let client = schedule.client();
             let us = schedule.span(100_000, 12_000_000);
             let which = schedule.random.below(1_000);
-            let way = ["in", "in", "out"][schedule.random.below(3) as usize];
+            let way = schedule.pick(&["in", "in", "out"]);
             let args = Args::new().with("client", client).with("us", us);
             schedule.add(at, "hold", args.with("which", which).with("way", way));
         }
@@ -36,14 +36,12 @@ pub(crate) const FAMILY: Family = Family {
                 let way: String = args.get("way").expect("a fault has all its arguments");
                 let which = args.number("which").unsigned_abs();
 
-                match way.as_str() {
-                    "in" => cluster
-                        .world
-                        .hold_connection(&client, &cluster.node, which, until),
-                    _ => cluster
-                        .world
-                        .hold_connection(&cluster.node, &client, which, until),
+                let (from, to) = if way == "in" {
+                    (&client, &cluster.node)
+                } else {
+                    (&cluster.node, &client)
                 };
+                cluster.world.hold_connection(from, to, which, until);
             })
         },
     }],

@@ -25,7 +25,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// The family.
 pub(crate) const FAMILY: Family = Family {
     name: NAME,
-    what: "an AlterPartition request is sent again after a reset, and its first copy arrives up to 8 s later",
+    what: "an AlterPartition request is sent again after a reset, and its first copy arrives up to \
+           8 s later",
     counter: "did: late-isr-change",
     chance: Chance::Between,
     draw: |schedule| {
@@ -35,11 +36,8 @@ pub(crate) const FAMILY: Family = Family {
 
             // after a few milliseconds the request has arrived, and only its response is lost
             let reset_us = schedule.random.below(2) * schedule.random.below(4_000);
-            schedule.add(
-                at,
-                NAME,
-                Args::new().with("late_us", us).with("reset_us", reset_us),
-            );
+            let args = Args::new().with("late_us", us).with("reset_us", reset_us);
+            schedule.add(at, NAME, args);
         }
     },
     kinds: &[Kind {
@@ -60,12 +58,8 @@ pub(crate) const FAMILY: Family = Family {
                 world.reset_connections(&sent.from, &sent.to);
                 world.sleep(args.span("late_us")).await;
 
-                if cluster
-                    .spare_runtime()
-                    .timeout(TIMEOUT, deliver(&cluster, &sent))
-                    .await
-                    .is_ok_and(|done| done.is_some())
-                {
+                let delivery = deliver(&cluster, &sent);
+                if let Ok(Some(())) = cluster.spare_runtime().timeout(TIMEOUT, delivery).await {
                     cluster.did(NAME);
                 }
             })
@@ -84,19 +78,17 @@ async fn deliver(cluster: &Cluster, sent: &Frame) -> Option<()> {
 
     let response: AlterPartitionResponse = milena_wire::decode(reply, version).ok()?;
     for (topic, answers) in request.topics.iter().zip(&response.topics) {
-        let accepted = topic
-            .partitions
-            .iter()
-            .zip(&answers.partitions)
-            .filter(|(_, answer)| answer.error_code == 0);
+        for (change, answer) in topic.partitions.iter().zip(&answers.partitions) {
+            if answer.error_code != 0 {
+                continue;
+            }
 
-        for (asked, _) in accepted {
             let committed = before
                 .topic_by_id(topic.topic_id)?
-                .partition(PartitionIndex(asked.partition_index))?
+                .partition(PartitionIndex(change.partition_index))?
                 .partition_epoch;
             let what = OfMetadata::LateChange {
-                asked_on: PartitionEpoch(asked.partition_epoch),
+                asked_on: PartitionEpoch(change.partition_epoch),
                 committed,
             };
             cluster.observe(&Observation::Metadata {
@@ -116,14 +108,13 @@ async fn exchange(cluster: &Cluster, sent: &Frame) -> Option<Bytes> {
         .connect(&sent.to.name(), CONTROLLER_PORT)
         .await
         .ok()?;
-    let length = (sent.bytes.len() as u32).to_be_bytes();
-    connection
-        .write
-        .write_all(&[&length[..], &sent.bytes].concat())
-        .await
-        .ok()?;
 
-    let mut reply = vec![0; connection.read.read_u32().await.ok()? as usize];
+    let length = (sent.bytes.len() as u32).to_be_bytes();
+    let frame = [&length[..], &sent.bytes].concat();
+    connection.write.write_all(&frame).await.ok()?;
+
+    let reply_length = connection.read.read_u32().await.ok()?;
+    let mut reply = vec![0; reply_length as usize];
     connection.read.read_exact(&mut reply).await.ok()?;
     Some(reply.into())
 }

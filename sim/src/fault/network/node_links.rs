@@ -4,6 +4,7 @@
 
 use milena_world::{Node, Ratio};
 
+use super::set_blocked;
 use crate::cluster::Cluster;
 use crate::fault::{Chance, Family, FaultSchedule, Kind};
 use crate::plan::{Args, DataLoss};
@@ -38,19 +39,10 @@ pub(crate) const FAMILY: Family = Family {
                     let others = others(&cluster, &args);
                     let block = |blocked: bool| {
                         for other in &others {
-                            if way != "out" {
-                                cluster
-                                    .world
-                                    .link(other, &cluster.node, |link| link.blocked = blocked);
-                            }
-
-                            if way != "in" {
-                                cluster
-                                    .world
-                                    .link(&cluster.node, other, |link| link.blocked = blocked);
-                            }
+                            set_blocked(&cluster, other, &way, blocked);
                         }
                     };
+
                     block(true);
                     cluster.did("between nodes");
                     cluster.world.sleep(args.span("us")).await;
@@ -87,11 +79,10 @@ pub(crate) const FAMILY: Family = Family {
             affects_disk: false,
             act: |cluster, _| {
                 Box::pin(async move {
-                    for other in cluster
-                        .members()
-                        .filter(|other| other.node.index() != cluster.node.index())
-                    {
-                        cluster.world.reset_connections(&cluster.node, &other.node);
+                    for other in cluster.members() {
+                        if other.node.index() != cluster.node.index() {
+                            cluster.world.reset_connections(&cluster.node, &other.node);
+                        }
                     }
                     cluster.did("between nodes");
                 })
@@ -103,15 +94,12 @@ pub(crate) const FAMILY: Family = Family {
 fn cut(schedule: &mut FaultSchedule<'_>, at: u64) {
     let us = schedule.span(1_000, 20_000_000);
     let other = schedule.node();
-    let way = ["both", "in", "out"][schedule.random.below(3) as usize];
-    schedule.add(
-        at,
-        "node-cut",
-        Args::new()
-            .with("us", us)
-            .with("other", other)
-            .with("way", way),
-    );
+    let way = schedule.pick(&["both", "in", "out"]);
+    let args = Args::new()
+        .with("us", us)
+        .with("other", other)
+        .with("way", way);
+    schedule.add(at, "node-cut", args);
 }
 
 fn slow(schedule: &mut FaultSchedule<'_>, at: u64) {
@@ -119,10 +107,7 @@ fn slow(schedule: &mut FaultSchedule<'_>, at: u64) {
         .with("us", schedule.span(100_000, 15_000_000))
         .with("other", schedule.node())
         .with("latency_us", schedule.span(1_000, 1_500_000))
-        .with(
-            "loss_percent",
-            [0, 0, 1, 5, 20][schedule.random.below(5) as usize],
-        );
+        .with("loss_percent", schedule.pick(&[0, 0, 1, 5, 20]));
     schedule.add(at, "node-slow", args);
 }
 
@@ -131,7 +116,8 @@ fn set(cluster: &Cluster, others: &[Node], latency_ns: (u64, u64), loss: Ratio) 
     for other in others {
         for (from, to) in [(other, &cluster.node), (&cluster.node, other)] {
             cluster.world.link(from, to, |link| {
-                (link.latency_ns, link.loss) = (latency_ns, loss)
+                link.latency_ns = latency_ns;
+                link.loss = loss;
             });
         }
     }
@@ -139,18 +125,14 @@ fn set(cluster: &Cluster, others: &[Node], latency_ns: (u64, u64), loss: Ratio) 
 
 /// The node that `other` names, or all other nodes if it names the node itself.
 fn others(cluster: &Cluster, args: &Args) -> Vec<Node> {
-    let counter = cluster.node.index();
-    let named = cluster
-        .members()
-        .nth(args.number("other").unsigned_abs() as usize)
-        .map(|other| other.node);
-
-    match named.filter(|other| other.index() != counter) {
-        Some(other) => vec![other],
-        None => cluster
-            .members()
-            .map(|other| other.node)
-            .filter(|other| other.index() != counter)
-            .collect(),
+    let own = cluster.node.index();
+    let named = args.number("other").unsigned_abs() as usize;
+    if let Some(other) = cluster.members().nth(named)
+        && other.node.index() != own
+    {
+        return vec![other.node];
     }
+
+    let nodes = cluster.members().map(|member| member.node);
+    nodes.filter(|node| node.index() != own).collect()
 }

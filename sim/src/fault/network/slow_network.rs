@@ -19,14 +19,8 @@ pub(crate) const FAMILY: Family = Family {
                 .with("client", client)
                 .with("us", schedule.span(100_000, 15_000_000))
                 .with("latency_us", schedule.span(500, 300_000))
-                .with(
-                    "loss_percent",
-                    [0, 0, 1, 5, 20][schedule.random.below(5) as usize],
-                )
-                .with(
-                    "bytes_per_second",
-                    [0, 0, 20_000, 200_000][schedule.random.below(4) as usize],
-                );
+                .with("loss_percent", schedule.pick(&[0, 0, 1, 5, 20]))
+                .with("bytes_per_second", schedule.pick(&[0, 0, 20_000, 200_000]));
             schedule.add(at, "slow-network", args);
         }
     },

@@ -41,7 +41,7 @@ pub(crate) const FAMILY: Family = Family {
             } else {
                 NEVER
             };
-            let op = BESIDE[schedule.random.below(BESIDE.len() as u64) as usize];
+            let op = schedule.pick(BESIDE);
             let args = Args::new()
                 .with("us", schedule.span(500_000, 5_000_000))
                 .with("op", op)
@@ -63,15 +63,12 @@ pub(crate) const FAMILY: Family = Family {
         // the compacted topic hangs
         kind("hang-keyed-power", |cluster, args| {
             let has_keyed = retention_ms(cluster.plan()).is_some();
-            Box::pin(strike(
-                cluster,
-                args,
-                if has_keyed {
-                    COMPACTED.topic_name()
-                } else {
-                    "t".to_owned()
-                },
-            ))
+            let under = if has_keyed {
+                COMPACTED.topic_name()
+            } else {
+                "t".to_owned()
+            };
+            Box::pin(strike(cluster, args, under))
         }),
     ],
 };

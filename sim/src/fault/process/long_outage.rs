@@ -10,7 +10,8 @@ const NAME: &str = "absent";
 /// The family.
 pub(crate) const FAMILY: Family = Family {
     name: NAME,
-    what: "a node loses power and stays down; once everything else is repaired, the others must accept records without it",
+    what: "a node loses power and stays down; once everything else is repaired, the others must \
+           accept records without it",
     counter: "did: absent",
     chance: Chance::Between,
     draw: |schedule| {

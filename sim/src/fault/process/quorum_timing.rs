@@ -27,7 +27,8 @@ const HOW: &[&str] = &["kill", "power", "cut", "cut-next"];
 /// The family.
 pub(crate) const FAMILY: Family = Family {
     name: NAME,
-    what: "a node crashes or is cut off right after a vote, a change of voters or a truncation of the metadata log",
+    what: "a node crashes or is cut off right after a vote, a change of voters or a truncation of \
+           the metadata log",
     counter: "did: quorum-timing",
     chance: Chance::Between,
     draw: |schedule| {
@@ -37,7 +38,7 @@ pub(crate) const FAMILY: Family = Family {
             } else {
                 schedule.moment() / 2
             };
-            let how = HOW[schedule.random.below(HOW.len() as u64) as usize];
+            let how = schedule.pick(HOW);
 
             // a cut lasts until the others have elected a leader, and often until the old one must
             // have resigned
@@ -54,8 +55,9 @@ pub(crate) const FAMILY: Family = Family {
                 .with("down_us", us);
 
             // it is unknown here which node takes the step
-            (0..schedule.nodes)
-                .for_each(|node| schedule.add(at, NAME, args.clone().with("node", node)));
+            for node in 0..schedule.nodes {
+                schedule.add(at, NAME, args.clone().with("node", node));
+            }
         }
     },
     kinds: &[Kind {
@@ -80,6 +82,7 @@ async fn strike(cluster: Cluster, args: Args) {
         .into_iter()
         .find(|(name, _)| *name == after)
         .expect("plans have known steps only");
+
     let reached = async { while world.next_mark(mark).await.index() != cluster.node.index() {} };
     select! {
         () = reached => world.sleep(args.span("delay_us")).await,

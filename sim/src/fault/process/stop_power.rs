@@ -14,7 +14,8 @@ const UNDER_WAY: Duration = Duration::from_millis(100);
 /// The family.
 pub(crate) const FAMILY: Family = Family {
     name: "stop-power",
-    what: "a node stops cleanly while a sync is slow, and the power fails during the stop or soon after",
+    what: "a node stops cleanly while a sync is slow, and the power fails during the stop or soon \
+           after",
     counter: "did: stop-power",
     chance: Chance::Usual,
     draw: |schedule| {

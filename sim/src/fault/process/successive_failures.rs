@@ -4,6 +4,7 @@
 
 use milena_world::Node;
 
+use crate::fault::network::set_blocked;
 use crate::fault::{Chance, Family, FaultSchedule, Kind};
 use crate::plan::{Args, DataLoss};
 
@@ -16,7 +17,11 @@ pub(crate) const FAMILY: Family = Family {
     what: "nodes are killed or cut off one after the other, in quick succession",
     counter: "did: relay",
     chance: Chance::Between,
-    draw: |schedule| (0..schedule.times()).for_each(|_| draw(schedule)),
+    draw: |schedule| {
+        for _ in 0..schedule.times() {
+            draw(schedule);
+        }
+    },
     kinds: &[Kind {
         name: NAME,
         numbers: &["down_us"],
@@ -37,14 +42,10 @@ pub(crate) const FAMILY: Family = Family {
                 let others: Vec<Node> = cluster.members().map(|other| other.node).collect();
                 let block = |blocked: bool| {
                     for other in others.iter().filter(|other| other.index() != index) {
-                        cluster
-                            .world
-                            .link(other, &cluster.node, |link| link.blocked = blocked);
-                        cluster
-                            .world
-                            .link(&cluster.node, other, |link| link.blocked = blocked);
+                        set_blocked(&cluster, other, "both", blocked);
                     }
                 };
+
                 block(true);
                 cluster.did("relay");
                 cluster.world.sleep(down).await;
@@ -60,7 +61,7 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
     let mut at = schedule.moment();
     let mut node = schedule.node();
     let gap = schedule.span(500, 2_000_000);
-    let how = ["kill", "kill", "cut"][schedule.random.below(3) as usize];
+    let how = schedule.pick(&["kill", "kill", "cut"]);
 
     for _ in 0..schedule.random.between(2, 2 * u64::from(schedule.nodes)) {
         let down = gap / 2 + schedule.random.below(gap * 2);
@@ -72,7 +73,7 @@ fn draw(schedule: &mut FaultSchedule<'_>) {
         at += gap / 2 + schedule.random.below(gap);
 
         // always another node, which may have been elected since
-        node = (node + schedule.random.between(1, u64::from(schedule.nodes) - 1))
-            % u64::from(schedule.nodes);
+        let nodes = u64::from(schedule.nodes);
+        node = (node + schedule.random.between(1, nodes - 1)) % nodes;
     }
 }

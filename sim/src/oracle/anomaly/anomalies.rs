@@ -113,7 +113,7 @@ impl Anomalies {
         let partitions: BTreeSet<PlanPartition> = steps.filter_map(partition_of).collect();
         history.deleted = partitions
             .into_iter()
-            .map(|tp| (tp, self.trimmed.most(tp)))
+            .map(|tp| (tp, self.trimmed.deletable_below(tp)))
             .collect();
 
         match find(&history).into_iter().next() {
@@ -138,7 +138,7 @@ fn value(record: RecordId) -> Value {
 
 impl Oracle for Anomalies {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
             Observation::Acked {
                 record, tp, offset, ..

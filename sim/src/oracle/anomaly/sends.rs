@@ -66,7 +66,9 @@ mod tests {
     fn a_changed_order_between_transactions_is_found_for_ordered_sends() {
         let mut history = vec![done(0, vec![send(A, 1, 1)]), done(0, vec![send(A, 2, 0)])];
         assert_eq!(wrong(history.clone()), ["nonmonotonic-send"]);
-        history.iter_mut().for_each(|one| one.ordered = false);
+        for transaction in &mut history {
+            transaction.ordered = false;
+        }
         assert!(wrong(history).is_empty());
     }
 

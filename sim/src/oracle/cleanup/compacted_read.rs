@@ -28,21 +28,21 @@ pub(super) struct CompactedRead {
     /// The key of each record sent, and whether it is a tombstone.
     sent: BTreeMap<u64, (u16, bool)>,
     /// The record seen at each offset.
-    at: BTreeMap<Offset, u64>,
+    numbers: BTreeMap<Offset, u64>,
 }
 
 impl CompactedRead {
     /// Record `number` is at `offset`.
     fn seen_at(&mut self, offset: Offset, number: u64) -> Result<(), String> {
-        match self.at.insert(offset, number) {
+        match self.numbers.insert(offset, number) {
             Some(before) if before == number => return Ok(()),
             Some(before) => return Err(format!("@{offset} was #{before} and is #{number}")),
             None => {}
         }
 
         // there is one idempotent producer, so numbers rise with offsets
-        let before = self.at.range(..offset).next_back();
-        let behind = self.at.range(offset.next()..).next();
+        let before = self.numbers.range(..offset).next_back();
+        let behind = self.numbers.range(offset.next()..).next();
         if let Some((at, before)) = before.filter(|(_, before)| **before >= number) {
             return Err(format!("#{number}@{offset} comes behind #{before}@{at}"));
         }

@@ -16,7 +16,8 @@ use crate::plan::act::retention_ms;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "latest-value",
-    promise: "Compaction keeps the newest record of every key, and tombstones for `delete.retention.ms`",
+    promise: "Compaction keeps the newest record of every key, and tombstones for \
+              `delete.retention.ms`",
     guarantees: &["L16"],
     observes: &[
         "KeyedSent",
@@ -140,7 +141,7 @@ impl LatestValue {
 
 impl Oracle for LatestValue {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.leaders.take_in(seen, tick);
+        self.leaders.observe(seen, tick);
         match seen {
             Observation::KeyedSent {
                 number,

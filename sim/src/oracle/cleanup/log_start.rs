@@ -15,7 +15,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "log-start",
-    promise: "The log start never goes back, rises only by request or retention, and is never above the high watermark",
+    promise: "The log start never goes back, rises only by request or retention, and is never \
+              above the high watermark",
     guarantees: &["L17"],
     observes: &["DeleteAsked", "LogStart", "Latest", "Fetched", "Settled"],
     holds: WITHIN_PROMISES,
@@ -90,8 +91,8 @@ impl LogStart {
 
 impl Oracle for LogStart {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
-        self.leaders.take_in(seen, tick);
+        self.trimmed.observe(seen);
+        self.leaders.observe(seen, tick);
 
         match seen {
             Observation::LogStart {

@@ -15,7 +15,8 @@ use crate::plan::{DataLoss, Last, Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "retained",
-    promise: "Retention deletes no record that is younger than `retention.ms`, and leaves at least `retention.bytes`",
+    promise: "Retention deletes no record that is younger than `retention.ms`, and leaves at least \
+              `retention.bytes`",
     guarantees: &["L17"],
     observes: &["DeleteAsked", "Fetched", "ReadAll", "LogStart", "Log"],
     holds: WITHIN_PROMISES,
@@ -62,8 +63,8 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(Retained {
         ms,
         bytes,
-        young: BTreeMap::new(),
-        asked: BTreeMap::new(),
+        timestamps: BTreeMap::new(),
+        requested_below: BTreeMap::new(),
     })
 }
 
@@ -73,14 +74,17 @@ pub(super) struct Retained {
     /// `retention.bytes` by topic.
     bytes: BTreeMap<u16, i64>,
     /// The records that are known to exist, with their timestamps.
-    young: BTreeMap<PlanPartition, BTreeMap<Offset, Timestamp>>,
+    timestamps: BTreeMap<PlanPartition, BTreeMap<Offset, Timestamp>>,
     /// The largest offset below which deletion was requested.
-    asked: BTreeMap<PlanPartition, Offset>,
+    requested_below: BTreeMap<PlanPartition, Offset>,
 }
 
 impl Retained {
-    fn asked(&self, tp: PlanPartition) -> Offset {
-        self.asked.get(&tp).copied().unwrap_or(Offset::ZERO)
+    fn requested_below(&self, tp: PlanPartition) -> Offset {
+        self.requested_below
+            .get(&tp)
+            .copied()
+            .unwrap_or(Offset::ZERO)
     }
 
     /// The log of `tp` starts at `start`, according to a reply at `at`.
@@ -89,20 +93,21 @@ impl Retained {
             return Ok(());
         };
 
-        let asked = self.asked(tp);
-        let Some(young) = self.young.get_mut(&tp) else {
+        let requested_below = self.requested_below(tp);
+        let Some(timestamps) = self.timestamps.get_mut(&tp) else {
             return Ok(());
         };
 
-        let left = young.split_off(&start);
-        let gone = std::mem::replace(young, left);
+        let left = timestamps.split_off(&start);
+        let gone = std::mem::replace(timestamps, left);
         let now = EPOCH_MS + at.as_millis() as i64;
         for (offset, time) in gone {
-            let was_requested = offset < asked;
+            let was_requested = offset < requested_below;
             if !was_requested && time.get() + limit >= now {
                 let age = now - time.get();
                 return Err(format!(
-                    "{tp}@{offset} was deleted at an age of {age} ms at most, and retention.ms is {limit}"
+                    "{tp}@{offset} was deleted at an age of {age} ms at most, and retention.ms is \
+                     {limit}"
                 ));
             }
         }
@@ -116,7 +121,7 @@ impl Retained {
         };
 
         let left: i64 = batches.iter().map(|batch| i64::from(batch.bytes)).sum();
-        if first.base > self.asked(tp) && left < *limit {
+        if first.base > self.requested_below(tp) && left < *limit {
             return Err(format!(
                 "{tp} starts at {} and has {left} bytes, and retention.bytes is {limit}",
                 first.base
@@ -130,7 +135,7 @@ impl Oracle for Retained {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
             Observation::DeleteAsked { tp, to } => {
-                let most = self.asked.entry(*tp).or_insert(*to);
+                let most = self.requested_below.entry(*tp).or_insert(*to);
                 *most = (*most).max(*to);
                 Ok(())
             }
@@ -138,8 +143,8 @@ impl Oracle for Retained {
                 // the broker uses another time for records without a timestamp
                 let timed = records.iter().filter(|record| record.timestamp.get() >= 0);
                 if self.ms.contains_key(&tp.topic) {
-                    let young = self.young.entry(*tp).or_default();
-                    young.extend(timed.map(|record| (record.offset, record.timestamp)));
+                    let timestamps = self.timestamps.entry(*tp).or_default();
+                    timestamps.extend(timed.map(|record| (record.offset, record.timestamp)));
                 }
                 Ok(())
             }
@@ -177,7 +182,7 @@ mod tests {
     fn starts_at_1(after_ms: u64) -> Observation {
         Observation::LogStart {
             tp: TP,
-            asked: 0,
+            requested_below: 0,
             offset: Offset(1),
             at: Duration::from_millis(after_ms),
         }

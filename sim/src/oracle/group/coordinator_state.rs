@@ -8,7 +8,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "coordinator-state",
-    promise: "A group coordinator has the members and offsets that the records of its partition add up to",
+    promise: "A group coordinator has the members and offsets that the records of its partition \
+              add up to",
     guarantees: &["G11"],
     observes: &["Group"],
     holds: WITHIN_PROMISES,

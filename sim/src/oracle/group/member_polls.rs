@@ -13,7 +13,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "member-polls",
-    promise: "A member of a group gets the records of its partitions in order and without a gap, and no others",
+    promise: "A member of a group gets the records of its partitions in order and without a gap, \
+              and no others",
     guarantees: &["G8"],
     observes: &["Member", "ReadAll", "DeleteAsked"],
     holds: WITHIN_PROMISES,
@@ -95,7 +96,7 @@ impl MemberPolls {
 
 impl Oracle for MemberPolls {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
             Observation::Member { id, what } => match what {
                 OfMember::Assigned(all) => self

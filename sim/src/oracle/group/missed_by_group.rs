@@ -83,7 +83,7 @@ impl MissedByGroup {
 
 impl Oracle for MissedByGroup {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
             Observation::Member {
                 id,

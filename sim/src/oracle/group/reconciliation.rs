@@ -13,7 +13,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "reconciliation",
-    promise: "In a KIP-848 group a partition has one owner and one target, epochs are never forgotten, and late commits are refused",
+    promise: "In a KIP-848 group a partition has one owner and one target, epochs are never \
+              forgotten, and late commits are refused",
     guarantees: &["G1", "G2", "G3", "G4", "G5"],
     observes: &["Group"],
     holds: WITHIN_PROMISES,

@@ -50,7 +50,8 @@ impl Oracle for MetadataAgrees {
                 }
 
                 Err(format!(
-                    "at offset {base} of the metadata log {by} read {known:?}, and {process} {read:?}"
+                    "at offset {base} of the metadata log {by} read {known:?}, and {process} \
+                     {read:?}"
                 ))
             }
             OfMetadata::Snapshot {

@@ -10,7 +10,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "metadata-sound",
-    promise: "A partition's leader and ISR are valid, there is a leader whenever a replica may lead, and outdated changes are refused",
+    promise: "A partition's leader and ISR are valid, there is a leader whenever a replica may \
+              lead, and outdated changes are refused",
     guarantees: &["L11", "L12", "C9", "C10"],
     observes: &["Metadata"],
     holds: WITHIN_PROMISES,

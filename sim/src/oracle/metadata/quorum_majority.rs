@@ -14,7 +14,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "quorum-majority",
-    promise: "A leader of the metadata quorum commits with a majority of the voters that the log names, and resigns without one",
+    promise: "A leader of the metadata quorum commits with a majority of the voters that the log \
+              names, and resigns without one",
     guarantees: &["C3", "C13", "C14"],
     observes: &["Voter"],
     holds: WITHIN_PROMISES,
@@ -50,7 +51,8 @@ impl QuorumMajority {
             let overlap_end = end.min(*to);
             if others != voters && overlap_start < overlap_end {
                 return Err(format!(
-                    "the voters at {overlap_end} are {voters:?} on one node and {others:?} on another"
+                    "the voters at {overlap_end} are {voters:?} on one node and {others:?} on \
+                     another"
                 ));
             }
         }
@@ -87,7 +89,8 @@ impl Oracle for QuorumMajority {
                 let with: Vec<&NodeId> = voters.iter().filter(has_it).collect();
                 if with.len() * 2 <= voters.len() {
                     return Err(format!(
-                        "node {node} commits below {end} with only {with:?} of the voters {voters:?}"
+                        "node {node} commits below {end} with only {with:?} of the voters \
+                         {voters:?}"
                     ));
                 }
             }

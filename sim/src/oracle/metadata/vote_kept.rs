@@ -13,7 +13,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "vote-kept",
-    promise: "The epoch and the vote that a node tells its peers are on disk, and hold after a restart",
+    promise: "The epoch and the vote that a node tells its peers are on disk, and hold after a \
+              restart",
     guarantees: &["C1", "C2"],
     observes: &["Voter"],
     holds: WITHIN_PROMISES,

@@ -24,14 +24,14 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 
 pub(super) struct IdempotentDuplicate {
     producers: BTreeSet<u16>,
-    at: BTreeMap<RecordId, (PlanPartition, Offset)>,
+    places: BTreeMap<RecordId, (PlanPartition, Offset)>,
 }
 
 impl IdempotentDuplicate {
     pub(super) fn new(plan: &Plan) -> IdempotentDuplicate {
         IdempotentDuplicate {
             producers: idempotent(plan),
-            at: BTreeMap::new(),
+            places: BTreeMap::new(),
         }
     }
 
@@ -46,7 +46,7 @@ impl IdempotentDuplicate {
 
             // Two records at one offset are reported by another oracle.
             let place = (tp, record.offset);
-            let first = *self.at.entry(payload.record).or_insert(place);
+            let first = *self.places.entry(payload.record).or_insert(place);
             if first != place {
                 let (first_tp, first_offset) = first;
                 return Err(format!(

@@ -14,7 +14,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "idempotent-order",
-    promise: "Records of an idempotent producer are in the order of sending, and their sequences have no gap",
+    promise: "Records of an idempotent producer are in the order of sending, and their sequences \
+              have no gap",
     guarantees: &["I1", "X9"],
     observes: &["Failed", "ReadAll", "Log"],
     holds: WITHIN_PROMISES,

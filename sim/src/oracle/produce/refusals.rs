@@ -24,7 +24,7 @@ pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
 pub(super) struct Refusals;
 
 /// Whether the error would reject any batch.
-fn is_elsewhere(code: ErrorCode) -> bool {
+fn rejects_any_batch(code: ErrorCode) -> bool {
     use ErrorCode::{KafkaStorageError, NotLeaderOrFollower, UnknownTopicOrPartition};
     matches!(
         code,
@@ -35,9 +35,11 @@ fn is_elsewhere(code: ErrorCode) -> bool {
 impl Oracle for Refusals {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
         match seen {
-            Observation::Refused { fault, due, got } if got != due && !is_elsewhere(*got) => Err(
-                format!("a batch with {fault} got {got}, but Kafka answers {due}"),
-            ),
+            Observation::Refused { fault, due, got } if got != due && !rejects_any_batch(*got) => {
+                Err(format!(
+                    "a batch with {fault} got {got}, but Kafka answers {due}"
+                ))
+            }
             _ => Ok(()),
         }
     }

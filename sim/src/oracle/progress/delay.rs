@@ -9,7 +9,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "delay",
-    promise: "No record with acks=all, commit, rebalance or transaction waits much longer than the faults of the moment explain",
+    promise: "No record with acks=all, commit, rebalance or transaction waits much longer than the \
+              faults of the moment explain",
     guarantees: &["D8"],
     observes: &["Waited"],
     holds: WITHIN_PROMISES,

@@ -15,7 +15,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "by-time",
-    promise: "ListOffsets by time skips no readable record that is new enough, and returns the timestamp of the record that it names",
+    promise: "ListOffsets by time skips no readable record that is new enough, and returns the \
+              timestamp of the record that it names",
     guarantees: &["D7"],
     observes: &["DeleteAsked", "Fetched", "ReadAll", "ByTime", "Settled"],
     holds: WITHIN_PROMISES,
@@ -110,7 +111,8 @@ impl Known {
             };
             if since <= asked && is_better {
                 return Err(format!(
-                    "{wanted:?} was searched for, {offset} of {timestamp:?} was there, and {found:?} was found"
+                    "{wanted:?} was searched for, {offset} of {timestamp:?} was there, and \
+                     {found:?} was found"
                 ));
             }
         }
@@ -121,8 +123,8 @@ impl Known {
 
 impl Oracle for ByTime {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
-        self.leaders.take_in(seen, tick);
+        self.trimmed.observe(seen);
+        self.leaders.observe(seen, tick);
 
         match seen {
             Observation::Fetched { tp, records, .. } | Observation::ReadAll { tp, records, .. } => {
@@ -141,7 +143,7 @@ impl Oracle for ByTime {
                 let gone = if self.leaders.may_be_old(*asked) {
                     Offset(i64::MAX)
                 } else {
-                    self.trimmed.most(*tp)
+                    self.trimmed.deletable_below(*tp)
                 };
                 let known = self.partitions.entry(*tp).or_default();
                 known

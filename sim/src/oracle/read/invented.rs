@@ -14,7 +14,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "invented",
-    promise: "Reads return only records that were sent to this partition, unless the disk itself misplaced a batch",
+    promise: "Reads return only records that were sent to this partition, unless the disk itself \
+              misplaced a batch",
     guarantees: &["L9", "E6 wrong-topic"],
     observes: &["Sent", "Acked", "Misdirected", "Fetched", "ReadAll"],
     holds: ALWAYS,

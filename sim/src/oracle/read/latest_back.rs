@@ -37,7 +37,7 @@ pub(super) struct LatestBack {
 }
 
 impl LatestBack {
-    fn take_in(
+    fn check(
         &mut self,
         tp: PlanPartition,
         asked: u64,
@@ -66,10 +66,10 @@ impl LatestBack {
 
 impl Oracle for LatestBack {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.leaders.take_in(seen, tick);
+        self.leaders.observe(seen, tick);
         match seen {
             Observation::Latest { asked, .. } if self.leaders.may_be_old(*asked) => Ok(()),
-            Observation::Latest { tp, asked, offset } => self.take_in(*tp, *asked, *offset, tick),
+            Observation::Latest { tp, asked, offset } => self.check(*tp, *asked, *offset, tick),
             // after an election a fetch may return a lower high watermark, but ListOffsets may not
             // (KIP-207)
             Observation::Fetched {
@@ -83,7 +83,7 @@ impl Oracle for LatestBack {
                 asked,
                 high_watermark,
                 ..
-            } => self.take_in(*tp, *asked, *high_watermark, tick),
+            } => self.check(*tp, *asked, *high_watermark, tick),
             _ => Ok(()),
         }
     }

@@ -35,7 +35,7 @@ pub(super) struct RepeatableRead {
 }
 
 impl RepeatableRead {
-    fn take_in(
+    fn check(
         &mut self,
         tp: PlanPartition,
         records: &[ReadRecord],
@@ -70,16 +70,16 @@ impl RepeatableRead {
 
 impl Oracle for RepeatableRead {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
-            Observation::Fetched { tp, records, .. } => self.take_in(*tp, records, tick),
+            Observation::Fetched { tp, records, .. } => self.check(*tp, records, tick),
             Observation::ReadAll {
                 tp,
                 asked,
                 start,
                 records,
             } => {
-                self.take_in(*tp, records, tick)?;
+                self.check(*tp, records, tick)?;
                 let there = records.last().map(|record| record.offset);
                 match self.last_by(*tp, *asked) {
                     Some(last) if there < Some(last) && last >= self.trimmed.below(*tp, *start) => {

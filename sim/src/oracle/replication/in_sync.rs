@@ -39,7 +39,8 @@ impl Oracle for InSync {
             .find(|replica| replica.log_end < *high_watermark)
         {
             return Err(format!(
-                "{tp} is committed below {high_watermark}, and the log of node {}, which is in the ISR or ELR, ends at {}",
+                "{tp} is committed below {high_watermark}, and the log of node {}, which is in the \
+                 ISR or ELR, ends at {}",
                 short.node, short.log_end
             ));
         }

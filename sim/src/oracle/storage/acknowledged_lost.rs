@@ -23,17 +23,17 @@ pub(crate) const RULE: Rule = Rule {
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
     Box::new(AcknowledgedLost {
         trimmed: Trimmed::new(plan),
-        at: BTreeMap::new(),
-        somewhere: BTreeMap::new(),
+        with_offset: BTreeMap::new(),
+        without_offset: BTreeMap::new(),
     })
 }
 
 pub(super) struct AcknowledgedLost {
     trimmed: Trimmed,
     /// Records acknowledged with an offset.
-    at: BTreeMap<PlanPartition, BTreeMap<Offset, Acknowledged>>,
+    with_offset: BTreeMap<PlanPartition, BTreeMap<Offset, Acknowledged>>,
     /// Records acknowledged without an offset, with the first time.
-    somewhere: BTreeMap<(PlanPartition, RecordId), u64>,
+    without_offset: BTreeMap<(PlanPartition, RecordId), u64>,
 }
 
 /// A record that was acknowledged at an offset.
@@ -47,7 +47,7 @@ struct Acknowledged {
 impl AcknowledgedLost {
     /// Checks that no acknowledged offset has another record.
     fn check_read(&self, tp: PlanPartition, records: &[ReadRecord]) -> Result<(), String> {
-        let Some(acked) = self.at.get(&tp) else {
+        let Some(acked) = self.with_offset.get(&tp) else {
             return Ok(());
         };
 
@@ -81,7 +81,7 @@ impl AcknowledgedLost {
     ) -> Result<(), String> {
         let end = records.last().map_or(start, |last| last.offset.next());
         let there: BTreeSet<Offset> = records.iter().map(|record| record.offset).collect();
-        let acked = self.at.get(&tp).into_iter().flatten();
+        let acked = self.with_offset.get(&tp).into_iter().flatten();
         let deleted = self.trimmed.below(tp, start);
 
         let due = |offset, acked: &Acknowledged| {
@@ -92,7 +92,8 @@ impl AcknowledgedLost {
         if let Some((offset, Acknowledged { record, .. })) = lost.next() {
             let more = lost.count();
             return Err(format!(
-                "{record} was acknowledged at {tp}@{offset} and is gone, with {more} more; the log ends at {end}"
+                "{record} was acknowledged at {tp}@{offset} and is gone, with {more} more; the log \
+                 ends at {end}"
             ));
         }
 
@@ -105,7 +106,7 @@ impl AcknowledgedLost {
             .iter()
             .filter_map(|record| Some(record.payload.as_ref().ok()?.record))
             .collect();
-        for (&(partition, record), &tick) in &self.somewhere {
+        for (&(partition, record), &tick) in &self.without_offset {
             if partition == tp && tick <= asked && !found.contains(&record) {
                 return Err(format!(
                     "{record} was acknowledged at {tp} and is nowhere in it"
@@ -119,7 +120,7 @@ impl AcknowledgedLost {
 
 impl Oracle for AcknowledgedLost {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
             Observation::Acked {
                 record,
@@ -127,7 +128,7 @@ impl Oracle for AcknowledgedLost {
                 offset: Some(offset),
                 ..
             } => {
-                let known = self.at.entry(*tp).or_default();
+                let known = self.with_offset.entry(*tp).or_default();
                 let first = known.entry(*offset).or_insert(Acknowledged {
                     record: *record,
                     tick,
@@ -147,7 +148,7 @@ impl Oracle for AcknowledgedLost {
                 offset: None,
                 ..
             } => {
-                self.somewhere.entry((*tp, *record)).or_insert(tick);
+                self.without_offset.entry((*tp, *record)).or_insert(tick);
                 Ok(())
             }
             Observation::Fetched { tp, records, .. } => self.check_read(*tp, records),

@@ -30,7 +30,8 @@ impl Oracle for CleanStop {
                 claims,
                 durable,
             } if claims != durable => Err(format!(
-                "a clean stop says that {dir} ends at {claims}, and its durable batches end at {durable}"
+                "a clean stop says that {dir} ends at {claims}, and its durable batches end at \
+                 {durable}"
             )),
             _ => Ok(()),
         }

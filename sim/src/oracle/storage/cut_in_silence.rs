@@ -16,7 +16,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "cut-in-silence",
-    promise: "Acknowledged records below the recovery point are there, or their partition answers with an error, even if files are corrupted",
+    promise: "Acknowledged records below the recovery point are there, or their partition answers \
+              with an error, even if files are corrupted",
     guarantees: &["L8", "L15"],
     observes: &[
         "DeleteAsked",
@@ -90,8 +91,8 @@ impl CutInSilence {
 
 impl Oracle for CutInSilence {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
-        self.leaders.take_in(seen, tick);
+        self.trimmed.observe(seen);
+        self.leaders.observe(seen, tick);
         if self.is_excused(seen.tp()) {
             return Ok(());
         }
@@ -155,7 +156,7 @@ impl Oracle for CutInSilence {
                 }
 
                 // deleted records need not be in any file
-                let end = end.max(self.trimmed.asked(*tp));
+                let end = end.max(self.trimmed.requested_below(*tp));
                 self.ends_at(*tp, tick, end).map_err(|_| {
                     format!(
                         "acknowledged records of {tp} are gone from its files, which end at {end}"

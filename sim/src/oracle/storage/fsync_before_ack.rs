@@ -11,7 +11,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "fsync-before-ack",
-    promise: "When an acknowledgement reaches a client, the records and the names of their files are durable",
+    promise: "When an acknowledgement reaches a client, the records and the names of their files \
+              are durable",
     guarantees: &["D1", "L15", "L13"],
     observes: &["DeleteAsked", "Acked"],
     holds: WITHIN_PROMISES,
@@ -42,7 +43,7 @@ impl FsyncBeforeAck {
 
 impl Oracle for FsyncBeforeAck {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
             // it may have been deleted before the acknowledgement arrived
             Observation::Acked {

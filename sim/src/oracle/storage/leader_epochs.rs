@@ -110,7 +110,7 @@ fn check(
 
 impl Oracle for LeaderEpochs {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
             // the current log start is unknown
             Observation::Epochs { tp, .. } if self.trimmed.is_retained(*tp) => Ok(()),
@@ -126,7 +126,7 @@ impl Oracle for LeaderEpochs {
                 known,
                 batches,
                 end,
-            } => check(known, batches, *end, self.trimmed.asked(*tp))
+            } => check(known, batches, *end, self.trimmed.requested_below(*tp))
                 .map_err(|problem| format!("{tp}: {problem}")),
             Observation::Log { tp, batches } => {
                 for (offset, reported) in self.reported.get(tp).into_iter().flatten() {

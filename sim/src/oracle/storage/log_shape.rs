@@ -8,7 +8,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "log-shape",
-    promise: "In the files of a log offsets are contiguous, leader epochs never fall, and batches are valid",
+    promise: "In the files of a log offsets are contiguous, leader epochs never fall, and batches \
+              are valid",
     guarantees: &["L1", "L15"],
     observes: &["Log", "Damaged"],
     holds: UNLESS_CORRUPTED,

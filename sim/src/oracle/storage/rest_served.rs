@@ -7,7 +7,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "rest-served",
-    promise: "Corrupted records of a topic do not keep a node from starting and serving other partitions",
+    promise: "Corrupted records of a topic do not keep a node from starting and serving other \
+              partitions",
     guarantees: &["C12"],
     observes: &["Unserved"],
     holds: ALWAYS,

@@ -29,7 +29,8 @@ impl Oracle for WitnessOverclaims {
                 claims,
                 durable,
             } if claims > durable => Err(format!(
-                "the durable recovery point of {dir} is {claims}, and its durable batches end at {durable}"
+                "the durable recovery point of {dir} is {claims}, and its durable batches end at \
+                 {durable}"
             )),
             _ => Ok(()),
         }

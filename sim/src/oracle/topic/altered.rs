@@ -194,7 +194,7 @@ impl Topic {
 
 impl Oracle for Altered {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.brokers.take_in(seen, tick);
+        self.brokers.observe(seen, tick);
         let Observation::Config { topic: name, what } = seen else {
             return Ok(());
         };

@@ -13,7 +13,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "reborn",
-    promise: "No record, offset or producer state of a deleted topic appears in a new one with its name, and a deleted topic never comes back",
+    promise: "No record, offset or producer state of a deleted topic appears in a new one with its \
+              name, and a deleted topic never comes back",
     guarantees: &["L18"],
     observes: &["Reborn", "Topics", "Settled"],
     holds: WITHIN_PROMISES,
@@ -145,7 +146,7 @@ impl Reborn {
 
 impl Oracle for Reborn {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.brokers.take_in(seen, tick);
+        self.brokers.observe(seen, tick);
         let (id, asked, what) = match seen {
             Observation::Reborn { id, asked, what } => (*id, *asked, what),
             Observation::Topics { asked, topics } => {

@@ -24,29 +24,29 @@ pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
 
 #[derive(Default)]
 pub(super) struct TopicLost {
-    made: BTreeMap<u16, TopicId>,
+    ids: BTreeMap<u16, TopicId>,
     /// When each topic was first shown or reported as created, in ticks.
     since: BTreeMap<u16, u64>,
     /// The most partitions that each topic was shown with.
     partitions: BTreeMap<u16, usize>,
     /// The ids whose deletion was requested, so that they may exist or not.
-    doomed: BTreeSet<TopicId>,
+    deletion_requested: BTreeSet<TopicId>,
 }
 
 impl TopicLost {
     /// After its deletion was requested, a topic may have another id.
     fn may_be_another(&mut self, topic: u16) {
-        if let Some(id) = self.made.get(&topic)
-            && self.doomed.contains(id)
+        if let Some(id) = self.ids.get(&topic)
+            && self.deletion_requested.contains(id)
         {
-            self.made.remove(&topic);
+            self.ids.remove(&topic);
             self.since.remove(&topic);
             self.partitions.remove(&topic);
         }
     }
 
     fn same(&mut self, topic: u16, id: TopicId) -> Result<(), String> {
-        match *self.made.entry(topic).or_insert(id) {
+        match *self.ids.entry(topic).or_insert(id) {
             before if before == id => Ok(()),
             before => Err(format!("topic t{topic} had id {before} and has {id}")),
         }
@@ -58,7 +58,7 @@ impl TopicLost {
             id,
             partitions,
         } = *shown;
-        if self.doomed.contains(&id) {
+        if self.deletion_requested.contains(&id) {
             return Ok(());
         }
 
@@ -83,7 +83,7 @@ impl Oracle for TopicLost {
                 what: OfId::DeleteAsked,
                 ..
             } => {
-                self.doomed.insert(*id);
+                self.deletion_requested.insert(*id);
                 Ok(())
             }
             Observation::TopicMade { topic, id } => {
@@ -93,8 +93,8 @@ impl Oracle for TopicLost {
             }
             Observation::Topics { asked, topics } => {
                 for (topic, since) in &self.since {
-                    let id = self.made[topic];
-                    let must_exist = since <= asked && !self.doomed.contains(&id);
+                    let id = self.ids[topic];
+                    let must_exist = since <= asked && !self.deletion_requested.contains(&id);
                     if must_exist && !topics.iter().any(|shown| shown.topic == *topic) {
                         return Err(format!("topic t{topic} was made with id {id} and is gone"));
                     }
@@ -146,17 +146,17 @@ mod tests {
         ];
         assert_eq!(fires(&twice), ["topic-lost"]);
 
-        let doomed = Observation::Reborn {
+        let deletion_requested = Observation::Reborn {
             id: id(1),
             asked: 1,
             what: OfId::DeleteAsked,
         };
-        assert!(fires(&[made.clone(), doomed.clone(), topics(vec![])]).is_empty());
+        assert!(fires(&[made.clone(), deletion_requested.clone(), topics(vec![])]).is_empty());
 
         assert!(
             fires(&[
                 made.clone(),
-                doomed.clone(),
+                deletion_requested.clone(),
                 topics(vec![shown(0, id(3), 1)])
             ])
             .is_empty()

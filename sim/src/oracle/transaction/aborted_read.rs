@@ -63,7 +63,8 @@ impl Oracle for AbortedRead {
             let transaction = self.transactions.get(&record).ok_or_else(unknown)?;
             if !self.may_be_committed.contains(transaction) {
                 return Err(format!(
-                    "#{record} was read at {tp}@{offset}, but transaction {transaction} is not committed"
+                    "#{record} was read at {tp}@{offset}, but transaction {transaction} is not \
+                     committed"
                 ));
             }
             self.read.insert(*transaction);

@@ -92,7 +92,8 @@ impl AllOrNothing {
             for (&(_, offset), &record) in places.range((tp, from)..(tp, next)) {
                 if !read.records.contains(&(offset, record)) {
                     return Err(format!(
-                        "a read of {tp} from {from} skipped the committed record #{record} at {offset}"
+                        "a read of {tp} from {from} skipped the committed record #{record} at \
+                         {offset}"
                     ));
                 }
             }

@@ -14,7 +14,8 @@ use crate::plan::transactions::INPUT;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "exactly-once",
-    promise: "A record that is sent again keeps its offset, and each input of a transactional application has one result",
+    promise: "A record that is sent again keeps its offset, and each input of a transactional \
+              application has one result",
     guarantees: &["X8", "I1"],
     observes: &["Transaction"],
     holds: WITHIN_PROMISES,
@@ -76,14 +77,16 @@ impl Oracle for ExactlyOnce {
             OfTransaction::Appended(record, offset) => self.place(*record, *offset)?,
             OfTransaction::OutOfSequence(record) => {
                 return Err(format!(
-                    "#{record} is refused as out of sequence, although all before it were acknowledged"
+                    "#{record} is refused as out of sequence, although all before it were \
+                     acknowledged"
                 ));
             }
             OfTransaction::End { .. } => {
                 for (tp, offset, record) in event.records() {
                     if INPUT.contains(&tp) && !self.results.contains_key(&record) {
                         return Err(format!(
-                            "#{record} at {tp}@{offset} has no result, although its offset is committed"
+                            "#{record} at {tp}@{offset} has no result, although its offset is \
+                             committed"
                         ));
                     }
                 }

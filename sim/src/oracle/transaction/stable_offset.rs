@@ -14,7 +14,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "stable-offset",
-    promise: "The last stable offset limits reads with read_committed, and never goes back for clients",
+    promise: "The last stable offset limits reads with read_committed, and never goes back for \
+              clients",
     guarantees: &["X3", "L7"],
     observes: &["Transaction", "Settled"],
     holds: WITHIN_PROMISES,
@@ -36,7 +37,7 @@ struct StableOffset {
 
 impl Oracle for StableOffset {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.leaders.take_in(seen, tick);
+        self.leaders.observe(seen, tick);
         let Observation::Transaction(event) = seen else {
             return Ok(());
         };
@@ -52,7 +53,8 @@ impl Oracle for StableOffset {
             }) => {
                 if stable > high_watermark || next > stable.max(from) {
                     return Err(format!(
-                        "{tp} was read up to {next}, with last stable offset {stable} and high watermark {high_watermark}"
+                        "{tp} was read up to {next}, with last stable offset {stable} and high \
+                         watermark {high_watermark}"
                     ));
                 }
                 (tp, stable)

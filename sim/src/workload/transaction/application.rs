@@ -74,13 +74,8 @@ impl Application {
 
     async fn run(self, actor: Actor) {
         let mut producer = loop {
-            match actor
-                .timed(TransactionalProducer::init(
-                    &actor.client,
-                    self.config.clone(),
-                ))
-                .await
-            {
+            let init = TransactionalProducer::init(&actor.client, self.config.clone());
+            match actor.timed(init).await {
                 Ok(producer) => break producer,
                 Err(_) => actor.runtime.sleep(AGAIN).await,
             }
@@ -100,10 +95,10 @@ impl Application {
             };
 
             let number = actor.begin(&self.config.id);
-            match self
+            let result = self
                 .transact(&actor, transaction, number, consumer.as_mut())
-                .await
-            {
+                .await;
+            match result {
                 Ok(()) => {}
                 Err(TransactionError::InDoubt(_)) => actor.did("transactional-producer: in doubt"),
                 Err(error) => {
@@ -132,7 +127,8 @@ impl Application {
             Some(consumer) => process(actor, &mut transaction, number, consumer).await?,
             None => {
                 for tp in actor.some_partitions() {
-                    transaction.send(actor.record(number, tp, None).1).await?;
+                    let (_, record) = actor.record(number, tp, None);
+                    transaction.send(record).await?;
                 }
             }
         }
@@ -167,53 +163,48 @@ async fn process(
     let mut next = Some(transaction.consume(consumer).await?);
     while let Some(batch) = next.take() {
         for record in &batch.records {
-            transaction
-                .send(actor.record(number, OUTPUT, Some(number_of(record))).1)
-                .await?;
+            let (_, result) = actor.record(number, OUTPUT, Some(number_of(record)));
+            transaction.send(result).await?;
         }
 
-        if let Some((member, last)) = consumer
-            .group_metadata()
-            .zip(batch.records.last())
-            .filter(|_| actor.one_in(10))
+        if let Some(member) = consumer.group_metadata()
+            && let Some(last) = batch.records.last()
+            && actor.one_in(10)
         {
             // otherwise only a commit that fails would leave the group with offsets to abort
-            let offsets = [(
-                batch.partition.clone(),
-                CommittedOffset::new(last.offset.next()),
-            )]
-            .into();
+            let offset = CommittedOffset::new(last.offset.next());
+            let offsets = [(batch.partition.clone(), offset)].into();
             transaction.send_offsets(&member, &offsets).await?;
             return Err(TransactionError::Cancelled);
         }
 
-        if actor.one_in(2) {
-            next = actor
+        if actor.one_in(2)
+            && let Ok(more) = actor
                 .runtime
                 .timeout(AGAIN, transaction.consume(consumer))
                 .await
-                .ok()
-                .transpose()?;
+        {
+            next = Some(more?);
         }
     }
 
-    transaction
-        .send(actor.record(number, KEYED, None).1)
-        .await
-        .map(drop)
+    let (_, keyed) = actor.record(number, KEYED, None);
+    transaction.send(keyed).await?;
+    Ok(())
 }
 
 fn consumer(actor: &Actor) -> Consumer {
     let is_eager = actor.context.cluster.plan().seed.is_multiple_of(2);
+    let assignor = if is_eager {
+        Assignor::Range
+    } else {
+        Assignor::CooperativeSticky
+    };
     let config = ConsumerConfig {
         session_timeout: SESSION,
         heartbeat_interval: SESSION / 4,
         max_poll_interval: SESSION * 3,
-        assignors: vec![if is_eager {
-            Assignor::Range
-        } else {
-            Assignor::CooperativeSticky
-        }],
+        assignors: vec![assignor],
         max_batch_records: 20,
         ..ConsumerConfig::transactional(GROUP)
     };

@@ -127,14 +127,9 @@ impl Actor {
             source,
         });
 
-        let plain = ProducerRecord::new(tp.topic(), record.to_string()).partition(tp.index());
-        (
-            record,
-            ProducerRecord {
-                key: key.map(|key| Bytes::from(key.to_string())),
-                ..plain
-            },
-        )
+        let mut content = ProducerRecord::new(tp.topic(), record.to_string()).partition(tp.index());
+        content.key = key.map(|key| Bytes::from(key.to_string()));
+        (record, content)
     }
 
     /// Fetches with `read_committed`.
@@ -182,12 +177,12 @@ impl Actor {
             .collect();
 
         loop {
-            let made = self.client.create_topics(std::slice::from_ref(&new)).await;
-            match made
-                .ok()
-                .and_then(|mut made| made.pop())
-                .map(|made| made.result)
-            {
+            let mut created = self
+                .client
+                .create_topics(std::slice::from_ref(&new))
+                .await
+                .unwrap_or_default();
+            match created.pop().map(|created| created.result) {
                 Some(Ok(_)) => return,
                 Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => return,
                 _ => self.runtime.sleep(AGAIN).await,

@@ -22,10 +22,8 @@ pub(crate) const OPERATION: Operation = Operation {
         for _ in 0..work.times() {
             let bytes = work.random.between(1, 21);
             let pause_us = work.pick(&[100, 10_000, 500_000, 4_000_000]);
-            work.add(
-                "drip",
-                Args::new().with("bytes", bytes).with("pause_us", pause_us),
-            );
+            let args = Args::new().with("bytes", bytes).with("pause_us", pause_us);
+            work.add("drip", args);
         }
     },
     act: |context, runtime, args| {

@@ -69,10 +69,8 @@ pub(crate) const OPERATION: Operation = Operation {
         for _ in 0..work.times() {
             let what = work.pick(KINDS);
             let partition = work.random.below(2);
-            work.add(
-                "malformed",
-                Args::new().with("what", what).with("partition", partition),
-            );
+            let args = Args::new().with("what", what).with("partition", partition);
+            work.add("malformed", args);
         }
     },
     act: |context, runtime, args| {

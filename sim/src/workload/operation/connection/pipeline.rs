@@ -22,10 +22,8 @@ pub(crate) const OPERATION: Operation = Operation {
         for _ in 0..work.times() {
             let count = work.random.between(2, 20);
             let ids = work.random.between(1, count);
-            work.add(
-                "pipeline",
-                Args::new().with("count", count).with("ids", ids),
-            );
+            let args = Args::new().with("count", count).with("ids", ids);
+            work.add("pipeline", args);
         }
     },
     act: |context, runtime, args| {

@@ -27,7 +27,7 @@ use crate::plan::act::COMMIT_OFFSETS;
 use crate::plan::topics::GROUPS_TOPIC;
 use crate::plan::{Plan, PlanPartition};
 use crate::workload::operation::Operation;
-use crate::workload::{RunContext, client};
+use crate::workload::{RunContext, call_any_broker, client};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(2);
@@ -259,14 +259,7 @@ pub(super) async fn coordinator(client: &Client, group: &str) -> Option<(NodeId,
         ..Default::default()
     };
 
-    let reply = client
-        .any_connection()
-        .await
-        .ok()?
-        .call(&request)
-        .await
-        .ok()?;
-
+    let reply = call_any_broker(client, &request).await?;
     let found = reply.coordinators.into_iter().next()?;
     if found.error_code != ErrorCode::None.code() {
         return None;

@@ -19,7 +19,8 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: DISTURB_MEMBER,
-    what: "pauses a member of a consumer group, keeps its application busy, or cuts it off from the brokers",
+    what: "pauses a member of a consumer group, keeps its application busy, or cuts it off from \
+           the brokers",
     guarantees: &["G1", "G7", "G10"],
     numbers: &["group", "member", "us"],
     words: &[("how", &["frozen", "busy", "cut", "mute", "deaf"])],

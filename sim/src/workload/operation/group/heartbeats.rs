@@ -34,7 +34,8 @@ const REQUEST: Duration = Duration::from_secs(2);
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: HEARTBEATS,
-    what: "is a member of a KIP-848 group that loses responses, repeats heartbeats, revokes late and commits with old epochs",
+    what: "is a member of a KIP-848 group that loses responses, repeats heartbeats, revokes late \
+           and commits with old epochs",
     guarantees: &["G1", "G2", "G3", "G4", "G5"],
     numbers: &["member", "pause_us"],
     words: &[("assignor", &["uniform", "range"])],
@@ -64,11 +65,9 @@ async fn run(context: RunContext, runtime: Runtime, args: Args) {
                 .await
                 .map(|(_, connection)| connection),
         };
-        runtime
-            .sleep(Duration::from_micros(
-                1_000 + member.random.between(0, number("pause_us")),
-            ))
-            .await;
+
+        let pause_us = 1_000 + member.random.between(0, number("pause_us"));
+        runtime.sleep(Duration::from_micros(pause_us)).await;
     }
 }
 
@@ -92,6 +91,13 @@ struct Life {
     owned: BTreeSet<i32>,
     /// The partitions that it has revoked, each with its epoch at that time.
     revoked: BTreeMap<i32, i32>,
+}
+
+/// What a successful heartbeat returns.
+struct Answer {
+    epoch: i32,
+    topic_id: TopicId,
+    assigned: BTreeSet<i32>,
 }
 
 impl Member {
@@ -136,7 +142,11 @@ impl Member {
         }
 
         let asked = self.context.judge.tick();
-        let (epoch, topic_id, assigned) = self.heartbeat(connection).await?;
+        let Answer {
+            epoch,
+            topic_id,
+            assigned,
+        } = self.heartbeat(connection).await?;
         let life = &mut self.life;
         life.owned.extend(&assigned);
         life.epoch = epoch;
@@ -158,11 +168,9 @@ impl Member {
     fn revoke(&mut self) {
         let life = &mut self.life;
         if life.owned != life.assigned {
-            life.revoked.extend(
-                life.owned
-                    .difference(&life.assigned)
-                    .map(|partition| (*partition, life.epoch)),
-            );
+            for partition in life.owned.difference(&life.assigned) {
+                life.revoked.insert(*partition, life.epoch);
+            }
             life.owned.clone_from(&life.assigned);
 
             let member = life.id.clone();
@@ -198,8 +206,8 @@ impl Member {
         }
     }
 
-    /// The epoch and the assignment in the response.
-    async fn heartbeat(&mut self, connection: &RpcClient) -> Option<(i32, TopicId, BTreeSet<i32>)> {
+    /// Sends a heartbeat. A member that learns that it was removed begins again.
+    async fn heartbeat(&mut self, connection: &RpcClient) -> Option<Answer> {
         let member = self.life.id.clone();
         let Ok(response) = connection.call(&self.request()).await else {
             match self.life.epoch {
@@ -211,15 +219,18 @@ impl Member {
 
         match ErrorCode::from_wire(response.error_code)? {
             ErrorCode::None => {
-                let topic = response
+                let mut assignment = response
                     .assignment
-                    .expect("a full heartbeat gets the assignment")
-                    .topic_partitions
-                    .pop();
-                let (id, partitions) = topic.map_or((self.life.topic_id, Vec::new()), |of| {
-                    (of.topic_id, of.partitions)
+                    .expect("a full heartbeat gets the assignment");
+                let (topic_id, partitions) = match assignment.topic_partitions.pop() {
+                    Some(topic) => (topic.topic_id, topic.partitions),
+                    None => (self.life.topic_id, Vec::new()),
+                };
+                return Some(Answer {
+                    epoch: response.member_epoch,
+                    topic_id,
+                    assigned: partitions.into_iter().collect(),
                 });
-                return Some((response.member_epoch, id, partitions.into_iter().collect()));
             }
             ErrorCode::FencedMemberEpoch => self.report(OfHeartbeats::Fenced { member }),
             ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => {}
@@ -233,13 +244,12 @@ impl Member {
     /// Sends a commit as if it had been under way since before a revocation.
     async fn commit_late(&mut self, connection: &RpcClient) -> Option<()> {
         let life = &mut self.life;
-        let Some((partition, epoch)) = life
-            .revoked
-            .pop_first()
-            .filter(|(_, epoch)| *epoch < life.epoch)
-        else {
+        let Some((partition, epoch)) = life.revoked.pop_first() else {
             return Some(());
         };
+        if epoch >= life.epoch {
+            return Some(());
+        }
 
         let partitions = vec![OffsetCommitRequestPartition {
             partition_index: partition,
@@ -258,16 +268,8 @@ impl Member {
             ..Default::default()
         };
 
-        let is_accepted = connection
-            .call(&request)
-            .await
-            .ok()?
-            .topics
-            .first()?
-            .partitions
-            .first()?
-            .error_code
-            == 0;
+        let response = connection.call(&request).await.ok()?;
+        let is_accepted = response.topics.first()?.partitions.first()?.error_code == 0;
 
         self.report(OfHeartbeats::LateCommit {
             member: self.life.id.clone(),
@@ -284,24 +286,20 @@ impl Member {
             ..Default::default()
         };
 
-        let group = connection
-            .call(&request)
-            .await
-            .ok()?
-            .groups
-            .pop()
-            .filter(|group| group.error_code == 0)?;
+        let mut response = connection.call(&request).await.ok()?;
+        let group = response.groups.pop()?;
+        if group.error_code != 0 {
+            return None;
+        }
 
-        let all = |of: Assignment| {
-            of.topic_partitions
-                .into_iter()
-                .flat_map(|topic| topic.partitions)
-                .collect()
+        let partitions = |assignment: Assignment| {
+            let topics = assignment.topic_partitions.into_iter();
+            topics.flat_map(|topic| topic.partitions).collect()
         };
         let members = group.members.into_iter().map(|member| DescribedMember {
             epoch: member.member_epoch,
-            owned: all(member.assignment),
-            target: all(member.target_assignment),
+            owned: partitions(member.assignment),
+            target: partitions(member.target_assignment),
         });
         self.report(OfHeartbeats::Described {
             is_at_rest: ["Stable", "Empty"].contains(&group.group_state.as_str()),

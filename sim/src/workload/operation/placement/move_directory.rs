@@ -39,9 +39,12 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let plan = context.cluster.plan();
             let number = |key: &str| args.get::<u16>(key).unwrap_or(0);
-            let Some(tp) = plan.moved_partition(&args).filter(|_| plan.disks > 1) else {
+            let Some(tp) = plan.moved_partition(&args) else {
                 return;
             };
+            if plan.disks <= 1 {
+                return;
+            }
 
             let partitions = vec![i32::from(tp.partition)];
             let name = Str::from(tp.topic_name());
@@ -60,6 +63,7 @@ pub(crate) const OPERATION: Operation = Operation {
                 dirs: vec![dir],
                 ..Default::default()
             };
+
             let client = client(&context, &runtime, "move-directory", REQUEST);
             let Ok(_) = client.describe_cluster().await else {
                 return;
@@ -73,11 +77,8 @@ pub(crate) const OPERATION: Operation = Operation {
                 return;
             };
 
-            let answers = answer.results.iter().flat_map(|topic| &topic.partitions);
-            if answers
-                .into_iter()
-                .any(|one| one.error_code == ErrorCode::None.code())
-            {
+            let mut partitions = answer.results.iter().flat_map(|topic| &topic.partitions);
+            if partitions.any(|partition| partition.error_code == ErrorCode::None.code()) {
                 context.observe(&Observation::Did {
                     what: "move-directory",
                 });

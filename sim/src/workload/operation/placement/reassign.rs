@@ -17,7 +17,7 @@ use crate::observation::Observation;
 use crate::plan::act::REASSIGN;
 use crate::plan::{Args, Fault, Plan, PlanPartition};
 use crate::workload::operation::Operation;
-use crate::workload::{RunContext, client};
+use crate::workload::{RunContext, call_any_broker, client};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
@@ -67,8 +67,8 @@ pub(crate) const OPERATION: Operation = Operation {
                 return;
             };
 
-            let is_held = number("rate") > 0;
-            if is_held {
+            let is_throttled = number("rate") > 0;
+            if is_throttled {
                 let rates = RATES
                     .map(|name| ConfigChange::Set(name.to_owned(), number("rate").to_string()));
                 alter(&context, &runtime, &rates).await;
@@ -82,14 +82,10 @@ pub(crate) const OPERATION: Operation = Operation {
                 send(&context, &runtime, tp, None).await;
             }
 
-            if is_held {
+            if is_throttled {
                 runtime.sleep(HELD).await;
-                alter(
-                    &context,
-                    &runtime,
-                    &RATES.map(|name| ConfigChange::Unset(name.to_owned())),
-                )
-                .await;
+                let rates = RATES.map(|name| ConfigChange::Unset(name.to_owned()));
+                alter(&context, &runtime, &rates).await;
             }
         })
     },
@@ -97,11 +93,10 @@ pub(crate) const OPERATION: Operation = Operation {
 
 /// Alters the configuration of all brokers. An operator who reaches no broker goes on.
 async fn alter(context: &RunContext, runtime: &Runtime, changes: &[ConfigChange]) {
-    if client(context, runtime, "throttle", REQUEST)
+    let altered = client(context, runtime, "throttle", REQUEST)
         .alter(Configured::Brokers, changes)
-        .await
-        .is_ok()
-    {
+        .await;
+    if altered.is_ok() {
         context.observe(&Observation::Did {
             what: "reassign: throttle",
         });
@@ -152,20 +147,10 @@ async fn send(
     };
 
     for _ in 0..TRIES {
-        let asked = async {
-            client
-                .any_connection()
-                .await
-                .ok()?
-                .call(&request)
-                .await
-                .ok()
-        };
-
-        let answer = asked
-            .await
-            .and_then(|answer| Some(answer.responses.first()?.partitions.first()?.error_code));
-        match answer.and_then(ErrorCode::from_wire) {
+        let response = call_any_broker(&client, &request).await;
+        let code = response
+            .and_then(|response| Some(response.responses.first()?.partitions.first()?.error_code));
+        match code.and_then(ErrorCode::from_wire) {
             Some(ErrorCode::None) => {
                 return context.observe(&Observation::Did { what: "reassign" });
             }

@@ -20,8 +20,8 @@ use milena_wire::{Request, Str};
 use crate::observation::Observation;
 use crate::plan::act::VOTERS;
 use crate::plan::{Args, CONTROLLER_PORT, Plan};
-use crate::workload::client;
 use crate::workload::operation::Operation;
+use crate::workload::{call_any_broker, client};
 
 /// The time limit of a request.
 const REQUEST: Duration = Duration::from_secs(3);
@@ -60,23 +60,17 @@ pub(crate) const OPERATION: Operation = Operation {
             context.observe(&Observation::Did { what: "voters" });
 
             // after a single try, a removal that is truncated is not repeated
-            let tries = if args.get::<u64>("away_us").unwrap_or(0).is_multiple_of(3) {
-                1
-            } else {
-                TRIES
-            };
-            context.progress.removal_begins();
+            let away_us: u64 = args.get("away_us").unwrap_or(0);
+            let tries = if away_us.is_multiple_of(3) { 1 } else { TRIES };
 
+            context.progress.removal_begins();
             let may_be_removed = operator.remove(id, tries).await;
             context.progress.removal_ends(context.cluster.world.now());
             if !may_be_removed {
                 return;
             }
 
-            runtime
-                .sleep(Duration::from_micros(args.get("away_us").unwrap_or(0)))
-                .await;
-
+            runtime.sleep(Duration::from_micros(away_us)).await;
             if operator.add(id).await {
                 context.observe(&Observation::Did {
                     what: "voters: one more",
@@ -95,13 +89,7 @@ pub(crate) struct Operator {
 impl Operator {
     /// Sends a request to any node, once.
     async fn ask<R: Request>(&self, request: &R) -> Option<R::Response> {
-        self.client
-            .any_connection()
-            .await
-            .ok()?
-            .call(request)
-            .await
-            .ok()
+        call_any_broker(&self.client, request).await
     }
 
     /// Raises `kraft.version` to 1. Returns whether that is known to be done.
@@ -120,10 +108,8 @@ impl Operator {
         };
 
         for _ in 0..TRIES {
-            if self
-                .ask(&request)
-                .await
-                .is_some_and(|reported| reported.error_code == 0)
+            if let Some(response) = self.ask(&request).await
+                && response.error_code == 0
             {
                 return true;
             }
@@ -141,36 +127,29 @@ impl Operator {
             partitions: vec![PartitionData::default()],
             ..Default::default()
         };
-        let reported = self
-            .ask(&DescribeQuorumRequest {
-                topics: vec![topic],
-                ..Default::default()
-            })
-            .await?;
+        let request = DescribeQuorumRequest {
+            topics: vec![topic],
+            ..Default::default()
+        };
 
-        let partition = reported
-            .topics
-            .into_iter()
-            .next()?
-            .partitions
-            .into_iter()
-            .next()?;
+        let response = self.ask(&request).await?;
+        let topic = response.topics.into_iter().next()?;
+        let partition = topic.partitions.into_iter().next()?;
         (partition.error_code == 0).then_some(partition)
     }
 
     /// Removes `id` from the voters. Returns whether it may have been removed by this request.
     pub(crate) async fn remove(&self, id: i32, tries: u32) -> bool {
         for _ in 0..tries {
-            if let Some(reported) = self.describe().await {
-                let voter = reported
-                    .current_voters
-                    .iter()
-                    .find(|voter| voter.replica_id == id);
-
-                // another operator removed it, or it is the last voter
-                let Some(voter) = voter.filter(|_| reported.current_voters.len() > 1) else {
+            if let Some(quorum) = self.describe().await {
+                let voters = &quorum.current_voters;
+                let Some(voter) = voters.iter().find(|voter| voter.replica_id == id) else {
+                    // Another operator removed it.
                     return false;
                 };
+                if voters.len() == 1 {
+                    return false;
+                }
 
                 let request = RemoveRaftVoterRequest {
                     cluster_id: None,
@@ -179,10 +158,8 @@ impl Operator {
                     ..Default::default()
                 };
 
-                if self
-                    .ask(&request)
-                    .await
-                    .is_some_and(|reported| reported.error_code == 0)
+                if let Some(response) = self.ask(&request).await
+                    && response.error_code == 0
                 {
                     return true;
                 }
@@ -199,8 +176,8 @@ impl Operator {
     /// otherwise. Returns whether it is known that this has changed the voters.
     pub(crate) async fn add(&self, id: i32) -> bool {
         loop {
-            if let Some(reported) = self.describe().await {
-                if reported
+            if let Some(quorum) = self.describe().await {
+                if quorum
                     .current_voters
                     .iter()
                     .any(|voter| voter.replica_id == id)
@@ -208,15 +185,17 @@ impl Operator {
                     return false;
                 }
 
-                let directory = reported.observers.iter().find(|one| one.replica_id == id);
-                if let Some(one) = directory {
-                    let asked = add(id, one.replica_directory_id);
-                    let code = self
-                        .ask(&asked)
-                        .await
-                        .and_then(|reported| ErrorCode::from_wire(reported.error_code));
-                    if matches!(code, Some(ErrorCode::None | ErrorCode::DuplicateVoter)) {
-                        return code == Some(ErrorCode::None);
+                let observer = quorum
+                    .observers
+                    .iter()
+                    .find(|observer| observer.replica_id == id);
+                if let Some(observer) = observer {
+                    let request = add_request(id, observer.replica_directory_id);
+                    let response = self.ask(&request).await;
+                    match response.and_then(|response| ErrorCode::from_wire(response.error_code)) {
+                        Some(ErrorCode::None) => return true,
+                        Some(ErrorCode::DuplicateVoter) => return false,
+                        _ => {}
                     }
                 }
             }
@@ -226,7 +205,7 @@ impl Operator {
     }
 }
 
-fn add(id: i32, voter_directory_id: DirectoryId) -> AddRaftVoterRequest {
+fn add_request(id: i32, voter_directory_id: DirectoryId) -> AddRaftVoterRequest {
     let host = Str::from(Plan::node_name((id - 1) as u16));
     let listener = Listener {
         name: Str::from("CONTROLLER"),

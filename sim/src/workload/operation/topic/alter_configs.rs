@@ -22,7 +22,7 @@ use crate::observation::{Keys, Observation, OfConfig};
 use crate::plan::topics::ALTERED;
 use crate::plan::{Args, Plan};
 use crate::workload::operation::Operation;
-use crate::workload::{BROKERS_CHOICE, RunContext, client};
+use crate::workload::{BROKERS_CHOICE, RunContext, call_any_broker, client};
 
 /// Kafka's resource type for a topic.
 const TOPIC: i8 = 2;
@@ -69,12 +69,11 @@ pub(crate) const OPERATION: Operation = Operation {
             let client = client(&context, &runtime, "alter", REQUEST);
 
             if number("number") == 0 {
-                make(&context, &runtime, &client).await;
+                create_topic(&context, &runtime, &client).await;
                 let writing = write(context.clone(), runtime.clone());
-                let here = runtime.clone();
-                drop(here.spawn(Lane::Data, "altered-write", writing));
+                drop(runtime.spawn(Lane::Data, "altered-write", writing));
                 let reading = read(context.clone(), runtime.clone());
-                drop(here.spawn(Lane::Data, "altered-read", reading));
+                drop(runtime.spawn(Lane::Data, "altered-read", reading));
             }
 
             let name = format!("alter{}", number("number"));
@@ -131,10 +130,11 @@ impl Administrator {
             // remove the keys from the topic
             0 => keys.values_mut().for_each(|value| *value = None),
             // one invalid value, so that both keys are rejected
-            1 => keys
-                .values_mut()
-                .take(1)
-                .for_each(|value| *value = Some("never".to_owned())),
+            1 => {
+                if let Some(value) = keys.values_mut().next() {
+                    *value = Some("never".to_owned());
+                }
+            }
             _ => {}
         }
 
@@ -247,27 +247,20 @@ async fn send(client: &Client, topic: &str, keys: &Keys) -> Option<ErrorCode> {
         ..Default::default()
     };
 
-    let reply = client
-        .any_connection()
-        .await
-        .ok()?
-        .call(&request)
-        .await
-        .ok()?;
+    let reply = call_any_broker(client, &request).await?;
     ErrorCode::from_wire(reply.responses.first()?.error_code)
 }
 
 /// Reads the topic's own configuration and reports it to the judge.
 async fn show(context: &RunContext, client: &Client, topic: &str) -> Result<(), ClientError> {
     let asked = context.judge.tick();
-    let own = client
-        .settings(Configured::Topic(topic))
-        .await?
-        .into_iter()
-        .filter(|setting| setting.is_own);
-    let own: BTreeMap<String, String> = own
-        .map(|setting| (setting.name, setting.value.unwrap_or_default()))
-        .collect();
+    let mut own = BTreeMap::new();
+    for setting in client.settings(Configured::Topic(topic)).await? {
+        if setting.is_own {
+            own.insert(setting.name, setting.value.unwrap_or_default());
+        }
+    }
+
     context.observe(&Observation::Config {
         topic: topic.to_owned(),
         what: OfConfig::Shown { asked, own },
@@ -298,16 +291,11 @@ fn altered() -> TopicName {
 }
 
 /// Creates the topic, however long it takes.
-async fn make(context: &RunContext, runtime: &Runtime, client: &Client) {
+async fn create_topic(context: &RunContext, runtime: &Runtime, client: &Client) {
     while !context.progress.is_over() {
-        let made = client
-            .create_topics(&[NewTopic::new(ALTERED, 1, BROKERS_CHOICE)])
-            .await;
-        match made
-            .ok()
-            .and_then(|made| made.into_iter().next())
-            .map(|made| made.result)
-        {
+        let new = NewTopic::new(ALTERED, 1, BROKERS_CHOICE);
+        let created = client.create_topics(&[new]).await.unwrap_or_default();
+        match created.into_iter().next().map(|created| created.result) {
             Some(Ok(_)) => return,
             Some(Err(error)) if error.code() == Some(ErrorCode::TopicAlreadyExists) => return,
             _ => runtime.sleep(AGAIN).await,
@@ -359,10 +347,10 @@ async fn read(context: RunContext, runtime: Runtime) {
 
     let mut position = Offset::ZERO;
     while !context.progress.readers_end() {
-        match client
+        let fetched = client
             .fetch(&altered(), PartitionIndex(0), position, &options)
-            .await
-        {
+            .await;
+        match fetched {
             Ok(fetched) => position = fetched.next_offset,
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                 let topic = altered();
@@ -370,7 +358,9 @@ async fn read(context: RunContext, runtime: Runtime) {
                 let start = client
                     .list_offsets(&topic, PartitionIndex(0), spec, Isolation::ReadUncommitted)
                     .await;
-                position = start.map_or(position, |found| found.offset);
+                if let Ok(start) = start {
+                    position = start.offset;
+                }
             }
             Err(_) => {}
         }

@@ -68,18 +68,12 @@ pub(crate) const OPERATION: Operation = Operation {
     },
     act: |context, runtime, args| {
         Box::pin(async move {
-            make(&context, &runtime, &args).await;
-            for task in ["follow", "reread"] {
-                let context = context.clone();
-                let here = runtime.clone();
-                let args = args.clone();
-                drop(runtime.spawn(Lane::Data, task, async move {
-                    match task {
-                        "follow" => follow(context, here, args).await,
-                        _ => reread(context, here).await,
-                    }
-                }));
-            }
+            create_topic(&context, &runtime, &args).await;
+
+            let following = follow(context.clone(), runtime.clone(), args.clone());
+            drop(runtime.spawn(Lane::Data, "follow", following));
+            let rereading = reread(context.clone(), runtime.clone());
+            drop(runtime.spawn(Lane::Data, "reread", rereading));
 
             write(&context, &runtime, &args).await;
             context.observe(&Observation::Did { what: "compact" });
@@ -88,34 +82,29 @@ pub(crate) const OPERATION: Operation = Operation {
 };
 
 /// Creates the topic, however long it takes.
-async fn make(context: &RunContext, runtime: &Runtime, args: &Args) {
+async fn create_topic(context: &RunContext, runtime: &Runtime, args: &Args) {
     let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
     let name = Plan::topic_name(COMPACTED.topic);
     let client = client(context, runtime, "keyed-admin", REQUEST);
 
+    let segment_bytes = number("segment_bytes").max(1);
+    let dirty_ratio = format!("0.{:02}", number("dirty").min(99));
     let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
     new.configs = [
         ("cleanup.policy", "compact".to_owned()),
-        (
-            "internal.segment.bytes",
-            number("segment_bytes").max(1).to_string(),
-        ),
+        ("internal.segment.bytes", segment_bytes.to_string()),
         ("delete.retention.ms", number("retention_ms").to_string()),
-        (
-            "min.cleanable.dirty.ratio",
-            format!("0.{:02}", number("dirty").min(99)),
-        ),
+        ("min.cleanable.dirty.ratio", dirty_ratio),
     ]
     .map(|(key, value)| (key.to_owned(), value))
     .into();
 
     loop {
-        let made = client.create_topics(std::slice::from_ref(&new)).await;
-        match made
-            .ok()
-            .and_then(|made| made.into_iter().next())
-            .map(|made| made.result)
-        {
+        let created = client
+            .create_topics(std::slice::from_ref(&new))
+            .await
+            .unwrap_or_default();
+        match created.into_iter().next().map(|created| created.result) {
             Some(Ok(id)) => {
                 if !id.is_zero() {
                     context.observe(&Observation::TopicMade {
@@ -162,7 +151,9 @@ async fn write(context: &RunContext, runtime: &Runtime, args: &Args) {
             context,
             runtime,
             &producer,
-            (record, key, is_tombstone),
+            record,
+            key,
+            is_tombstone,
             filler,
         )
         .await;
@@ -180,7 +171,9 @@ async fn send(
     context: &RunContext,
     runtime: &Runtime,
     producer: &Producer,
-    (number, key, is_tombstone): (u64, u16, bool),
+    number: u64,
+    key: u16,
+    is_tombstone: bool,
     filler: usize,
 ) {
     let payload = Payload {
@@ -219,7 +212,9 @@ async fn send(
     drop(runtime.spawn(Lane::Data, "keyed-delivery", async move {
         let result = delivery.await;
         context.record_waited((SENDER, COMPACTED), at, result.is_ok(), REQUEST);
-        if let Some(offset) = result.ok().and_then(|delivered| delivered.offset) {
+        if let Ok(delivered) = result
+            && let Some(offset) = delivered.offset
+        {
             context.observe(&Observation::KeyedAcked { number, offset });
         }
     }));
@@ -306,31 +301,28 @@ pub(crate) async fn read_back(context: &RunContext, client: &Client) -> Result<(
 
 /// What oracles get of a record.
 fn keyed(record: &Record) -> KeyedRecord {
-    let is_tombstone = record.value.is_none();
+    KeyedRecord {
+        offset: record.offset,
+        reported: decode(record),
+    }
+}
+
+/// The number and the key of a record, and whether it is a tombstone.
+fn decode(record: &Record) -> Result<(u64, u16, bool), String> {
+    // A tombstone has its number in a header.
     let header = record
         .headers
         .first()
-        .and_then(|header| header.value.as_ref());
-    let signed = if is_tombstone {
-        header
-    } else {
-        record.value.as_ref()
-    };
-    let key = record
-        .key
-        .as_deref()
-        .and_then(|key| <[u8; 2]>::try_from(key).ok());
+        .and_then(|header| header.value.as_deref());
+    let bytes = record.value.as_deref().or(header);
+    let payload = Payload::decode(bytes.unwrap_or_default())?;
 
-    let reported = Payload::decode(signed.map_or(&[][..], |bytes| bytes)).and_then(|payload| {
-        let is_ours = payload.tp == COMPACTED && payload.record.producer == SENDER;
-        let key = key
-            .filter(|_| is_ours)
-            .ok_or_else(|| "a record of another producer".to_owned())?;
-        Ok((payload.record.number, u16::from_be_bytes(key), is_tombstone))
-    });
-
-    KeyedRecord {
-        offset: record.offset,
-        reported,
+    let is_ours = payload.tp == COMPACTED && payload.record.producer == SENDER;
+    match record.key.as_deref() {
+        Some(&[high, low]) if is_ours => {
+            let key = u16::from_be_bytes([high, low]);
+            Ok((payload.record.number, key, record.value.is_none()))
+        }
+        _ => Err("a record of another producer".to_owned()),
     }
 }

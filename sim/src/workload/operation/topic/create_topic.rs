@@ -37,13 +37,15 @@ pub(crate) const OPERATION: Operation = Operation {
             let name = crate::plan::Plan::topic_name(topic);
             let client = client(&context, &runtime, "bystander", REQUEST);
             let new = NewTopic::new(&name, args.get("partitions").unwrap_or(1), BROKERS_CHOICE);
-            let Ok(made) = client.create_topics(&[new]).await else {
+            let Ok(created) = client.create_topics(&[new]).await else {
                 return;
             };
 
             // a topic without an id existed before, and was reported by another client
-            let made = made.into_iter().next().and_then(|made| made.result.ok());
-            if let Some(id) = made.filter(|id| !id.is_zero()) {
+            if let Some(created) = created.into_iter().next()
+                && let Ok(id) = created.result
+                && !id.is_zero()
+            {
                 context.observe(&Observation::TopicMade { topic, id });
                 context.observe(&Observation::Did {
                     what: "create-topic",

@@ -10,7 +10,7 @@ use milena_runtime::Runtime;
 use milena_types::{Offset, TopicId};
 use milena_world::{DiskControl, DiskEffect, DiskFault, DiskOp, FileKind};
 
-use super::recreate_topic::{Reborn, RunEnded};
+use super::recreate_topic::{RecreatedTopic, RunEnded};
 use crate::observation::Observation;
 use crate::plan::topics::{CLEANED_TOPICS, CLEANED_TOPICS_MAX, cleaned_partitions};
 use crate::plan::{Args, PlanPartition};
@@ -37,7 +37,8 @@ const OPS: [(&str, DiskOp); 4] = [
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: NAME,
-    what: "deletes several compacted topics, or first their records, while the cleaner works on one of them",
+    what: "deletes several compacted topics, or first their records, while the cleaner works on \
+           one of them",
     guarantees: &["L16", "L17", "L18"],
     numbers: &["topics", "slow_us"],
     words: &[
@@ -47,11 +48,9 @@ pub(crate) const OPERATION: Operation = Operation {
     draw: |work| {
         // it takes long to simulate
         if work.random.below(2) == 0 {
+            let topics = work.random.between(2, u64::from(CLEANED_TOPICS_MAX));
             let args = Args::new()
-                .with(
-                    "topics",
-                    work.random.between(2, u64::from(CLEANED_TOPICS_MAX)),
-                )
+                .with("topics", topics)
                 .with("slow_us", work.random.between(60_000, 600_000))
                 .with("op", work.pick(&OPS).0)
                 .with("what", work.pick(&["topics", "topics", "records"]));
@@ -69,18 +68,25 @@ pub(crate) const OPERATION: Operation = Operation {
     },
 };
 
+/// A topic that is deleted and created again.
+struct Topic {
+    tp: PlanPartition,
+    client: RecreatedTopic,
+    id: TopicId,
+}
+
 async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(), RunEnded> {
-    let mut topics: Vec<(PlanPartition, Reborn, TopicId)> = Vec::new();
+    let mut topics = Vec::new();
     for tp in cleaned_partitions().take(args.get("topics").unwrap_or(1)) {
-        let mut topic = Reborn::new(context, runtime, tp.topic, true);
-        topic.init_producer_id().await?;
-        let id = topic.make().await?;
-        topics.push((tp, topic, id));
+        let mut client = RecreatedTopic::new(context, runtime, tp.topic, true);
+        client.init_producer_id().await?;
+        let id = client.create().await?;
+        topics.push(Topic { tp, client, id });
     }
 
     for sequence in 0..BATCHES {
-        for (_, topic, id) in &mut topics {
-            topic.write(*id, sequence).await?;
+        for topic in &mut topics {
+            topic.client.write(topic.id, sequence).await?;
         }
     }
 
@@ -89,20 +95,17 @@ async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(),
         context.observe(&Observation::Did { what: NAME });
     }
 
-    if args
-        .get::<String>("what")
-        .is_ok_and(|what| what == "records")
-    {
+    let what: String = args.get("what").unwrap_or_default();
+    if what == "records" {
         let below: BTreeMap<_, _> = topics
             .iter()
-            .map(|(tp, ..)| (named(*tp), Offset(BATCHES.into())))
+            .map(|topic| (named(topic.tp), Offset(BATCHES.into())))
             .collect();
 
-        if client(context, runtime, NAME, TIMEOUT)
+        let deleted = client(context, runtime, NAME, TIMEOUT)
             .delete_records(&below)
-            .await
-            .is_ok()
-        {
+            .await;
+        if deleted.is_ok() {
             context.observe(&Observation::Did {
                 what: "delete-cleaned: records",
             });
@@ -111,14 +114,14 @@ async fn run(context: &RunContext, runtime: &Runtime, args: &Args) -> Result<(),
         runtime.sleep(slow).await;
     }
 
-    for (_, topic, id) in &mut topics {
-        topic.delete(*id).await?;
+    for topic in &mut topics {
+        topic.client.delete(topic.id).await?;
     }
 
-    for (_, topic, _) in &mut topics {
-        let id = topic.make().await?;
-        topic.write(id, 0).await?;
-        topic.read(id).await;
+    for topic in &mut topics {
+        let id = topic.client.create().await?;
+        topic.client.write(id, 0).await?;
+        topic.client.read(id).await;
     }
 
     Ok(())
@@ -130,7 +133,7 @@ async fn until_cleaning(
     context: &RunContext,
     args: &Args,
     slow: Duration,
-    topics: &mut [(PlanPartition, Reborn, TopicId)],
+    topics: &mut [Topic],
 ) -> Result<bool, RunEnded> {
     let world = &context.cluster.world;
     let name = args.get::<String>("op").unwrap_or_default();
@@ -143,19 +146,20 @@ async fn until_cleaning(
     let fault = DiskFault::once(op, DiskEffect::Slow(slow))
         .under(&format!("t{}", CLEANED_TOPICS / 10))
         .of(FileKind::Cleaned);
-    let disks: Vec<DiskControl> = context
-        .cluster
-        .members()
-        .flat_map(|member| member.disks().collect::<Vec<_>>())
-        .collect();
-    disks.iter().for_each(|disk| disk.inject(fault.clone()));
+    let mut disks: Vec<DiskControl> = Vec::new();
+    for member in context.cluster.members() {
+        disks.extend(member.disks());
+    }
+    for disk in &disks {
+        disk.inject(fault.clone());
+    }
     let is_cleaning = || disks.iter().any(|disk| !disk.holds(&fault));
 
     // the cleaner may have finished with what was written so far
     for sequence in BATCHES..BATCHES + 2 {
-        for (_, topic, id) in topics.iter_mut() {
+        for topic in topics.iter_mut() {
             if !is_cleaning() {
-                topic.write(*id, sequence).await?;
+                topic.client.write(topic.id, sequence).await?;
             }
         }
     }

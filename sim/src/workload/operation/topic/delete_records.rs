@@ -56,11 +56,11 @@ pub(crate) const OPERATION: Operation = Operation {
             context.observe(&Observation::DeleteAsked { tp, to });
             context.progress.delete(tp, to);
 
-            if let Some(start) = delete(&context, &client, tp, to).await {
+            if let Some((asked, offset)) = delete(&context, &client, tp, to).await {
                 context.observe(&Observation::LogStart {
                     tp,
-                    asked: start.0,
-                    offset: start.1,
+                    asked,
+                    offset,
                     at: context.cluster.world.now(),
                 });
                 context.observe(&Observation::Did {
@@ -88,12 +88,12 @@ async fn delete(
         partitions: vec![partition],
         ..Default::default()
     };
-    let timeout_ms = REQUEST.as_millis() as i32;
     let request = DeleteRecordsRequest {
         topics: vec![topic],
-        timeout_ms,
+        timeout_ms: REQUEST.as_millis() as i32,
         ..Default::default()
     };
+
     let asked = context.judge.tick();
     let reply = leader(context, client, tp)
         .await?

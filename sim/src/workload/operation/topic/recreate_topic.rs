@@ -55,7 +55,8 @@ pub(crate) const OPERATION: Operation = Operation {
         Box::pin(async move {
             let number = |key| args.get::<u64>(key).unwrap_or(1);
             let topic = RECREATED_TOPICS + number("number") as u16;
-            let mut work = Reborn::new(&context, &runtime, topic, args.get("compacted") == Ok(1));
+            let mut work =
+                RecreatedTopic::new(&context, &runtime, topic, args.get("compacted") == Ok(1));
             // it ends early with the run
             let _ = work
                 .live(number("lives"), number("batches"), number("pause_us"))
@@ -68,7 +69,7 @@ pub(crate) const OPERATION: Operation = Operation {
 pub(super) struct RunEnded;
 
 /// The client of all topics with one name.
-pub(super) struct Reborn {
+pub(super) struct RecreatedTopic {
     context: RunContext,
     runtime: Runtime,
     client: Client,
@@ -82,24 +83,20 @@ pub(super) struct Reborn {
     sent: u64,
 }
 
-impl Reborn {
+impl RecreatedTopic {
     pub(super) fn new(
         context: &RunContext,
         runtime: &Runtime,
         topic: u16,
         is_compacted: bool,
-    ) -> Reborn {
-        let client = client(context, runtime, "reborn", REQUEST);
-        let context = context.clone();
-        let runtime = runtime.clone();
-        let producer = ProducerId(-1);
-        Reborn {
-            context,
-            runtime,
-            client,
+    ) -> RecreatedTopic {
+        RecreatedTopic {
+            client: client(context, runtime, "reborn", REQUEST),
+            context: context.clone(),
+            runtime: runtime.clone(),
             topic,
             is_compacted,
-            producer,
+            producer: ProducerId(-1),
             old: None,
             sent: 0,
         }
@@ -108,7 +105,7 @@ impl Reborn {
     async fn live(&mut self, lives: u64, batches: u64, pause_us: u64) -> Result<(), RunEnded> {
         self.init_producer_id().await?;
         for life in 0..lives {
-            let id = self.make().await?;
+            let id = self.create().await?;
             self.access_deleted(batches as i32).await;
 
             for sequence in 0..batches {
@@ -172,13 +169,13 @@ impl Reborn {
     }
 
     /// Creates the topic, which must have a new id.
-    pub(super) async fn make(&self) -> Result<TopicId, RunEnded> {
+    pub(super) async fn create(&self) -> Result<TopicId, RunEnded> {
         let name = Plan::topic_name(self.topic);
         let topic = TopicName::new(&name).expect("a plan's topics have legal names");
 
         let mut new = NewTopic::new(&name, 1, BROKERS_CHOICE);
         if self.is_compacted {
-            let often = [
+            let configs = [
                 // with `delete`, records can be deleted by request; retention by time would meet
                 // jumps of the clock
                 ("cleanup.policy", "compact,delete"),
@@ -186,32 +183,35 @@ impl Reborn {
                 ("internal.segment.bytes", "300"),
                 ("min.cleanable.dirty.ratio", "0"),
             ];
-            new.configs = often
+            new.configs = configs
                 .map(|(key, value)| (key.to_owned(), value.to_owned()))
                 .into();
         }
 
         loop {
             self.again().await?;
-            let made = self.client.create_topics(std::slice::from_ref(&new)).await;
-            let made = made
-                .ok()
-                .and_then(|made| made.into_iter().next()?.result.ok());
-            let id = match made.filter(|id| !id.is_zero()) {
-                Some(id) => Some(id),
-                // an earlier attempt without a reply created it
-                None => {
+            let created = self
+                .client
+                .create_topics(std::slice::from_ref(&new))
+                .await
+                .unwrap_or_default();
+            let id = match created.into_iter().next().map(|created| created.result) {
+                Some(Ok(id)) if !id.is_zero() => id,
+                // An earlier attempt without a reply may have created it.
+                _ => {
                     let shown = self
                         .client
                         .describe_topics(std::slice::from_ref(&topic))
                         .await;
-                    shown
-                        .ok()
-                        .and_then(|shown| Some(shown.topics.get(&topic)?.id))
+                    let Ok(shown) = shown else { continue };
+                    let Some(described) = shown.topics.get(&topic) else {
+                        continue;
+                    };
+                    described.id
                 }
             };
 
-            if let Some(id) = id.filter(|id| !id.is_zero() && Some(*id) != self.old) {
+            if !id.is_zero() && Some(id) != self.old {
                 self.context.observe(&Observation::TopicMade {
                     topic: self.topic,
                     id,
@@ -268,13 +268,13 @@ impl Reborn {
             partition_data: vec![partition],
             ..Default::default()
         };
-        let timeout_ms = REQUEST.as_millis() as i32;
         let request = ProduceRequest {
             acks: -1,
-            timeout_ms,
+            timeout_ms: REQUEST.as_millis() as i32,
             topic_data: vec![topic],
             ..Default::default()
         };
+
         let asked = self.context.judge.tick();
         let connection = leader(&self.context, &self.client, partition_of(self.topic)).await;
         let Some(connection) = connection else {
@@ -324,6 +324,7 @@ impl Reborn {
             topics: vec![topic],
             ..Default::default()
         };
+
         let asked = self.context.judge.tick();
         let connection = leader(&self.context, &self.client, partition_of(self.topic)).await;
         let Some(connection) = connection else { return };
@@ -331,33 +332,27 @@ impl Reborn {
             return;
         };
 
-        let Some(found) = reply
+        let mut partitions = reply
             .responses
             .into_iter()
-            .flat_map(|topic| topic.partitions)
-            .next()
-        else {
+            .flat_map(|topic| topic.partitions);
+        let Some(found) = partitions.next() else {
             return;
         };
-
-        if found.error_code == ErrorCode::None.code() {
-            let bytes = found
-                .records
-                .and_then(Records::into_bytes)
-                .unwrap_or_default();
-
-            let records = records(bytes);
-            let end = Offset(found.high_watermark);
-            self.report(
-                id,
-                asked,
-                OfId::Read {
-                    records,
-                    end,
-                    is_all: false,
-                },
-            );
+        if found.error_code != ErrorCode::None.code() {
+            return;
         }
+
+        let bytes = found
+            .records
+            .and_then(Records::into_bytes)
+            .unwrap_or_default();
+        let read = OfId::Read {
+            records: records(bytes),
+            end: Offset(found.high_watermark),
+            is_all: false,
+        };
+        self.report(id, asked, read);
     }
 
     /// Writes to and reads from the deleted topic, which must fail.
@@ -379,12 +374,12 @@ impl Reborn {
             topic_id: id,
             ..Default::default()
         };
-        let timeout_ms = REQUEST.as_millis() as i32;
         let request = DeleteTopicsRequest {
             topics: vec![topic],
-            timeout_ms,
+            timeout_ms: REQUEST.as_millis() as i32,
             ..Default::default()
         };
+
         self.report(id, self.context.judge.tick(), OfId::DeleteAsked);
 
         loop {
@@ -399,7 +394,7 @@ impl Reborn {
             let code = reply
                 .responses
                 .first()
-                .and_then(|one| ErrorCode::from_wire(one.error_code));
+                .and_then(|topic| ErrorCode::from_wire(topic.error_code));
 
             // the id is unknown if an earlier attempt without a reply deleted it
             if matches!(code, Some(ErrorCode::None | ErrorCode::UnknownTopicId)) {

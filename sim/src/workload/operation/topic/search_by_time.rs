@@ -28,7 +28,8 @@ const NEAR_END: u64 = 20;
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: "search-by-time",
-    what: "searches a partition by timestamps of records that it has read, and for the newest record",
+    what: "searches a partition by timestamps of records that it has read, and for the newest \
+           record",
     guarantees: &["D7", "L14"],
     numbers: &["which", "rounds", "salt"],
     words: &[],
@@ -46,18 +47,13 @@ pub(crate) const OPERATION: Operation = Operation {
             let plan = context.cluster.plan();
             let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
             let partitions: Vec<PlanPartition> = plan.partitions().collect();
-            let Some(tp) = partitions
-                .get(number("which") as usize % partitions.len().max(1))
-                .copied()
-            else {
+            let index = number("which") as usize % partitions.len().max(1);
+            let Some(&tp) = partitions.get(index) else {
                 return;
             };
 
-            let mut random = Stream::new(
-                plan.seed,
-                Salt::Workload,
-                &format!("search-by-time {}", number("salt")),
-            );
+            let name = format!("search-by-time {}", number("salt"));
+            let mut random = Stream::new(plan.seed, Salt::Workload, &name);
             let node = context.client_of(&runtime);
             let client = client(&context, &runtime, "by-time", REQUEST);
             let options = FetchOptions {
@@ -70,11 +66,13 @@ pub(crate) const OPERATION: Operation = Operation {
                 runtime
                     .sleep(Duration::from_micros(random.between(0, PAUSE_US)))
                     .await;
-                let ends = async |spec| latest(&context, &node, &client, tp, spec).await.ok();
-                let Some(start) = ends(OffsetSpec::Earliest).await else {
+
+                let list_offset =
+                    async |spec| latest(&context, &node, &client, tp, spec).await.ok();
+                let Some(start) = list_offset(OffsetSpec::Earliest).await else {
                     continue;
                 };
-                let Some(end) = ends(OffsetSpec::Latest).await else {
+                let Some(end) = list_offset(OffsetSpec::Latest).await else {
                     continue;
                 };
 
@@ -86,19 +84,16 @@ pub(crate) const OPERATION: Operation = Operation {
                 };
 
                 let from = Offset(end.get() - random.between(0, back) as i64);
-                let read = fetch(&context, &node, &client, tp, (from, None), &options).await;
-                let Some(records) = read
-                    .ok()
-                    .map(|read| read.records)
-                    .filter(|read| !read.is_empty())
-                else {
-                    continue;
+                let read = fetch(&context, &node, &client, tp, from, None, &options).await;
+                let records = match read {
+                    Ok(read) if !read.records.is_empty() => read.records,
+                    _ => continue,
                 };
 
                 let record = &records[random.below(records.len() as u64) as usize];
                 let later = Timestamp(record.timestamp.get().max(0) + random.below(2) as i64);
                 for spec in [OffsetSpec::At(later), OffsetSpec::MaxTimestamp] {
-                    if ends(spec).await.is_some() {
+                    if list_offset(spec).await.is_some() {
                         context.observe(&Observation::Did {
                             what: "search-by-time",
                         });

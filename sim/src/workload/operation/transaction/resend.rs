@@ -6,6 +6,7 @@ use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 
 use crate::observation::OfTransaction;
 use crate::plan::transactions::{KEYED, RESEND};
+use crate::workload::call_any_broker;
 use crate::workload::operation::Operation;
 use crate::workload::transaction::wire::{Batch, Sender};
 use crate::workload::transaction::{AGAIN, Actor};
@@ -61,20 +62,11 @@ async fn sender(actor: &Actor) -> Option<Sender> {
         ..Default::default()
     };
 
-    let reply = actor
-        .client
-        .any_connection()
-        .await
-        .ok()?
-        .call(&request)
-        .await
-        .ok()?;
-    let id = reply.producer_id;
-    let epoch = reply.producer_epoch;
+    let reply = call_any_broker(&actor.client, &request).await?;
     (reply.error_code == 0).then_some(Sender {
         transactional_id: None,
-        id,
-        epoch,
+        id: reply.producer_id,
+        epoch: reply.producer_epoch,
         raises_epoch: false,
     })
 }

@@ -94,14 +94,14 @@ impl Producer {
                 }
 
                 let sequence = sequences.entry(tp).or_default();
-                sender
-                    .batch(&self.actor, transaction, tp, *sequence)
-                    .deliver(&self.actor)
-                    .await?;
+                let batch = sender.batch(&self.actor, transaction, tp, *sequence);
+                batch.deliver(&self.actor).await?;
                 *sequence += 1;
             }
 
-            if let Some(last) = last.take().filter(|_| self.actor.one_in(3)) {
+            if let Some(last) = last.take()
+                && self.actor.one_in(3)
+            {
                 self.arrive_late(&last).await;
             }
 
@@ -180,10 +180,9 @@ impl Producer {
             self.actor.report(OfTransaction::Committing(transaction));
         }
 
+        let version = if self.raises_epoch { 5 } else { 3 };
         let reply = self
-            .call(if self.raises_epoch { 5 } else { 3 }, &request, |reply| {
-                reply.error_code
-            })
+            .call(version, &request, |reply| reply.error_code)
             .await?;
 
         if request.committed {
@@ -191,26 +190,22 @@ impl Producer {
             self.actor.did(REQUESTS);
         }
 
-        Some((
-            request,
-            Sender {
-                id: reply.producer_id,
-                epoch: reply.producer_epoch,
-                ..sender.clone()
-            },
-        ))
+        let next = Sender {
+            id: reply.producer_id,
+            epoch: reply.producer_epoch,
+            ..sender.clone()
+        };
+        Some((request, next))
     }
 
     /// Sends what the network may have kept of the last transaction. The oracles see if it changes
     /// anything.
-    async fn arrive_late(
-        &self,
-        Ended {
+    async fn arrive_late(&self, ended: &Ended) -> Option<()> {
+        let Ended {
             sender,
             end,
             sequences,
-        }: &Ended,
-    ) -> Option<()> {
+        } = ended;
         let late = &self.late;
         coordinator(late, &self.id)
             .await?
@@ -266,10 +261,9 @@ impl Producer {
         let late = &self.late;
         let tp = self.late.some_partitions()[0];
         let sequence = sequences.get(&tp).copied().unwrap_or(0);
-        sender
-            .batch(late, late.begin(&self.id), tp, sequence)
-            .send(late)
-            .await?;
+        let transaction = late.begin(&self.id);
+        let batch = sender.batch(late, transaction, tp, sequence);
+        batch.send(late).await?;
         late.did("transaction-requests: late batch");
         Some(())
     }
@@ -321,7 +315,10 @@ async fn coordinator(actor: &Actor, id: &Str) -> Option<RpcClient> {
         .call_at(3, &request)
         .await
         .ok()?;
-    let node = (reply.error_code == 0).then_some(NodeId(reply.node_id))?;
+    if reply.error_code != 0 {
+        return None;
+    }
+
     actor.client.describe_cluster().await.ok()?;
-    actor.client.connection(node).await.ok()
+    actor.client.connection(NodeId(reply.node_id)).await.ok()
 }

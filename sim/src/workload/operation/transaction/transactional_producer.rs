@@ -35,10 +35,8 @@ pub(crate) const OPERATION: Operation = Operation {
 
             let number = |key: &str| args.get::<u64>(key).unwrap_or(0);
             let word = |key: &str| args.get::<String>(key).unwrap_or_default();
-            let mut config = config(
-                &format!("x{}", number("id")),
-                Duration::from_millis(number("timeout_ms")),
-            );
+            let timeout = Duration::from_millis(number("timeout_ms"));
+            let mut config = config(&format!("x{}", number("id")), timeout);
             config.max_version = number("version").min(2) as i16;
 
             let application = Application {
@@ -47,11 +45,9 @@ pub(crate) const OPERATION: Operation = Operation {
                 pause_us: number("pause_us"),
             };
             let machine = application.boot(&context);
-            context
-                .cluster
-                .world
-                .sleep(Duration::from_micros(number("us")))
-                .await;
+
+            let undisturbed = Duration::from_micros(number("us"));
+            context.cluster.world.sleep(undisturbed).await;
             if !context.cluster.is_healed() {
                 disturb(&context, &machine, &word("end")).await;
             }

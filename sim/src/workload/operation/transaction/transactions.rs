@@ -33,11 +33,9 @@ pub(crate) const OPERATION: Operation = Operation {
             let actor = Actor::new(&context, &runtime);
 
             let configs = |least: u64| {
+                let segment_bytes = number("segment_bytes").clamp(least, 1 << 30);
                 [
-                    (
-                        "internal.segment.bytes",
-                        number("segment_bytes").clamp(least, 1 << 30).to_string(),
-                    ),
+                    ("internal.segment.bytes", segment_bytes.to_string()),
                     ("retention.ms", "-1".to_owned()),
                     ("cleanup.policy", "compact".to_owned()),
                     ("min.cleanable.dirty.ratio", "0".to_owned()),
@@ -46,13 +44,10 @@ pub(crate) const OPERATION: Operation = Operation {
             };
 
             let compacted = configs(SEGMENT_BYTES_MIN);
-            for (last, configs) in [
-                (INPUT[1], &compacted[..2]),
-                (OUTPUT, &compacted[..2]),
-                (KEYED, &compacted[..]),
-            ] {
-                actor.create(last, configs).await;
-            }
+            let not_compacted = &compacted[..2];
+            actor.create(INPUT[1], not_compacted).await;
+            actor.create(OUTPUT, not_compacted).await;
+            actor.create(KEYED, &compacted).await;
 
             for tp in PARTITIONS {
                 drop(runtime.spawn(Lane::Data, "read-committed", follow(actor.clone(), tp)));
@@ -63,13 +58,11 @@ pub(crate) const OPERATION: Operation = Operation {
                 .map(|(key, value)| ConfigChange::Set(key.to_owned(), value));
 
             for topic in [STATE_TOPIC, GROUPS_TOPIC] {
-                while !actor.is_over()
-                    && actor
-                        .client
-                        .alter(Configured::Topic(topic), &changes)
-                        .await
-                        .is_err()
-                {
+                while !actor.is_over() {
+                    let altered = actor.client.alter(Configured::Topic(topic), &changes).await;
+                    if altered.is_ok() {
+                        break;
+                    }
                     runtime.sleep(AGAIN * 5).await;
                 }
             }
@@ -93,10 +86,8 @@ async fn follow(actor: Actor, tp: PlanPartition) {
         let from = if actor.one_in(3) { earlier } else { position };
         let sent = world.now();
 
-        if let Ok(read) = actor
-            .read(tp, from, if actor.one_in(3) { 200 } else { 10_000 })
-            .await
-        {
+        let max_bytes = if actor.one_in(3) { 200 } else { 10_000 };
+        if let Ok(read) = actor.read(tp, from, max_bytes).await {
             position = position.max(read.next);
             if read.stable > stable {
                 stable = read.stable;
@@ -104,18 +95,17 @@ async fn follow(actor: Actor, tp: PlanPartition) {
             }
 
             // a late reply says nothing about now
-            if read.stable == stable && stable < read.high_watermark && world.now() - sent < AGAIN {
-                actor.waited(
-                    Awaited::StableOffset(tp, timeout),
-                    *open_since.get_or_insert(world.now()),
-                );
+            let is_fresh = world.now() - sent < AGAIN;
+            if is_fresh && read.stable == stable && stable < read.high_watermark {
+                let since = *open_since.get_or_insert(world.now());
+                actor.waited(Awaited::StableOffset(tp, timeout), since);
             }
 
             actor.report(OfTransaction::Read(read));
         }
 
         let asked = actor.context.judge.tick();
-        if let Ok(found) = actor
+        let found = actor
             .client
             .list_offsets(
                 &topic,
@@ -123,8 +113,8 @@ async fn follow(actor: Actor, tp: PlanPartition) {
                 OffsetSpec::Latest,
                 Isolation::ReadCommitted,
             )
-            .await
-        {
+            .await;
+        if let Ok(found) = found {
             actor.report(OfTransaction::Stable {
                 tp,
                 asked,
@@ -132,12 +122,11 @@ async fn follow(actor: Actor, tp: PlanPartition) {
             });
         }
 
-        actor
-            .pause(if actor.is_over() {
-                PAUSE_US * 4
-            } else {
-                PAUSE_US
-            })
-            .await;
+        let pause_us = if actor.is_over() {
+            PAUSE_US * 4
+        } else {
+            PAUSE_US
+        };
+        actor.pause(pause_us).await;
     }
 }
