@@ -182,7 +182,7 @@ mod tests {
     fn starts_at_1(after_ms: u64) -> Observation {
         Observation::LogStart {
             tp: TP,
-            requested_below: 0,
+            asked: 0,
             offset: Offset(1),
             at: Duration::from_millis(after_ms),
         }
