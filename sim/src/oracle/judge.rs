@@ -69,7 +69,7 @@ const OF_ONE_REPLICA: [&str; 6] = [
 struct State {
     oracles: Vec<(Rule, Box<dyn Oracle>)>,
     /// The topics that may lose acknowledged records.
-    forgetful: BTreeSet<u16>,
+    lossy_topics: BTreeSet<u16>,
     only: Option<String>,
     tick: u64,
 }
@@ -83,19 +83,20 @@ impl Judge {
         counts: &Arc<Mutex<Counts>>,
     ) -> Judge {
         let damage = plan.damage();
-        let rots = plan.repairs_corruption();
-        let held = ORACLES.iter().filter(|oracle| oracle.rule.holds_in(damage));
-        let held = held.filter(|oracle| !rots || !OF_ONE_REPLICA.contains(&oracle.rule.id));
-        let oracles = held
-            .map(|oracle| (oracle.rule, (oracle.watch)(plan)))
-            .collect();
-        let forgetful = (0..)
-            .zip(&plan.topics)
-            .map(|(index, _)| index)
-            .filter(|index| plan.may_lose_unsynced(*index));
+        let repairs_corruption = plan.repairs_corruption();
+        let mut oracles = Vec::new();
+        for oracle in ORACLES {
+            let is_suspended = repairs_corruption && OF_ONE_REPLICA.contains(&oracle.rule.id);
+            if oracle.rule.holds_in(damage) && !is_suspended {
+                oracles.push((oracle.rule, (oracle.watch)(plan)));
+            }
+        }
+
+        let topics = 0..plan.topics.len() as u16;
+        let lossy_topics = topics.filter(|topic| plan.may_lose_unsynced(*topic));
         let state = State {
             oracles,
-            forgetful: forgetful.collect(),
+            lossy_topics: lossy_topics.collect(),
             only: only.map(str::to_owned),
             tick: 0,
         };
@@ -120,7 +121,7 @@ impl Judge {
         node.note("op", seen.digest(), || seen.to_string());
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         counts.count(seen);
-        let broken = self.with(|state| state.take_in(seen, &mut counts));
+        let broken = self.with(|state| state.observe(seen, &mut counts));
         drop(counts);
         if let Some((rule, message)) = broken {
             self.world.fail(rule.id, message);
@@ -129,16 +130,17 @@ impl Judge {
 }
 
 impl State {
-    fn take_in(&mut self, seen: &Observation, counts: &mut Counts) -> Option<(Rule, String)> {
+    fn observe(&mut self, seen: &Observation, counts: &mut Counts) -> Option<(Rule, String)> {
         self.tick += 1;
         let mut first = None;
-        let forgets = seen
+        let may_lose = seen
             .tp()
-            .is_some_and(|tp| self.forgetful.contains(&tp.topic));
+            .is_some_and(|tp| self.lossy_topics.contains(&tp.topic));
         let kind = seen.kind();
 
         for (rule, oracle) in &mut self.oracles {
-            if !rule.observes.contains(&kind) || (forgets && !rule.holds_in(Damage::UnsyncedLost)) {
+            if !rule.observes.contains(&kind) || (may_lose && !rule.holds_in(Damage::UnsyncedLost))
+            {
                 continue;
             }
 
@@ -176,16 +178,18 @@ impl Counts {
             Observation::Epochs { .. } | Observation::EpochTold { .. } => self.epochs += 1,
             Observation::Topics { .. } => self.topics_shown += 1,
             Observation::Waited(stall) => {
-                self.longest_stall = self
+                if self
                     .longest_stall
-                    .into_iter()
-                    .chain([*stall])
-                    .max_by_key(|one| one.span);
-                self.least_explained = self
+                    .is_none_or(|longest| stall.span >= longest.span)
+                {
+                    self.longest_stall = Some(*stall);
+                }
+                if self
                     .least_explained
-                    .into_iter()
-                    .chain([*stall])
-                    .max_by_key(|one| one.unexplained);
+                    .is_none_or(|worst| stall.unexplained >= worst.unexplained)
+                {
+                    self.least_explained = Some(*stall);
+                }
             }
             Observation::Did { what } => *self.did.entry(what).or_default() += 1,
             _ => {}

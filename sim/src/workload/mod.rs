@@ -18,6 +18,7 @@ use milena_client::{Client, ClientConfig, HostPort};
 use milena_rpc::RpcClient;
 use milena_runtime::{Lane, Runtime};
 use milena_types::NodeId;
+use milena_wire::Request;
 
 pub(crate) use context::{MemberKey, RunContext};
 pub(crate) use group_state::{replayed, told};
@@ -43,24 +44,26 @@ pub(crate) async fn leader(
     tp: PlanPartition,
 ) -> Option<RpcClient> {
     let topic = tp.topic();
-    let shown = match context.cluster.plan().nodes {
-        1 => None,
-        _ => client
-            .describe_topics(std::slice::from_ref(&topic))
-            .await
-            .ok(),
-    };
-
-    let partition =
-        shown.and_then(|mut shown| shown.topics.remove(&topic)?.partitions.remove(&tp.index()));
-    let connection = match partition
-        .map(|partition| partition.leader)
-        .filter(|leader| *leader != NodeId::NONE)
+    let mut leader = NodeId::NONE;
+    if context.cluster.plan().nodes != 1
+        && let Ok(shown) = client.describe_topics(std::slice::from_ref(&topic)).await
+        && let Some(described) = shown.topics.get(&topic)
+        && let Some(partition) = described.partitions.get(&tp.index())
     {
-        Some(leader) => client.connection(leader).await,
-        None => client.any_connection().await,
-    };
-    connection.ok()
+        leader = partition.leader;
+    }
+
+    if leader == NodeId::NONE {
+        client.any_connection().await.ok()
+    } else {
+        client.connection(leader).await.ok()
+    }
+}
+
+/// Sends `request` to any broker, once. `None` if there is no response.
+async fn call_any_broker<R: Request>(client: &Client, request: &R) -> Option<R::Response> {
+    let connection = client.any_connection().await.ok()?;
+    connection.call(request).await.ok()
 }
 
 /// A client on the machine of `runtime` that knows all nodes.

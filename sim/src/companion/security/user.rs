@@ -29,7 +29,7 @@ pub(super) struct User {
 }
 
 /// A connection, and what has happened on it.
-struct Visit {
+struct Session {
     requests: Requests,
     broker: String,
     client_id: &'static str,
@@ -42,19 +42,17 @@ struct Visit {
 
 impl User {
     pub(super) fn new(context: &Context, name: &'static str) -> User {
-        let random = context.world.random(Salt::Workload);
-        let logins = Logins::new(&context.runtime, name);
         User {
             context: context.clone(),
-            random,
+            random: context.world.random(Salt::Workload),
             name,
-            logins,
+            logins: Logins::new(&context.runtime, name),
         }
     }
 
     pub(super) async fn work(mut self) {
         loop {
-            if let Some(mut visit) = self.visit().await {
+            if let Some(mut session) = self.log_in().await {
                 let most = if self.context.phase() == Phase::Settled {
                     3
                 } else {
@@ -62,7 +60,7 @@ impl User {
                 };
 
                 for _ in 0..self.random.between(1, most) {
-                    if self.request(&mut visit).await.is_err() {
+                    if self.request(&mut session).await.is_err() {
                         self.context.count("unanswered");
                         break;
                     }
@@ -82,7 +80,7 @@ impl User {
     }
 
     /// Logs in at some broker. All users but the first prefer one that is about to start.
-    async fn visit(&mut self) -> Option<Visit> {
+    async fn log_in(&mut self) -> Option<Session> {
         let nodes = self.context.nodes.clone();
         let brokers = nodes.brokers();
         let starting = brokers
@@ -91,17 +89,19 @@ impl User {
         let broker = starting
             .unwrap_or_else(|| self.random.pick(&brokers))
             .clone();
+
         let client_id = *self.random.pick(&CLIENT_IDS);
         let (scram, password) = self.password();
+
         let (from, connected) = loop {
             let from = nodes.known_by(&broker);
             let was_starting = nodes.is_starting(&broker);
 
-            match self
+            let connected = self
                 .logins
                 .connect(&broker, client_id, scram, &password)
-                .await
-            {
+                .await;
+            match connected {
                 Err(error) if error.is_refused() && was_starting => {
                     self.context.world.sleep(RETRY).await
                 }
@@ -109,6 +109,7 @@ impl User {
                 connected => break (from, connected),
             }
         };
+
         let is_accepted = connected.is_ok();
         self.context.count(if is_accepted {
             "logins"
@@ -118,16 +119,13 @@ impl User {
 
         match scram {
             Some(mechanism) => {
-                self.report(
-                    &broker,
-                    from,
-                    Fact::Login {
-                        user: self.name,
-                        mechanism,
-                        password,
-                        is_accepted,
-                    },
-                );
+                let fact = Fact::Login {
+                    user: self.name,
+                    mechanism,
+                    password,
+                    is_accepted,
+                };
+                self.report(&broker, from, fact);
             }
             None if is_accepted != (password == fixed_password(self.name)) => {
                 self.context.world.fail(
@@ -138,13 +136,11 @@ impl User {
             None => {}
         }
 
-        let requests = Requests::new(connected.ok()?);
-        let is_early = starting.is_some();
-        Some(Visit {
-            requests,
+        Some(Session {
+            requests: Requests::new(connected.ok()?),
             broker,
             client_id,
-            is_early,
+            is_early: starting.is_some(),
             muted_until: Duration::ZERO,
             allowed: BTreeSet::new(),
         })
@@ -154,14 +150,12 @@ impl User {
     fn password(&self) -> (Option<i8>, String) {
         let is_old = self.context.phase() == Phase::Faults && self.random.below(4) == 0;
         if self.name == PLAIN_USER {
-            return (
-                None,
-                if is_old {
-                    "wrong".to_owned()
-                } else {
-                    fixed_password(self.name)
-                },
-            );
+            let password = if is_old {
+                "wrong".to_owned()
+            } else {
+                fixed_password(self.name)
+            };
+            return (None, password);
         }
 
         self.context.history.with_now(|history| {
@@ -176,7 +170,7 @@ impl User {
         })
     }
 
-    async fn request(&self, visit: &mut Visit) -> Result<(), RpcError> {
+    async fn request(&self, session: &mut Session) -> Result<(), RpcError> {
         let Context {
             world,
             nodes,
@@ -185,9 +179,9 @@ impl User {
         } = &self.context;
 
         // some clients ignore the throttle time
-        let is_early = self.random.below(3) == 0 && self.context.phase() == Phase::Faults;
-        if !is_early && world.now() < visit.muted_until {
-            world.sleep_until(visit.muted_until).await;
+        let ignores_throttle = self.random.below(3) == 0 && self.context.phase() == Phase::Faults;
+        if !ignores_throttle && world.now() < session.muted_until {
+            world.sleep_until(session.muted_until).await;
         }
 
         let missing = history.with_now(|history| history.missing(self.name));
@@ -197,72 +191,61 @@ impl User {
             &missing[..]
         });
         let topic = *self.random.pick(&TOPICS);
-        let from = nodes.known_by(&visit.broker);
+        let from = nodes.known_by(&session.broker);
         let sent = world.now();
 
         let outcome = match work {
             Work::Produce => {
-                visit
-                    .requests
-                    .produce(
-                        topic,
-                        self.random.between(RECORD_BYTES.0, RECORD_BYTES.1) as usize,
-                    )
-                    .await
+                let size = self.random.between(RECORD_BYTES.0, RECORD_BYTES.1) as usize;
+                session.requests.produce(topic, size).await
             }
-            Work::Fetch => visit.requests.fetch().await,
-            Work::Commit => visit.requests.commit(topic).await,
+            Work::Fetch => session.requests.fetch().await,
+            Work::Commit => session.requests.commit(topic).await,
             Work::Configure => {
-                visit
-                    .requests
-                    .configure(topic, self.random.next_u64() >> 24)
-                    .await
+                let value = self.random.next_u64() >> 24;
+                session.requests.configure(topic, value).await
             }
         }?;
 
-        if world.now() < visit.muted_until {
+        if world.now() < session.muted_until {
             world.fail(
                 "security-mute",
                 format!(
                     "{} answered {} while it was throttled",
-                    visit.broker, self.name
+                    session.broker, self.name
                 ),
             );
-        } else if sent < visit.muted_until {
+        } else if sent < session.muted_until {
             self.context.count("requests held back");
         }
 
-        visit.muted_until = sent + outcome.throttle;
-        self.report_access(visit, from, work, &outcome);
-        self.report_charge(visit, from, work, &outcome);
+        session.muted_until = sent + outcome.throttle;
+        self.report_access(session, from, work, &outcome);
+        self.report_charge(session, from, work, &outcome);
         Ok(())
     }
 
-    fn report_access(&self, visit: &mut Visit, from: Offset, work: Work, outcome: &Outcome) {
+    fn report_access(&self, session: &mut Session, from: Offset, work: Work, outcome: &Outcome) {
         let denials = [
             ErrorCode::TopicAuthorizationFailed.code(),
             ErrorCode::GroupAuthorizationFailed.code(),
         ];
-        let decided = outcome
-            .codes
-            .iter()
-            .filter(|(_, code)| *code == 0 || denials.contains(code));
+        let mut decisions = BTreeSet::new();
+        for &(topic, code) in &outcome.codes {
+            if code == 0 || denials.contains(&code) {
+                decisions.insert((topic, code == 0));
+            }
+        }
 
-        for (topic, is_allowed) in decided
-            .map(|(topic, code)| (*topic, *code == 0))
-            .collect::<BTreeSet<_>>()
-        {
+        for (topic, is_allowed) in decisions {
             // a deposed controller may deny by older metadata than the broker has
             if is_allowed || work != Work::Configure {
-                self.report(
-                    &visit.broker,
-                    from,
-                    Fact::Access {
-                        user: self.name,
-                        needs: work.needs(topic),
-                        is_allowed,
-                    },
-                );
+                let fact = Fact::Access {
+                    user: self.name,
+                    needs: work.needs(topic),
+                    is_allowed,
+                };
+                self.report(&session.broker, from, fact);
             }
 
             self.context.count(match (work, is_allowed) {
@@ -274,12 +257,12 @@ impl User {
             });
 
             if is_allowed {
-                visit.allowed.insert((work, topic));
-            } else if visit.allowed.remove(&(work, topic)) {
+                session.allowed.insert((work, topic));
+            } else if session.allowed.remove(&(work, topic)) {
                 self.context.count("revoked on an open connection");
             }
 
-            if std::mem::take(&mut visit.is_early) {
+            if std::mem::take(&mut session.is_early) {
                 self.context.count(if is_allowed {
                     "allowed after a start"
                 } else {
@@ -295,7 +278,7 @@ impl User {
         }
     }
 
-    fn report_charge(&self, visit: &Visit, from: Offset, work: Work, outcome: &Outcome) {
+    fn report_charge(&self, session: &Session, from: Offset, work: Work, outcome: &Outcome) {
         let (key, event) = match work {
             Work::Produce => (PRODUCE_RATE, "produce throttled"),
             Work::Fetch if outcome.bytes > 0 => (FETCH_RATE, "oversized fetches served"),
@@ -303,20 +286,15 @@ impl User {
             Work::Commit | Work::Configure => return,
         };
 
-        let user = self.name;
-        let client_id = visit.client_id;
         let is_throttled = !outcome.throttle.is_zero();
-        self.report(
-            &visit.broker,
-            from,
-            Fact::Charge {
-                user,
-                client_id,
-                key,
-                bytes: outcome.bytes,
-                is_throttled,
-            },
-        );
+        let fact = Fact::Charge {
+            user: self.name,
+            client_id: session.client_id,
+            key,
+            bytes: outcome.bytes,
+            is_throttled,
+        };
+        self.report(&session.broker, from, fact);
 
         if is_throttled {
             self.context.count(event);

@@ -20,22 +20,22 @@ pub(super) const CHECK: Check = Check {
 fn find(history: &History, logs: &Logs) -> Vec<Found> {
     let mut wrong = Vec::new();
     let mut last: BTreeMap<(u16, PlanPartition), (Offset, usize)> = BTreeMap::new();
-    for (number, one) in history.all.iter().enumerate() {
-        if one.fate == Fate::Aborted || !one.ordered {
+    for (number, transaction) in history.all.iter().enumerate() {
+        if transaction.fate == Fate::Aborted || !transaction.ordered {
             continue;
         }
 
-        for step in &one.steps {
+        for step in &transaction.steps {
             let Step::Send(tp, value, Some(offset)) = step else {
                 continue;
             };
 
-            let before = last.insert((one.process, *tp), (*offset, number));
-            let Some((before, when)) = before else {
+            let before = last.insert((transaction.process, *tp), (*offset, number));
+            let Some((before, last_transaction)) = before else {
                 continue;
             };
 
-            let within = when == number;
+            let within = last_transaction == number;
             if *offset < before {
                 let name = if within {
                     "int-nonmonotonic-send"
@@ -66,7 +66,9 @@ mod tests {
     fn a_changed_order_between_transactions_is_found_for_ordered_sends() {
         let mut history = vec![done(0, vec![send(A, 1, 1)]), done(0, vec![send(A, 2, 0)])];
         assert_eq!(wrong(history.clone()), ["nonmonotonic-send"]);
-        history.iter_mut().for_each(|one| one.ordered = false);
+        for transaction in &mut history {
+            transaction.ordered = false;
+        }
         assert!(wrong(history).is_empty());
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use milena_types::Offset;
 
-use crate::observation::{MemberId, Observation, OfMember, RecordId};
+use crate::observation::{MemberId, Observation, OfMember, ReadRecord, RecordId};
 use crate::oracle::trimmed::Trimmed;
 use crate::oracle::{Oracle, Rule, WITHIN_PROMISES};
 use crate::plan::{Plan, PlanPartition};
@@ -13,7 +13,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "member-polls",
-    promise: "A member of a group gets the records of its partitions in order and without a gap, and no others",
+    promise: "A member of a group gets the records of its partitions in order and without a gap, \
+              and no others",
     guarantees: &["G8"],
     observes: &["Member", "ReadAll", "DeleteAsked"],
     holds: WITHIN_PROMISES,
@@ -31,9 +32,16 @@ pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
 pub(super) struct MemberPolls {
     /// The last offset that each member got of each of its partitions.
     assigned: BTreeMap<(MemberId, PlanPartition), Option<Offset>>,
-    /// Members got nothing between these offsets.
-    gaps: Vec<(MemberId, PlanPartition, Offset, Offset)>,
+    gaps: Vec<Gap>,
     trimmed: Trimmed,
+}
+
+/// A member got nothing of a partition between the offsets `last` and `next`.
+struct Gap {
+    id: MemberId,
+    tp: PlanPartition,
+    last: Offset,
+    next: Offset,
 }
 
 impl MemberPolls {
@@ -55,7 +63,12 @@ impl MemberPolls {
                     return Err(format!("{id} got {tp}@{before} and then {offset}"));
                 }
                 Some(before) if *offset > before.next() => {
-                    self.gaps.push((id, tp, before, *offset))
+                    self.gaps.push(Gap {
+                        id,
+                        tp,
+                        last: before,
+                        next: *offset,
+                    });
                 }
                 _ => {}
             }
@@ -64,12 +77,8 @@ impl MemberPolls {
         Ok(())
     }
 
-    fn judge(
-        &self,
-        tp: PlanPartition,
-        records: &[crate::observation::ReadRecord],
-    ) -> Result<(), String> {
-        for (id, _, last, next) in self.gaps.iter().filter(|gap| gap.1 == tp) {
+    fn judge(&self, tp: PlanPartition, records: &[ReadRecord]) -> Result<(), String> {
+        for Gap { id, last, next, .. } in self.gaps.iter().filter(|gap| gap.tp == tp) {
             let is_left_out = |offset: Offset| {
                 offset > *last && offset < *next && !self.trimmed.may_be_gone(tp, offset)
             };
@@ -87,7 +96,7 @@ impl MemberPolls {
 
 impl Oracle for MemberPolls {
     fn observe(&mut self, seen: &Observation, _: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
             Observation::Member { id, what } => match what {
                 OfMember::Assigned(all) => self

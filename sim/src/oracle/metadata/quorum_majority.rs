@@ -14,7 +14,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "quorum-majority",
-    promise: "A leader of the metadata quorum commits with a majority of the voters that the log names, and resigns without one",
+    promise: "A leader of the metadata quorum commits with a majority of the voters that the log \
+              names, and resigns without one",
     guarantees: &["C3", "C13", "C14"],
     observes: &["Voter"],
     holds: WITHIN_PROMISES,
@@ -46,10 +47,12 @@ pub(super) struct QuorumMajority {
 impl QuorumMajority {
     fn agree(&mut self, voters: &[NodeId], since: Offset, end: Offset) -> Result<(), String> {
         for ((from, others), to) in &self.in_force {
-            if others != voters && since.max(*from) < end.min(*to) {
-                let at = end.min(*to);
+            let overlap_start = since.max(*from);
+            let overlap_end = end.min(*to);
+            if others != voters && overlap_start < overlap_end {
                 return Err(format!(
-                    "the voters at {at} are {voters:?} on one node and {others:?} on another"
+                    "the voters at {overlap_end} are {voters:?} on one node and {others:?} on \
+                     another"
                 ));
             }
         }
@@ -79,13 +82,15 @@ impl Oracle for QuorumMajority {
             } => {
                 self.agree(voters, *since, *end)?;
                 let Some(epoch) = led else { return Ok(()) };
+
                 let has_it = |voter: &&NodeId| {
                     *voter == node || self.fetched.get(&(**voter, *epoch)) >= Some(end)
                 };
                 let with: Vec<&NodeId> = voters.iter().filter(has_it).collect();
                 if with.len() * 2 <= voters.len() {
                     return Err(format!(
-                        "node {node} commits below {end} with only {with:?} of the voters {voters:?}"
+                        "node {node} commits below {end} with only {with:?} of the voters \
+                         {voters:?}"
                     ));
                 }
             }

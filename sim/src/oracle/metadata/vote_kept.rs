@@ -13,7 +13,8 @@ use crate::plan::Plan;
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "vote-kept",
-    promise: "The epoch and the vote that a node tells its peers are on disk, and hold after a restart",
+    promise: "The epoch and the vote that a node tells its peers are on disk, and hold after a \
+              restart",
     guarantees: &["C1", "C2"],
     observes: &["Voter"],
     holds: WITHIN_PROMISES,
@@ -57,28 +58,27 @@ impl Oracle for VoteKept {
 
         let highest = self.epochs.entry((*node, *start)).or_insert(epoch);
         *highest = epoch.max(*highest);
-        let before = self
-            .epochs
-            .range((*node, 0)..(*node, *start))
-            .map(|(_, epoch)| *epoch)
-            .max();
-        if let Some(before) = before.filter(|before| *before > epoch) {
+
+        let earlier_processes = self.epochs.range((*node, 0)..(*node, *start));
+        let before = earlier_processes.map(|(_, epoch)| *epoch).max();
+        if let Some(before) = before
+            && before > epoch
+        {
             return Err(format!(
                 "node {node} named epoch {before}, and names {epoch} after a restart"
             ));
         }
-        let Some(vote) = vote else { return Ok(()) };
 
-        match self
-            .votes
-            .insert((*node, epoch), vote)
-            .filter(|first| *first != vote)
+        if let Some(vote) = vote
+            && let Some(first) = self.votes.insert((*node, epoch), vote)
+            && first != vote
         {
-            Some(first) => Err(format!(
+            return Err(format!(
                 "node {node} voted for {first} and for {vote} in epoch {epoch}"
-            )),
-            None => Ok(()),
+            ));
         }
+
+        Ok(())
     }
 }
 

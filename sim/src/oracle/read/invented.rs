@@ -7,14 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::Offset;
 
-use crate::observation::{Observation, ReadRecord, RecordId};
+use crate::observation::{Observation, Payload, ReadRecord, RecordId};
 use crate::oracle::{ALWAYS, Oracle, Rule};
 use crate::plan::{Plan, PlanPartition};
 
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "invented",
-    promise: "Reads return only records that were sent to this partition, unless the disk itself misplaced a batch",
+    promise: "Reads return only records that were sent to this partition, unless the disk itself \
+              misplaced a batch",
     guarantees: &["L9", "E6 wrong-topic"],
     observes: &["Sent", "Acked", "Misdirected", "Fetched", "ReadAll"],
     holds: ALWAYS,
@@ -42,24 +43,19 @@ impl Invented {
     fn check(&self, tp: PlanPartition, records: &[ReadRecord]) -> Result<(), String> {
         for record in records {
             let at = format_args!("{tp}@{}", record.offset);
-            match &record.payload {
+            let Payload {
+                record: id,
+                tp: sent_to,
+            } = match &record.payload {
+                Ok(payload) => payload,
                 Err(problem) => return Err(format!("{at} holds {problem}")),
-                Ok(payload) if !self.sent.contains(&payload.record) => {
-                    return Err(format!(
-                        "{at} holds {}, which was never sent",
-                        payload.record
-                    ));
-                }
-                Ok(payload)
-                    if payload.tp != tp
-                        && !self.may_be_misdirected(payload.record, record.offset) =>
-                {
-                    return Err(format!(
-                        "{at} holds {}, sent to {}",
-                        payload.record, payload.tp
-                    ));
-                }
-                Ok(_) => {}
+            };
+
+            if !self.sent.contains(id) {
+                return Err(format!("{at} holds {id}, which was never sent"));
+            }
+            if *sent_to != tp && !self.may_be_misdirected(*id, record.offset) {
+                return Err(format!("{at} holds {id}, sent to {sent_to}"));
             }
         }
 

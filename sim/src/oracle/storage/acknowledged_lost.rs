@@ -21,19 +21,19 @@ pub(crate) const RULE: Rule = Rule {
 
 /// Creates it for a run of a plan.
 pub(crate) fn watch(plan: &Plan) -> Box<dyn Oracle> {
-    let (at, somewhere) = Default::default();
     Box::new(AcknowledgedLost {
         trimmed: Trimmed::new(plan),
-        at,
-        somewhere,
+        with_offset: BTreeMap::new(),
+        without_offset: BTreeMap::new(),
     })
 }
 
 pub(super) struct AcknowledgedLost {
     trimmed: Trimmed,
-    at: BTreeMap<PlanPartition, BTreeMap<Offset, Acknowledged>>,
+    /// Records acknowledged with an offset.
+    with_offset: BTreeMap<PlanPartition, BTreeMap<Offset, Acknowledged>>,
     /// Records acknowledged without an offset, with the first time.
-    somewhere: BTreeMap<(PlanPartition, RecordId), u64>,
+    without_offset: BTreeMap<(PlanPartition, RecordId), u64>,
 }
 
 /// A record that was acknowledged at an offset.
@@ -47,7 +47,7 @@ struct Acknowledged {
 impl AcknowledgedLost {
     /// Checks that no acknowledged offset has another record.
     fn check_read(&self, tp: PlanPartition, records: &[ReadRecord]) -> Result<(), String> {
-        let Some(acked) = self.at.get(&tp) else {
+        let Some(acked) = self.with_offset.get(&tp) else {
             return Ok(());
         };
 
@@ -57,20 +57,12 @@ impl AcknowledgedLost {
             };
 
             // an unreadable value is checked by another oracle
-            if record
-                .payload
-                .as_ref()
-                .is_ok_and(|payload| payload.record != expected.record)
+            if let Ok(payload) = &record.payload
+                && payload.record != expected.record
             {
-                let found = record
-                    .payload
-                    .as_ref()
-                    .map(|payload| payload.record.to_string());
                 return Err(format!(
                     "{} was acknowledged at {tp}@{}, where {} is now",
-                    expected.record,
-                    record.offset,
-                    found.unwrap_or_default()
+                    expected.record, record.offset, payload.record
                 ));
             }
         }
@@ -82,14 +74,16 @@ impl AcknowledgedLost {
     /// not deleted. The log starts at `start`.
     fn check_all(
         &self,
-        (tp, asked): (PlanPartition, u64),
+        tp: PlanPartition,
+        asked: u64,
         start: Offset,
         records: &[ReadRecord],
     ) -> Result<(), String> {
         let end = records.last().map_or(start, |last| last.offset.next());
         let there: BTreeSet<Offset> = records.iter().map(|record| record.offset).collect();
-        let acked = self.at.get(&tp).into_iter().flatten();
+        let acked = self.with_offset.get(&tp).into_iter().flatten();
         let deleted = self.trimmed.below(tp, start);
+
         let due = |offset, acked: &Acknowledged| {
             offset >= deleted && (acked.tick <= asked || offset < end)
         };
@@ -98,7 +92,8 @@ impl AcknowledgedLost {
         if let Some((offset, Acknowledged { record, .. })) = lost.next() {
             let more = lost.count();
             return Err(format!(
-                "{record} was acknowledged at {tp}@{offset} and is gone, with {more} more; the log ends at {end}"
+                "{record} was acknowledged at {tp}@{offset} and is gone, with {more} more; the log \
+                 ends at {end}"
             ));
         }
 
@@ -111,23 +106,21 @@ impl AcknowledgedLost {
             .iter()
             .filter_map(|record| Some(record.payload.as_ref().ok()?.record))
             .collect();
-        let mut somewhere = self
-            .somewhere
-            .iter()
-            .filter(|((at, _), tick)| *at == tp && **tick <= asked);
-
-        match somewhere.find(|((_, record), _)| !found.contains(record)) {
-            Some(((_, record), _)) => Err(format!(
-                "{record} was acknowledged at {tp} and is nowhere in it"
-            )),
-            None => Ok(()),
+        for (&(partition, record), &tick) in &self.without_offset {
+            if partition == tp && tick <= asked && !found.contains(&record) {
+                return Err(format!(
+                    "{record} was acknowledged at {tp} and is nowhere in it"
+                ));
+            }
         }
+
+        Ok(())
     }
 }
 
 impl Oracle for AcknowledgedLost {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
+        self.trimmed.observe(seen);
         match seen {
             Observation::Acked {
                 record,
@@ -135,7 +128,7 @@ impl Oracle for AcknowledgedLost {
                 offset: Some(offset),
                 ..
             } => {
-                let known = self.at.entry(*tp).or_default();
+                let known = self.with_offset.entry(*tp).or_default();
                 let first = known.entry(*offset).or_insert(Acknowledged {
                     record: *record,
                     tick,
@@ -155,7 +148,7 @@ impl Oracle for AcknowledgedLost {
                 offset: None,
                 ..
             } => {
-                self.somewhere.entry((*tp, *record)).or_insert(tick);
+                self.without_offset.entry((*tp, *record)).or_insert(tick);
                 Ok(())
             }
             Observation::Fetched { tp, records, .. } => self.check_read(*tp, records),
@@ -166,7 +159,7 @@ impl Oracle for AcknowledgedLost {
                 records,
             } => {
                 self.check_read(*tp, records)?;
-                self.check_all((*tp, *asked), *start, records)
+                self.check_all(*tp, *asked, *start, records)
             }
             _ => Ok(()),
         }

@@ -16,7 +16,8 @@ use crate::plan::{Plan, PlanPartition};
 /// Its description.
 pub(crate) const RULE: Rule = Rule {
     id: "cut-in-silence",
-    promise: "Acknowledged records below the recovery point are there, or their partition answers with an error, even if files are corrupted",
+    promise: "Acknowledged records below the recovery point are there, or their partition answers \
+              with an error, even if files are corrupted",
     guarantees: &["L8", "L15"],
     observes: &[
         "DeleteAsked",
@@ -40,6 +41,7 @@ pub(super) struct CutInSilence {
     trimmed: Trimmed,
     /// Of each partition the acknowledged offsets, with their records and times.
     acked: BTreeMap<PlanPartition, BTreeMap<Offset, (RecordId, u64)>>,
+    /// The partitions that may lose records: unsynced ones, or above the recovery point.
     excused: BTreeSet<PlanPartition>,
     all_excused: bool,
     /// There are several nodes, and a new leader may know less than the one before.
@@ -67,18 +69,19 @@ impl CutInSilence {
     /// The partition ends at `end`, according to a request that was `asked` for after these records
     /// were acknowledged.
     fn ends_at(&self, tp: PlanPartition, asked: u64, end: Offset) -> Result<(), String> {
-        let behind = self
-            .acked
-            .get(&tp)
-            .into_iter()
-            .flat_map(|acked| acked.range(end..));
+        let Some(acked) = self.acked.get(&tp) else {
+            return Ok(());
+        };
 
-        match behind.into_iter().find(|(_, (_, when))| *when <= asked) {
-            Some((offset, (record, _))) => Err(format!(
-                "{record} was acknowledged at {tp}@{offset}, but {tp} serves and ends at {end}"
-            )),
-            None => Ok(()),
+        for (offset, (record, acked_at)) in acked.range(end..) {
+            if *acked_at <= asked {
+                return Err(format!(
+                    "{record} was acknowledged at {tp}@{offset}, but {tp} serves and ends at {end}"
+                ));
+            }
         }
+
+        Ok(())
     }
 
     fn is_excused(&self, tp: Option<PlanPartition>) -> bool {
@@ -88,8 +91,8 @@ impl CutInSilence {
 
 impl Oracle for CutInSilence {
     fn observe(&mut self, seen: &Observation, tick: u64) -> Result<(), String> {
-        self.trimmed.take_in(seen);
-        self.leaders.take_in(seen, tick);
+        self.trimmed.observe(seen);
+        self.leaders.observe(seen, tick);
         if self.is_excused(seen.tp()) {
             return Ok(());
         }
@@ -153,7 +156,7 @@ impl Oracle for CutInSilence {
                 }
 
                 // deleted records need not be in any file
-                let end = end.max(self.trimmed.asked(*tp));
+                let end = end.max(self.trimmed.requested_below(*tp));
                 self.ends_at(*tp, tick, end).map_err(|_| {
                     format!(
                         "acknowledged records of {tp} are gone from its files, which end at {end}"

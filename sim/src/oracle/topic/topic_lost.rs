@@ -24,31 +24,29 @@ pub(crate) fn watch(_: &Plan) -> Box<dyn Oracle> {
 
 #[derive(Default)]
 pub(super) struct TopicLost {
-    made: BTreeMap<u16, TopicId>,
+    ids: BTreeMap<u16, TopicId>,
     /// When each topic was first shown or reported as created, in ticks.
     since: BTreeMap<u16, u64>,
     /// The most partitions that each topic was shown with.
     partitions: BTreeMap<u16, usize>,
     /// The ids whose deletion was requested, so that they may exist or not.
-    doomed: BTreeSet<TopicId>,
+    deletion_requested: BTreeSet<TopicId>,
 }
 
 impl TopicLost {
     /// After its deletion was requested, a topic may have another id.
     fn may_be_another(&mut self, topic: u16) {
-        if self
-            .made
-            .get(&topic)
-            .is_some_and(|before| self.doomed.contains(before))
+        if let Some(id) = self.ids.get(&topic)
+            && self.deletion_requested.contains(id)
         {
-            self.made.remove(&topic);
+            self.ids.remove(&topic);
             self.since.remove(&topic);
             self.partitions.remove(&topic);
         }
     }
 
     fn same(&mut self, topic: u16, id: TopicId) -> Result<(), String> {
-        match *self.made.entry(topic).or_insert(id) {
+        match *self.ids.entry(topic).or_insert(id) {
             before if before == id => Ok(()),
             before => Err(format!("topic t{topic} had id {before} and has {id}")),
         }
@@ -60,7 +58,7 @@ impl TopicLost {
             id,
             partitions,
         } = *shown;
-        if self.doomed.contains(&id) {
+        if self.deletion_requested.contains(&id) {
             return Ok(());
         }
 
@@ -85,7 +83,7 @@ impl Oracle for TopicLost {
                 what: OfId::DeleteAsked,
                 ..
             } => {
-                self.doomed.insert(*id);
+                self.deletion_requested.insert(*id);
                 Ok(())
             }
             Observation::TopicMade { topic, id } => {
@@ -94,16 +92,12 @@ impl Oracle for TopicLost {
                 self.same(*topic, *id)
             }
             Observation::Topics { asked, topics } => {
-                let known = self.since.iter().filter(|(_, since)| **since <= *asked);
-                let known = known.filter(|(topic, _)| !self.doomed.contains(&self.made[topic]));
-                let gone = known.map(|(topic, _)| *topic);
-                let mut gone =
-                    gone.filter(|topic| !topics.iter().any(|shown| shown.topic == *topic));
-                if let Some(topic) = gone.next() {
-                    return Err(format!(
-                        "topic t{topic} was made with id {} and is gone",
-                        self.made[&topic]
-                    ));
+                for (topic, since) in &self.since {
+                    let id = self.ids[topic];
+                    let must_exist = since <= asked && !self.deletion_requested.contains(&id);
+                    if must_exist && !topics.iter().any(|shown| shown.topic == *topic) {
+                        return Err(format!("topic t{topic} was made with id {id} and is gone"));
+                    }
                 }
 
                 topics.iter().try_for_each(|shown| self.shown(shown, tick))
@@ -152,17 +146,17 @@ mod tests {
         ];
         assert_eq!(fires(&twice), ["topic-lost"]);
 
-        let doomed = Observation::Reborn {
+        let deletion_requested = Observation::Reborn {
             id: id(1),
             asked: 1,
             what: OfId::DeleteAsked,
         };
-        assert!(fires(&[made.clone(), doomed.clone(), topics(vec![])]).is_empty());
+        assert!(fires(&[made.clone(), deletion_requested.clone(), topics(vec![])]).is_empty());
 
         assert!(
             fires(&[
                 made.clone(),
-                doomed.clone(),
+                deletion_requested.clone(),
                 topics(vec![shown(0, id(3), 1)])
             ])
             .is_empty()

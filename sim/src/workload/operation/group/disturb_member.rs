@@ -19,7 +19,8 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 /// The operation.
 pub(crate) const OPERATION: Operation = Operation {
     name: DISTURB_MEMBER,
-    what: "pauses a member of a consumer group, keeps its application busy, or cuts it off from the brokers",
+    what: "pauses a member of a consumer group, keeps its application busy, or cuts it off from \
+           the brokers",
     guarantees: &["G1", "G7", "G10"],
     numbers: &["group", "member", "us"],
     words: &[("how", &["frozen", "busy", "cut", "mute", "deaf"])],
@@ -47,6 +48,7 @@ async fn disturb(context: &RunContext, args: &Args) {
         .into_iter()
         .find(|(key, node)| *key == member && node.is_up());
     let Some((_, machine)) = running else { return };
+
     let world = &context.cluster.world;
     let until = world.now() + Duration::from_micros(number("us"));
     let how: String = args.get("how").unwrap_or_default();
