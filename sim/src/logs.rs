@@ -14,9 +14,10 @@ use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
 pub fn keep_logs(world: &World, level: Level) -> DefaultGuard {
     // `tracing` caches whether any thread wants an event. If a thread without a subscriber reaches
     // the event first, the only subscriber would miss it. A second subscriber makes `tracing` ask
-    // all of them
+    // all of them.
     static SECOND_SUBSCRIBER: OnceLock<Dispatch> = OnceLock::new();
     SECOND_SUBSCRIBER.get_or_init(|| Dispatch::new(NoSubscriber::default()));
+
     tracing::subscriber::set_default(EventLogger {
         world: world.clone(),
         level,
@@ -57,10 +58,8 @@ impl Subscriber for EventLogger {
 
         // nodes log while they run, and the world is not locked then
         self.world.annotate(level, || {
-            (
-                format!("{}{}", text.message, text.fields),
-                Data::Logged(target),
-            )
+            let line = format!("{}{}", text.message, text.fields);
+            (line, Data::Logged(target))
         });
     }
 

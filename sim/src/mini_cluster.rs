@@ -11,8 +11,15 @@ use milena_runtime::io::{AsyncReadExt, AsyncWriteExt, Error, ErrorKind, Result};
 use milena_runtime::{Connection, Disk, File, Lane, Open, Runtime, Shared, Signal};
 use milena_world::{DiskEffect, DiskFault, DiskOp, Node, Ratio, Salt, World, start};
 
+/// The length of a record in bytes.
 const RECORD: usize = 64;
 const PORT: u16 = 9;
+/// The first byte of a request to append a value.
+const APPEND: u8 = b'A';
+/// The first byte of a request for the log from a position on.
+const FETCH: u8 = b'F';
+/// The longest answer to a fetch that a follower accepts, in bytes.
+const FETCH_MAX: u64 = 1 << 20;
 
 /// The result of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -51,6 +58,7 @@ async fn open(runtime: &Runtime) -> Result<Log> {
 
     let file = disk.open("log/0.log", Open::Write).await?;
     disk.sync_dir("log").await?;
+
     let mut content = vec![0; file.len().await? as usize];
     let read = file.read_up_to_at(0, &mut content).await?;
     let complete = content[..read]
@@ -58,6 +66,7 @@ async fn open(runtime: &Runtime) -> Result<Log> {
         .take_while(|record| decode(record).is_some())
         .count();
     let end = (complete * RECORD) as u64;
+
     file.set_len(end).await?;
     disk.sync(&file).await?;
     Ok(Log { file, disk, end })
@@ -95,10 +104,10 @@ async fn lead(runtime: Runtime, fsync: bool) -> Result<()> {
         };
 
         let leader = leader.clone();
-        let again = runtime.clone();
+        let task_runtime = runtime.clone();
         runtime.spawn(Lane::Data, "serve", async move {
             // an error of the connection ends it; an error of the disk ends the service
-            let _ = leader.serve(&again, connection).await;
+            let _ = leader.serve(&task_runtime, connection).await;
         });
     }
 }
@@ -106,10 +115,10 @@ async fn lead(runtime: Runtime, fsync: bool) -> Result<()> {
 impl Leader {
     async fn serve(&self, runtime: &Runtime, mut connection: Connection) -> Result<()> {
         loop {
-            let what = connection.read.read_u8().await?;
+            let kind = connection.read.read_u8().await?;
             let number = connection.read.read_u64().await?;
 
-            if what == b'A' {
+            if kind == APPEND {
                 self.append(number).await?;
                 milena_probe::sometimes!("mini cluster: appended");
                 connection.write.write_u64(number).await?;
@@ -120,6 +129,7 @@ impl Leader {
                 let _ = runtime
                     .timeout(Duration::from_secs(1), self.grown.until(more))
                     .await;
+
                 let durable = self.durable.with(|durable| *durable).await;
                 let len = durable.saturating_sub(number);
                 connection.write.write_u64(len).await?;
@@ -132,17 +142,17 @@ impl Leader {
     }
 
     async fn append(&self, value: u64) -> Result<()> {
-        let at = self
+        let position = self
             .end
             .with(|end| std::mem::replace(end, *end + RECORD as u64))
             .await;
-        self.file.write_at(at, &[encode(value)]).await?;
+        self.file.write_at(position, &[encode(value)]).await?;
         if self.fsync {
             self.disk.sync(&self.file).await?;
         }
 
         self.durable
-            .with(|durable| *durable = (*durable).max(at + RECORD as u64))
+            .with(|durable| *durable = (*durable).max(position + RECORD as u64))
             .await;
         self.grown.raise();
         Ok(())
@@ -153,30 +163,31 @@ async fn follow(runtime: Runtime) -> Result<()> {
     let mut log = open(&runtime).await?;
     loop {
         runtime.sleep(Duration::from_millis(20)).await;
-        if let Ok(mut connection) = runtime.network.connect("n0", PORT).await {
-            loop {
-                // only the wait has a time limit: a write is never cancelled
-                let pulled = runtime
-                    .timeout(Duration::from_secs(5), pull(log.end, &mut connection))
-                    .await;
-                let Ok(Ok(content)) = pulled else { break };
-                let len = content.len() as u64;
-                log.file.write_at(log.end, &[content]).await?;
-                log.disk.sync(&log.file).await?;
-                log.end += len;
-            }
+        let Ok(mut connection) = runtime.network.connect("n0", PORT).await else {
+            continue;
+        };
+
+        loop {
+            // only the wait has a time limit: a write is never cancelled
+            let pulled = runtime
+                .timeout(Duration::from_secs(5), pull(log.end, &mut connection))
+                .await;
+            let Ok(Ok(content)) = pulled else { break };
+
+            let len = content.len() as u64;
+            log.file.write_at(log.end, &[content]).await?;
+            log.disk.sync(&log.file).await?;
+            log.end += len;
         }
     }
 }
 
 async fn pull(from: u64, connection: &mut Connection) -> Result<Bytes> {
-    connection
-        .write
-        .write_all(&[&b"F"[..], &from.to_be_bytes()[..]].concat())
-        .await?;
+    let request = [&[FETCH][..], &from.to_be_bytes()].concat();
+    connection.write.write_all(&request).await?;
 
     let len = connection.read.read_u64().await?;
-    if len > 1 << 20 {
+    if len > FETCH_MAX {
         return Err(Error::from(ErrorKind::InvalidData));
     }
 
@@ -211,10 +222,8 @@ async fn append_value(
     }
 
     let connection = connection.as_mut().expect("just made");
-    connection
-        .write
-        .write_all(&[&b"A"[..], &value.to_be_bytes()[..]].concat())
-        .await?;
+    let request = [&[APPEND][..], &value.to_be_bytes()].concat();
+    connection.write.write_all(&request).await?;
 
     let answer = connection.read.read_u64().await?;
     if answer == value {
@@ -253,26 +262,15 @@ pub async fn run_cluster(world: World, seconds: u64, fsync: bool) -> Report {
 
     let leader = &nodes[0];
     leader.power_loss();
-    let log = leader
-        .disk("data")
-        .contents("log/0.log")
-        .unwrap_or_default();
-    let have: BTreeSet<u64> = log.chunks(RECORD).filter_map(decode).collect();
+
+    let log_of = |node: &Node| node.disk("data").contents("log/0.log").unwrap_or_default();
+    let stored: BTreeSet<u64> = log_of(leader).chunks(RECORD).filter_map(decode).collect();
     let acknowledged = acknowledged.lock().expect("one thread");
-    let lost = acknowledged
-        .iter()
-        .filter(|value| !have.contains(value))
-        .count();
-    let followed = nodes[1]
-        .disk("data")
-        .contents("log/0.log")
-        .unwrap_or_default()
-        .len()
-        / RECORD;
+    let lost = acknowledged.iter().filter(|value| !stored.contains(value));
     Report {
         acknowledged: acknowledged.len(),
-        lost,
-        followed,
+        lost: lost.count(),
+        followed: log_of(&nodes[1]).len() / RECORD,
     }
 }
 

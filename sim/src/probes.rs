@@ -42,7 +42,9 @@ mod tests {
                 include_str!("../../src/rules/quorum/src/fetch/take.rs"),
             ),
         ] {
-            assert!(source.contains(&format!("!(\"{name}\")")), "{name}");
+            // rustfmt may put the name on a line of its own.
+            let joined: String = source.lines().map(str::trim).collect();
+            assert!(joined.contains(&format!("!(\"{name}\")")), "{name}");
         }
     }
 }

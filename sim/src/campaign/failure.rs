@@ -15,18 +15,15 @@ pub fn failure_file(report: &Report, commit: &str) -> Option<String> {
     let broken = report.broken.as_ref()?;
     let kept = report.kept(commit)?;
     let message = broken.message.replace('\n', "\n# ");
+    let name = name(report)?;
     Some(format!(
-        "# {message}\n# cargo sim replay {FAILURES}/{}\n{kept}",
-        name(report)?
+        "# {message}\n# cargo sim replay {FAILURES}/{name}\n{kept}"
     ))
 }
 
 fn name(report: &Report) -> Option<String> {
-    Some(format!(
-        "{}-{}.plan",
-        report.broken.as_ref()?.rule,
-        report.seed
-    ))
+    let rule = &report.broken.as_ref()?.rule;
+    Some(format!("{rule}-{}.plan", report.seed))
 }
 
 /// Saves the failure under `root` and returns its path.
@@ -34,6 +31,7 @@ pub fn save_failure(root: &Path, report: &Report, commit: &str) -> io::Result<Pa
     let nothing = || io::Error::other("a run that did not fail, or has no plan");
     let text = failure_file(report, commit).ok_or_else(nothing)?;
     let name = name(report).ok_or_else(nothing)?;
+
     let folder = root.join(FAILURES);
     fs::create_dir_all(&folder)?;
     fs::write(folder.join(&name), text)?;

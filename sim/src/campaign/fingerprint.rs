@@ -22,11 +22,13 @@ pub fn normal(message: &str) -> String {
     let message = message.split(['\n', ';']).next().unwrap_or_default();
     let mut out = String::new();
     let mut word = String::new();
+    // How many lists are open. What is inside a list is left out.
     let mut depth = 0_usize;
+
+    // The blank at the end completes the last word.
     for letter in message.chars().chain([' ']) {
-        if letter.is_alphanumeric()
-            || (letter == '.' && word.ends_with(|last: char| last.is_ascii_digit()))
-        {
+        let is_decimal_point = letter == '.' && word.ends_with(|last: char| last.is_ascii_digit());
+        if letter.is_alphanumeric() || is_decimal_point {
             word.push(letter);
             continue;
         }
@@ -34,8 +36,8 @@ pub fn normal(message: &str) -> String {
         if depth == 0 {
             push_word(&mut out, &word);
         }
-
         word.clear();
+
         match letter {
             '[' | '{' => {
                 if depth == 0 {
@@ -59,31 +61,29 @@ pub fn normal(message: &str) -> String {
     out.trim_end().to_owned()
 }
 
+/// Appends `word`, with an id or each number in it replaced by a placeholder.
 fn push_word(out: &mut String, word: &str) {
-    let digits = word.chars().any(|c| c.is_ascii_digit());
-    let letters = word.chars().any(char::is_alphabetic);
-    if digits && letters && word.chars().count() >= ID_MIN {
+    let has_digits = word.chars().any(|c| c.is_ascii_digit());
+    let has_letters = word.chars().any(char::is_alphabetic);
+    if has_digits && has_letters && word.chars().count() >= ID_MIN {
         out.push_str("ID");
         return;
     }
 
     let mut letters = word.char_indices().peekable();
-    while let Some((at, letter)) = letters.next() {
+    while let Some((position, letter)) = letters.next() {
         if !letter.is_ascii_digit() {
             out.push(letter);
             continue;
         }
 
-        while letters
-            .next_if(|(_, next)| next.is_ascii_digit() || *next == '.')
-            .is_some()
-        {}
-
+        let continues_number = |(_, next): &(usize, char)| next.is_ascii_digit() || *next == '.';
+        while letters.next_if(continues_number).is_some() {}
         out.push(NUMBER);
-        let rest = letters.peek().map_or("", |(next, _)| &word[*next..]);
 
-        // a time is a number in any unit
-        if UNITS.contains(&rest) && word[..at].is_empty() {
+        // A time is the same number in any unit.
+        let rest = letters.peek().map_or("", |(next, _)| &word[*next..]);
+        if position == 0 && UNITS.contains(&rest) {
             return;
         }
     }

@@ -28,39 +28,37 @@ impl Floor {
 /// for long campaigns, `[runs-per-10000]` have numbers of runs in which something happened at all.
 /// Campaigns of several nodes have their own sections.
 pub fn check(settings: &Settings, tally: &Tally, nodes: u16) -> Vec<Floor> {
-    let runs = tally.runs;
-    let of = |section: &str| {
-        if nodes == 1 {
-            section.to_owned()
-        } else {
-            format!("cluster-{section}")
-        }
+    let runs = tally.runs.max(1);
+    let prefix = if nodes == 1 { "" } else { "cluster-" };
+    let mut floors = Vec::new();
+
+    for (name, least) in settings.numbers(&format!("{prefix}per-run")) {
+        let (sum, _) = tally.get(name);
+        floors.push(Floor {
+            name: format!("{name}, a run"),
+            least,
+            reached: sum / runs,
+        });
+    }
+
+    // Rare events need a long campaign.
+    let scales: &[u64] = if runs >= RARE_RUNS {
+        &[1000, 10_000]
+    } else {
+        &[1000]
     };
+    for scale in scales {
+        for (name, least) in settings.numbers(&format!("{prefix}runs-per-{scale}")) {
+            let (_, runs_with_it) = tally.get(name);
+            floors.push(Floor {
+                name: format!("{name}, runs of {scale}"),
+                least,
+                reached: runs_with_it * scale / runs,
+            });
+        }
+    }
 
-    let sums = settings.numbers(&of("per-run")).map(|(name, least)| Floor {
-        name: format!("{name}, a run"),
-        least,
-        reached: tally.get(name).0 / runs.max(1),
-    });
-
-    let rates = settings
-        .numbers(&of("runs-per-1000"))
-        .map(|(name, least)| Floor {
-            name: format!("{name}, runs of 1000"),
-            least,
-            reached: tally.get(name).1 * 1000 / runs.max(1),
-        });
-
-    // rare events need a long campaign
-    let rare = settings
-        .numbers(&of("runs-per-10000"))
-        .filter(|_| runs >= RARE_RUNS)
-        .map(|(name, least)| Floor {
-            name: format!("{name}, runs of 10000"),
-            least,
-            reached: tally.get(name).1 * 10_000 / runs.max(1),
-        });
-    sums.chain(rates).chain(rare).collect()
+    floors
 }
 
 /// A table with one line for each floor.
@@ -71,16 +69,17 @@ pub fn table(floors: &[Floor]) -> String {
         .max()
         .unwrap_or(0);
 
-    let line = |floor: &Floor| {
+    let mut table = String::new();
+    for floor in floors {
         let Floor {
             name,
             least,
             reached,
         } = floor;
         let verdict = if floor.holds() { "" } else { "  BELOW" };
-        format!("{name:<width$}  {reached:>9}  floor {least:>6}{verdict}\n")
-    };
-    floors.iter().map(line).collect()
+        table += &format!("{name:<width$}  {reached:>9}  floor {least:>6}{verdict}\n");
+    }
+    table
 }
 
 #[cfg(test)]

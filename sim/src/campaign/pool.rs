@@ -31,15 +31,19 @@ const STDERR_MAX: u64 = 4_096;
 /// Worker processes. They start when they are needed.
 pub struct Pool {
     program: PathBuf,
+    /// The time limit of a run, in real time.
     patience: Duration,
+    /// One slot for each job. It is empty until its worker is needed, and after that has died.
     lanes: Vec<Option<Lane>>,
 }
 
+/// A worker process and its pipes.
 struct Lane {
     child: Child,
     requests: ChildStdin,
     answers: Receiver<String>,
-    last_words: thread::JoinHandle<String>,
+    /// Returns the beginning of the worker's standard error once the worker has ended.
+    stderr: thread::JoinHandle<String>,
 }
 
 impl Pool {
@@ -83,6 +87,7 @@ impl Pool {
         let (sender, receiver) = mpsc::sync_channel(self.lanes.len());
         let program = &self.program;
         let patience = self.patience;
+
         thread::scope(|scope| {
             for lane in &mut self.lanes {
                 let work = &work;
@@ -103,13 +108,15 @@ impl Pool {
                 });
             }
 
+            // The loop below ends when the last thread drops its sender.
             drop(sender);
-            let mut problem = Ok(());
+
+            let mut result = Ok(());
             while let Ok((number, answer)) = receiver.recv() {
                 let goes_on = match answer {
                     Ok(report) => take(number, report),
                     Err(error) => {
-                        problem = Err(error);
+                        result = Err(error);
                         false
                     }
                 };
@@ -118,7 +125,7 @@ impl Pool {
                 }
             }
 
-            problem
+            result
         })
     }
 
@@ -208,19 +215,20 @@ impl Lane {
             }
         });
 
-        let last_words = thread::spawn(move || {
-            let mut said = Vec::new();
-            // an unreadable message is left out
-            let _ = errors.by_ref().take(STDERR_MAX).read_to_end(&mut said);
+        let stderr = thread::spawn(move || {
+            let mut message = Vec::new();
+            // An unreadable message is left out.
+            let _ = errors.by_ref().take(STDERR_MAX).read_to_end(&mut message);
+            // The rest is discarded, so that the worker never waits for a full pipe.
             let _ = io::copy(&mut errors, &mut io::sink());
-            String::from_utf8_lossy(&said).trim().to_owned()
+            String::from_utf8_lossy(&message).trim().to_owned()
         });
 
         Ok(Lane {
             child,
             requests,
             answers,
-            last_words,
+            stderr,
         })
     }
 
@@ -228,16 +236,14 @@ impl Lane {
     fn died(mut self, request: &Request) -> io::Result<Report> {
         let status = self.child.wait()?;
         drop(self.requests);
-        let said = self.last_words.join().unwrap_or_default();
-        let rule = if said.contains("memory allocation of") {
+
+        let stderr = self.stderr.join().unwrap_or_default();
+        let rule = if stderr.contains("memory allocation of") {
             "out-of-memory"
         } else {
             "died"
         };
-        Ok(Report::of_dead(
-            request,
-            rule,
-            format!("its process died of {status}: {said}"),
-        ))
+        let message = format!("its process died of {status}: {stderr}");
+        Ok(Report::of_dead(request, rule, message))
     }
 }

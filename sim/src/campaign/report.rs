@@ -14,6 +14,8 @@ use crate::run::Outcome;
 
 /// The rule that is broken if the second run of a plan differs from the first.
 pub const DOUBLE_RUN: &str = "double-run";
+/// The message of that failure.
+const RAN_DIFFERENTLY: &str = "ran differently the second time";
 
 /// Asks for the run of a plan or a seed.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -111,17 +113,19 @@ impl Report {
     /// The report of `outcome`. `equal`: whether a second run, if there was one, was the same.
     pub fn of(outcome: &Outcome, equal: bool) -> Report {
         let result = &outcome.result;
+        let counts = &outcome.counts;
+
         let rule = outcome.rule().or((!equal).then_some(DOUBLE_RUN));
         let broken = rule.map(|rule| {
-            let detail = result
-                .failure
-                .as_ref()
-                .map_or("ran differently the second time".to_owned(), detail);
+            let (detail, message) = match &result.failure {
+                Some(failure) => (detail(failure), failure.to_string()),
+                None => (RAN_DIFFERENTLY.to_owned(), RAN_DIFFERENTLY.to_owned()),
+            };
 
             Broken {
                 rule: rule.to_owned(),
                 fingerprint: fingerprint(rule, &detail),
-                message: result.failure.as_ref().map_or(detail, ToString::to_string),
+                message,
                 at_ns: u64::try_from(result.simulated.as_nanos()).unwrap_or(u64::MAX),
                 plan: outcome.plan.to_string(),
             }
@@ -133,13 +137,11 @@ impl Report {
             events: result.events,
             polls: result.polls,
             simulated_ms: u64::try_from(result.simulated.as_millis()).unwrap_or(u64::MAX),
-            acknowledged: outcome.counts.acknowledged,
-            longest_stall_ms: outcome
-                .counts
+            acknowledged: counts.acknowledged,
+            longest_stall_ms: counts
                 .longest_stall
                 .map_or(0, |stall| stall.span.as_millis() as u64),
-            least_explained: outcome
-                .counts
+            least_explained: counts
                 .least_explained
                 .map(|stall| (stall.unexplained.as_millis() as u64, stall.to_string())),
             sums: sums(outcome),
@@ -149,17 +151,16 @@ impl Report {
 
     /// The report of a run whose process died or was ended.
     pub(super) fn of_dead(request: &Request, rule: &str, message: String) -> Report {
-        let drawn = || {
-            request
-                .to_plan()
-                .map_or_else(|problem| problem, |plan| plan.to_string())
+        let plan = match &request.plan {
+            Some(text) => text.clone(),
+            None => match request.to_plan() {
+                Ok(drawn) => drawn.to_string(),
+                Err(problem) => problem,
+            },
         };
-
-        let plan = request.plan.clone().unwrap_or_else(drawn);
-        let fingerprint = fingerprint(rule, &message);
         let broken = Broken {
             rule: rule.to_owned(),
-            fingerprint,
+            fingerprint: fingerprint(rule, &message),
             message,
             at_ns: 0,
             plan,
@@ -190,8 +191,9 @@ impl Report {
 
     /// Whether it is the same kind of failure as `broken`.
     pub fn is_like(&self, broken: &Broken) -> bool {
-        let same = |own: &Broken| own.rule == broken.rule && own.fingerprint == broken.fingerprint;
-        self.broken.as_ref().is_some_and(same)
+        self.broken
+            .as_ref()
+            .is_some_and(|own| own.rule == broken.rule && own.fingerprint == broken.fingerprint)
     }
 }
 

@@ -37,13 +37,8 @@ impl Settings {
 
             let (key, rest) = split_key(line).ok_or_else(|| wrong("not a `key = value`"))?;
             let value = value(rest).ok_or_else(|| wrong("not a string, number or list"))?;
-            if settings
-                .0
-                .entry(section.clone())
-                .or_default()
-                .insert(key, value)
-                .is_some()
-            {
+            let keys = settings.0.entry(section.clone()).or_default();
+            if keys.insert(key, value).is_some() {
                 return Err(wrong("duplicate key"));
             }
         }
@@ -111,26 +106,22 @@ fn value(text: &str) -> Option<Value> {
     if let Some(quoted) = text.strip_prefix('"') {
         let (inner, rest) = quoted.split_once('"')?;
         let rest = rest.trim_start();
-        return (rest.is_empty() || rest.starts_with('#')).then(|| Value::Text(inner.to_owned()));
+        let ends_line = rest.is_empty() || rest.starts_with('#');
+        return ends_line.then(|| Value::Text(inner.to_owned()));
     }
 
     if let Some(list) = text.strip_prefix('[') {
-        let items = list
-            .split_once(']')?
-            .0
+        let (inner, _) = list.split_once(']')?;
+        let items = inner
             .split(',')
             .map(str::trim)
             .filter(|item| !item.is_empty());
         return Some(Value::List(items.map(unquoted).collect()));
     }
 
-    let number = text
-        .split('#')
-        .next()
-        .unwrap_or_default()
-        .trim()
-        .replace('_', "");
-    number.parse().ok().map(Value::Number)
+    let before_comment = text.split('#').next().unwrap_or_default();
+    let digits = before_comment.trim().replace('_', "");
+    digits.parse().ok().map(Value::Number)
 }
 
 #[cfg(test)]

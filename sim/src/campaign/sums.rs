@@ -12,6 +12,7 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
     let disk = &result.disk;
     let net = &result.net;
     let nodes = &result.nodes;
+
     let sums: &[(&str, u64)] = &[
         ("records sent", counts.sent),
         ("records acknowledged", counts.acknowledged),
@@ -75,39 +76,24 @@ pub(super) fn sums(outcome: &Outcome) -> BTreeMap<String, u64> {
         .iter()
         .map(|(name, count)| ((*name).to_owned(), *count))
         .collect();
-    all.extend(
-        counts
-            .did
-            .iter()
-            .map(|(what, count)| (format!("did: {what}"), *count)),
-    );
-    all.extend(
-        counts
-            .looks
-            .iter()
-            .map(|(oracle, count)| (format!("looks: {oracle}"), *count)),
-    );
-    all.extend(
-        result
-            .marks
-            .iter()
-            .map(|(mark, count)| (format!("mark: {mark}"), *count)),
-    );
-    all.extend(
-        result
-            .buggified
-            .iter()
-            .map(|(site, count)| (format!("buggify: {site}"), *count)),
-    );
+    for (what, count) in &counts.did {
+        all.insert(format!("did: {what}"), *count);
+    }
+    for (oracle, count) in &counts.looks {
+        all.insert(format!("looks: {oracle}"), *count);
+    }
+    for (mark, count) in &result.marks {
+        all.insert(format!("mark: {mark}"), *count);
+    }
+    for (site, count) in &result.buggified {
+        all.insert(format!("buggify: {site}"), *count);
+    }
 
+    let faults = &outcome.plan.faults;
     for family in FAMILIES {
-        let of_family = |name: &str| family.kinds.iter().any(|kind| kind.name == name);
-        let any = outcome
-            .plan
-            .faults
-            .iter()
-            .any(|fault| of_family(&fault.kind));
-        all.insert(format!("runs with: {}", family.name), u64::from(any));
+        let is_of_family = |name: &str| family.kinds.iter().any(|kind| kind.name == name);
+        let is_used = faults.iter().any(|fault| is_of_family(&fault.kind));
+        all.insert(format!("runs with: {}", family.name), u64::from(is_used));
     }
 
     all

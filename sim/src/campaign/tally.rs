@@ -19,9 +19,9 @@ pub struct Tally {
 
 impl Tally {
     fn add(&mut self, name: &str, count: u64) {
-        let sum = self.sums.entry(name.to_owned()).or_default();
-        sum.0 += count;
-        sum.1 += u64::from(count > 0);
+        let (sum, runs) = self.sums.entry(name.to_owned()).or_default();
+        *sum += count;
+        *runs += u64::from(count > 0);
     }
 
     /// The sum called `name`, and in how many runs it was above zero.
@@ -39,15 +39,14 @@ impl Tally {
     /// Adds a run.
     pub fn take_in(&mut self, report: &Report) {
         self.runs += 1;
-        self.longest_stall = self
-            .longest_stall
-            .max(Some((report.longest_stall_ms, report.seed)));
 
-        let own = report
-            .least_explained
-            .clone()
-            .map(|stall| (stall, report.seed));
-        self.least_explained = self.least_explained.take().max(own);
+        let stall = (report.longest_stall_ms, report.seed);
+        self.longest_stall = self.longest_stall.max(Some(stall));
+        if let Some(stall) = &report.least_explained {
+            let stall = (stall.clone(), report.seed);
+            self.least_explained = self.least_explained.take().max(Some(stall));
+        }
+
         for (name, count) in &report.sums {
             self.add(name, *count);
         }

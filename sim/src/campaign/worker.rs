@@ -14,14 +14,11 @@ const MEMORY_MAX: u64 = 4 << 30;
 /// Serves requests on standard input until it ends.
 pub fn serve() -> io::Result<()> {
     let hard = getrlimit(Resource::As).maximum;
-    let most = hard.map_or(MEMORY_MAX, |hard| hard.min(MEMORY_MAX));
-    setrlimit(
-        Resource::As,
-        Rlimit {
-            current: Some(most),
-            maximum: hard,
-        },
-    )?;
+    let limit = Rlimit {
+        current: Some(hard.map_or(MEMORY_MAX, |hard| hard.min(MEMORY_MAX))),
+        maximum: hard,
+    };
+    setrlimit(Resource::As, limit)?;
 
     for line in io::stdin().lock().lines() {
         let request: Request = serde_json::from_str(&line?)?;
@@ -44,11 +41,13 @@ pub fn answer(request: &Request) -> Report {
         only: request.only.clone(),
         ..How::default()
     };
+
     let outcome = execute(plan, &how);
-    let is_repeated = || {
-        let again = execute(outcome.plan.clone(), &how);
-        again.result == outcome.result && again.counts == outcome.counts
-    };
-    let equal = !request.twice || is_repeated();
-    Report::of(&outcome, equal)
+    if !request.twice {
+        return Report::of(&outcome, true);
+    }
+
+    let again = execute(outcome.plan.clone(), &how);
+    let is_equal = again.result == outcome.result && again.counts == outcome.counts;
+    Report::of(&outcome, is_equal)
 }

@@ -31,7 +31,7 @@ pub(crate) fn check_durable(
     let batch = found
         .flatten()
         .ok_or_else(|| format!("offset {offset} is not durable in {path}"))?;
-    holds(batch, payload, offset)
+    check_contains(batch, payload, offset)
         .map_err(|problem| format!("the durable content of {path} has {problem}"))
 }
 
@@ -51,21 +51,20 @@ fn find(bytes: &[u8], offset: Offset) -> Option<Bytes> {
     }
 }
 
-fn holds(bytes: Bytes, payload: Payload, offset: Offset) -> Result<(), String> {
-    let said = |error: &dyn std::fmt::Display| format!("{error} at {offset}");
-    let batch = Batch::parse(bytes).map_err(|error| said(&error))?;
-    batch.check_crc().map_err(|error| said(&error))?;
+/// Checks that the batch in `bytes` is intact and has the record of `payload` at `offset`.
+fn check_contains(bytes: Bytes, payload: Payload, offset: Offset) -> Result<(), String> {
+    let describe = |error: &dyn std::fmt::Display| format!("{error} at {offset}");
+    let batch = Batch::parse(bytes).map_err(|error| describe(&error))?;
+    batch.check_crc().map_err(|error| describe(&error))?;
 
-    for record in batch
-        .records(&Limits::default())
-        .map_err(|error| said(&error))?
-    {
-        let record = record.map_err(|error| said(&error))?;
+    let limits = Limits::default();
+    for record in batch.records(&limits).map_err(|error| describe(&error))? {
+        let record = record.map_err(|error| describe(&error))?;
         if record.offset == offset {
             return match Payload::decode(record.value.as_deref().unwrap_or_default()) {
                 Ok(found) if found == payload => Ok(()),
                 Ok(found) => Err(format!("{} at {offset}", found.record)),
-                Err(problem) => Err(said(&problem)),
+                Err(problem) => Err(describe(&problem)),
             };
         }
     }

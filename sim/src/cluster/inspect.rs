@@ -30,9 +30,15 @@ impl Cluster {
         Some((numbers, metalog.leadership().is_self))
     }
 
+    /// The metadata snapshot of the first node that serves.
+    async fn any_snapshot(&self) -> Option<Arc<Snapshot>> {
+        let serving = self.members().find(Cluster::is_up)?;
+        serving.snapshot().await
+    }
+
     /// The metadata snapshot of this node's handlers, if it runs.
     pub async fn snapshot(&self) -> Option<Arc<Snapshot>> {
-        let broker = self.running()?.broker.upgrade()?;
+        let broker = self.broker()?;
         Some(broker.snapshot().await)
     }
 
@@ -56,14 +62,15 @@ impl Cluster {
         tp: PlanPartition,
         ids_of: impl Fn(&Partition) -> Vec<NodeId>,
     ) -> Option<Vec<usize>> {
-        let serving = self.members().find(|member| member.running().is_some())?;
-        let snapshot = serving.snapshot().await?;
+        let snapshot = self.any_snapshot().await?;
         let topic = snapshot.image.topic(&tp.topic_name())?;
-        let partition = topic
-            .partition(tp.index())
-            .filter(|partition| !partition.is_reassigning())?;
-        let ids = ids_of(partition).into_iter();
-        let mut nodes: Vec<usize> = ids
+        let partition = topic.partition(tp.index())?;
+        if partition.is_reassigning() {
+            return None;
+        }
+
+        let mut nodes: Vec<usize> = ids_of(partition)
+            .into_iter()
             .map(|id| usize::try_from(id.get() - 1).expect("ids count from 1"))
             .collect();
         nodes.sort_unstable();
@@ -77,12 +84,9 @@ impl Cluster {
 
     /// The node that leads `tp`, according to a node that serves.
     pub(crate) async fn leader(&self, tp: PlanPartition) -> Option<usize> {
-        let serving = self.members().find(|member| member.running().is_some())?;
-        let snapshot = serving.snapshot().await?;
-        let partition = snapshot
-            .image
-            .topic(&tp.topic_name())?
-            .partition(tp.index())?;
+        let snapshot = self.any_snapshot().await?;
+        let topic = snapshot.image.topic(&tp.topic_name())?;
+        let partition = topic.partition(tp.index())?;
         usize::try_from(partition.leader?.get() - 1).ok()
     }
 
@@ -90,24 +94,23 @@ impl Cluster {
     /// sentence.
     pub async fn misplaced(&self) -> Option<String> {
         let snapshot = self.snapshot().await?;
-        let node = NodeId(i32::from(self.index) + 1);
+        let node = self.node_id();
         snapshot.hosted.iter().find_map(|(id, hosted)| {
             let Hosted::Online(partition) = hosted else {
                 return None;
             };
 
-            let registered = snapshot
-                .image
-                .topic_by_id(id.topic_id)?
-                .partition(id.partition)?;
-            let is = partition.directory_id();
-            let said = registered.directory_of(node)?;
-            (is != said).then(|| {
-                format!(
-                    "{} is in directory {is}, and the metadata says {said}",
-                    partition.name
-                )
-            })
+            let topic = snapshot.image.topic_by_id(id.topic_id)?;
+            let registered = topic.partition(id.partition)?.directory_of(node)?;
+            let actual = partition.directory_id();
+            if actual == registered {
+                return None;
+            }
+
+            let name = &partition.name;
+            Some(format!(
+                "{name} is in directory {actual}, and the metadata says {registered}"
+            ))
         })
     }
 
@@ -121,13 +124,14 @@ impl Cluster {
             return false;
         };
 
-        let registered = snapshot
-            .image
-            .topic(&tp.topic_name())
-            .and_then(|it| it.partition(tp.index()));
-        let is_alone =
-            |it: &Partition| it.isr.len() == 1 && it.elr.is_empty() && it.replicas.len() > 1;
-        registered.is_some_and(is_alone) && partition.keeps_followers_back()
+        let topic = snapshot.image.topic(&tp.topic_name());
+        let Some(registered) = topic.and_then(|topic| topic.partition(tp.index())) else {
+            return false;
+        };
+
+        let is_only_eligible = registered.isr.len() == 1 && registered.elr.is_empty();
+        let has_followers = registered.replicas.len() > 1;
+        is_only_eligible && has_followers && partition.keeps_followers_back()
     }
 
     /// Whether this node runs and does not know the newest leaders of `topic`.
@@ -136,33 +140,29 @@ impl Cluster {
             image
                 .topic(topic)
                 .iter()
-                .flat_map(|it| it.partitions.values())
-                .map(|it| it.leader_epoch)
+                .flat_map(|topic| topic.partitions.values())
+                .map(|partition| partition.leader_epoch)
                 .collect()
         };
 
-        let broker = self.running().and_then(|running| running.broker.upgrade());
-        broker.is_some_and(|broker| {
-            epochs(&broker.snapshot_now().image) < self.metadata_reader.with_image(epochs)
-        })
+        let Some(broker) = self.broker() else {
+            return false;
+        };
+        epochs(&broker.snapshot_now().image) < self.metadata_reader.with_image(epochs)
     }
 
     /// Whether no running node moves a replica to another log directory.
     pub(crate) fn no_replica_moves(&self) -> bool {
-        let brokers = self
-            .members()
-            .filter_map(|member| member.running()?.broker.upgrade());
-        brokers.into_iter().all(|broker| broker.is_settled())
+        self.members()
+            .filter_map(|member| member.broker())
+            .all(|broker| broker.is_settled())
     }
 
     /// The partitions without a leader of topics that were created under faults, according to a
     /// node that serves. It may be unknown whether such a log was created. Records acknowledged
     /// there are still compared with what is read at the end.
     pub(crate) async fn new_leaderless_partitions(&self) -> Vec<PlanPartition> {
-        let Some(serving) = self.members().find(|member| member.running().is_some()) else {
-            return Vec::new();
-        };
-        let Some(snapshot) = serving.snapshot().await else {
+        let Some(snapshot) = self.any_snapshot().await else {
             return Vec::new();
         };
 
@@ -180,14 +180,14 @@ impl Cluster {
                 continue;
             };
 
-            let without_leader = topic
-                .partitions
-                .iter()
-                .filter(|(_, partition)| partition.leader.is_none());
-            found.extend(without_leader.map(|(index, _)| PlanPartition {
-                topic: number,
-                partition: index.get() as u16,
-            }));
+            for (index, partition) in &topic.partitions {
+                if partition.leader.is_none() {
+                    found.push(PlanPartition {
+                        topic: number,
+                        partition: index.get() as u16,
+                    });
+                }
+            }
         }
 
         found
@@ -219,12 +219,8 @@ impl Cluster {
             .by_name(&tp.topic_name(), i32::from(tp.partition))
             .ok()?;
         let readable = partition.readable(LeaderEpoch(-1)).await.ok()?;
-        Some(
-            offsets
-                .iter()
-                .map(|offset| readable.view.epoch_at(*offset))
-                .collect(),
-        )
+        let epochs = offsets.iter().map(|offset| readable.view.epoch_at(*offset));
+        Some(epochs.collect())
     }
 
     /// The state of `tp`, if the leader according to the metadata leads.
@@ -233,39 +229,42 @@ impl Cluster {
             .metadata_reader
             .partition(&tp.topic_name(), tp.index())?;
 
-        let of = |member: Cluster| {
-            let broker = member.running()?.broker.upgrade()?;
+        let mut standings: BTreeMap<NodeId, Standing> = BTreeMap::new();
+        for member in self.members() {
+            let Some(broker) = member.broker() else {
+                continue;
+            };
             let found = broker
                 .snapshot_now()
                 .by_name(&tp.topic_name(), i32::from(tp.partition));
-            Some((
-                NodeId(i32::from(member.index) + 1),
-                found.ok()?.0.standing(),
-            ))
-        };
-        let standings: BTreeMap<NodeId, Standing> = self.members().filter_map(of).collect();
+            if let Ok((partition, _)) = found {
+                standings.insert(member.node_id(), partition.standing());
+            }
+        }
+
+        // The broker may have read more metadata than this reader.
         let leader = standings.get(&decided.leader?)?;
         let (partition_epoch, waits_for) = leader.leads.as_ref()?;
-
-        // the broker may have read more metadata than this reader
         if leader.leader_epoch != decided.leader_epoch || *partition_epoch > decided.partition_epoch
         {
             return None;
         }
 
-        let counted = decided.isr.iter().chain(&decided.elr).filter_map(|node| {
-            let log_end = standings.get(node)?.log_end.offset();
-            Some(Counted {
-                node: node.get(),
-                log_end,
-            })
-        });
+        let mut counted = Vec::new();
+        for node in decided.isr.iter().chain(&decided.elr) {
+            if let Some(standing) = standings.get(node) {
+                counted.push(Counted {
+                    node: node.get(),
+                    log_end: standing.log_end.offset(),
+                });
+            }
+        }
 
         let passed_over = decided.isr.iter().filter(|node| !waits_for.contains(node));
         Some(Observation::Standing {
             tp,
             high_watermark: leader.high_watermark.offset(),
-            counted: counted.collect(),
+            counted,
             passed_over: passed_over.map(|node| node.get()).collect(),
         })
     }

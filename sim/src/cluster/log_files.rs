@@ -36,23 +36,15 @@ pub(crate) fn report_stopped_epochs(cluster: &Cluster, served: &[PlanPartition])
 /// Whether all replicas of `tp` end at the same offset. A log that retention emptied still has the
 /// name of its last segment.
 pub(crate) fn have_equal_ends(cluster: &Cluster, tp: PlanPartition) -> bool {
-    let end = |member: Cluster| {
+    let mut ends = BTreeSet::new();
+    for member in cluster.members().filter(|member| member.hosts(tp)) {
         let disk = member.disk_of(tp);
-        let files = member.disk_of(tp).files();
-        let name = log_files(&files, tp)
+        let files = disk.files();
+        let last_base = log_files(&files, tp)
             .last()
-            .and_then(|path| path.rsplit('/').next());
-        log_end(&disk, tp).max(
-            name.and_then(|name| base_of(name, SegmentFile::Log))
-                .unwrap_or(Offset::ZERO),
-        )
-    };
-
-    let ends: BTreeSet<Offset> = cluster
-        .members()
-        .filter(|member| member.hosts(tp))
-        .map(end)
-        .collect();
+            .and_then(|path| segment_base(path));
+        ends.insert(log_end(&disk, tp).max(last_base.unwrap_or(Offset::ZERO)));
+    }
     ends.len() <= 1
 }
 
@@ -64,13 +56,20 @@ pub(crate) fn log_end(disk: &DiskControl, tp: PlanPartition) -> Offset {
 /// Where the log of `tp` on `disk` begins: at its first segment, or at its log start.
 pub(crate) fn begins(disk: &DiskControl, tp: PlanPartition) -> Option<Offset> {
     let files = disk.files();
-    let name = log_files(&files, tp).next()?.rsplit('/').next()?;
+    let first = log_files(&files, tp).next()?;
     let start = durable_offsets(disk, LOG_STARTS)
         .get(&tp.to_string())
         .copied();
-    base_of(name, SegmentFile::Log).max(start)
+    segment_base(first).max(start)
 }
 
+/// The base offset of the log file at `path`.
+fn segment_base(path: &str) -> Option<Offset> {
+    let name = path.rsplit('/').next()?;
+    base_of(name, SegmentFile::Log)
+}
+
+/// The base offset and a digest of each batch of `tp` on `disk`.
 pub(crate) fn digests(disk: &DiskControl, tp: PlanPartition) -> Vec<(Offset, u64)> {
     let mut found = Vec::new();
     for path in log_files(&disk.files(), tp) {
@@ -99,44 +98,41 @@ pub(crate) fn epochs_of(
 ) -> (Vec<(Offset, LeaderEpoch)>, Offset) {
     let batches = batches(disk, files, tp);
     let end = batches.last().map_or(Offset::ZERO, |last| last.next);
-    (
-        batches
-            .iter()
-            .map(|batch| (batch.base, batch.leader_epoch))
-            .collect(),
-        end,
-    )
+    let epochs = batches.iter().map(|batch| (batch.base, batch.leader_epoch));
+    (epochs.collect(), end)
 }
 
+/// The entries of the leader epoch checkpoint of `tp`; `None` if it is missing or unreadable.
 pub(crate) fn checkpoint(disk: &DiskControl, tp: PlanPartition) -> Option<Vec<EpochStart>> {
     let text = disk.contents(&format!("{tp}/{LEADER_EPOCH_CHECKPOINT}"))?;
     let epochs = LeaderEpochs::decode(&String::from_utf8_lossy(&text)).ok()?;
     Some(epochs.entries().to_vec())
 }
 
+/// The batches of `tp` in `files`. A file that ends in invalid bytes ends in a damaged batch.
 pub(crate) fn batches(disk: &DiskControl, files: &[String], tp: PlanPartition) -> Vec<LogBatch> {
     let mut batches = Vec::new();
     let mut codecs = Codecs::default();
     for path in log_files(files, tp) {
         let mut bytes = Bytes::from(disk.contents(path).unwrap_or_default());
         while !bytes.is_empty() {
-            match Batch::split_first(&mut bytes) {
-                Ok(Some(batch)) => batches.push(look(&batch, &mut codecs)),
-                other => {
-                    let reason = other
-                        .err()
-                        .map_or("a torn batch".to_owned(), |error| error.to_string());
-                    batches.push(torn(batches.last(), format!("{path}: {reason}")));
-                    break;
+            let reason = match Batch::split_first(&mut bytes) {
+                Ok(Some(batch)) => {
+                    batches.push(summarize(&batch, &mut codecs));
+                    continue;
                 }
-            }
+                Ok(None) => "a torn batch".to_owned(),
+                Err(error) => error.to_string(),
+            };
+            batches.push(torn(batches.last(), format!("{path}: {reason}")));
+            break;
         }
     }
 
     batches
 }
 
-fn look(batch: &Batch, codecs: &mut Codecs) -> LogBatch {
+fn summarize(batch: &Batch, codecs: &mut Codecs) -> LogBatch {
     let header = &batch.header;
     let mut damage = batch.check_crc().err().map(|error| error.to_string());
     let mut senders = Vec::new();
@@ -144,8 +140,10 @@ fn look(batch: &Batch, codecs: &mut Codecs) -> LogBatch {
         Err(error) => damage = damage.or(Some(error.to_string())),
         Ok(records) => {
             for record in records.flatten() {
-                let payload = Payload::decode(record.value.as_deref().unwrap_or_default());
-                senders.extend(payload.ok().map(|payload| payload.record.producer));
+                let value = record.value.as_deref().unwrap_or_default();
+                if let Ok(payload) = Payload::decode(value) {
+                    senders.push(payload.record.producer);
+                }
             }
         }
     }
@@ -168,10 +166,10 @@ fn look(batch: &Batch, codecs: &mut Codecs) -> LogBatch {
 
 /// Stands for bytes after `last` that are not a valid batch.
 fn torn(last: Option<&LogBatch>, reason: String) -> LogBatch {
-    let at = last.map_or(Offset::ZERO, |last| last.next);
+    let end = last.map_or(Offset::ZERO, |last| last.next);
     LogBatch {
-        base: at,
-        next: at,
+        base: end,
+        next: end,
         leader_epoch: last.map_or_else(Default::default, |last| last.leader_epoch),
         damage: Some(reason),
         producer_id: milena_types::ProducerId(-1),

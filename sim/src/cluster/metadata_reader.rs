@@ -17,16 +17,19 @@ use crate::observation::{Observation, OfMetadata, OfVoter};
 
 /// Everything that was read. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct MetadataReader(Arc<Mutex<Told>>);
+pub(crate) struct MetadataReader(Arc<Mutex<History>>);
 
 #[derive(Default)]
-struct Told {
+struct History {
     /// By first offset: the last offset, and the records.
     batches: BTreeMap<Offset, (Offset, Vec<MetadataRecord>)>,
     /// The metadata after all batches that were read so far.
     image: Image,
+    /// The epochs in which a process has led.
     epochs: BTreeSet<LeaderEpoch>,
+    /// See [`ReadCounts::compared`].
     compared: u64,
+    /// See [`ReadCounts::snapshots`].
     snapshots: u64,
     changes: PartitionChanges,
 }
@@ -57,6 +60,8 @@ impl MetadataReader {
         let process = format!("{} {}", process.0, process.1);
         let mut subscription = metalog.subscribe(Offset::ZERO);
         let metalog = metalog.clone();
+
+        // The last epoch in which this process has led.
         let mut led = None;
         runtime.spawn(Lane::Control, "watch", async move {
             while let Some(event) = subscription.next().await {
@@ -73,9 +78,10 @@ impl MetadataReader {
                         led = Some(leadership.epoch)
                     }
                     MetaEvent::Committed { epoch, .. } => {
-                        committed(&metalog, led.filter(|led| *led == epoch))
-                            .iter()
-                            .for_each(&report);
+                        let led = led.filter(|led| *led == epoch);
+                        if let Some(observation) = committed(&metalog, led) {
+                            report(&observation);
+                        }
                     }
                     MetaEvent::Leadership(_) | MetaEvent::Snapshot { .. } => {}
                 }
@@ -83,7 +89,7 @@ impl MetadataReader {
         });
     }
 
-    fn lock(&self) -> MutexGuard<'_, Told> {
+    fn lock(&self) -> MutexGuard<'_, History> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -98,22 +104,21 @@ impl MetadataReader {
             return;
         };
 
-        let mut reported = self.lock();
-        if reported.batches.contains_key(base_offset) {
+        let mut history = self.lock();
+        if history.batches.contains_key(base_offset) {
             return;
         }
 
-        for line in records
-            .iter()
-            .filter_map(|record| reported.changes.report(record))
-        {
-            world.note("op", line);
+        for record in records {
+            if let Some(line) = history.changes.report(record) {
+                world.note("op", line);
+            }
         }
     }
 
     /// Takes an event that a process read. Returns the observations for oracles.
     fn take_in(&self, event: &MetaEvent) -> Vec<OfMetadata> {
-        let mut reported = self.lock();
+        let mut history = self.lock();
         match event {
             MetaEvent::Committed {
                 base_offset,
@@ -122,39 +127,35 @@ impl MetadataReader {
                 records,
                 ..
             } => {
-                let digest = digest(format!("{records:?}").as_bytes());
-                let base = *base_offset;
-                let last = *last_offset;
                 let batch = OfMetadata::Batch {
-                    base,
-                    last,
+                    base: *base_offset,
+                    last: *last_offset,
                     epoch: *epoch,
-                    digest,
+                    digest: digest(format!("{records:?}").as_bytes()),
                 };
-                let state = reported.go_on(base, last, records);
+                let state = history.add_batch(*base_offset, *last_offset, records);
                 std::iter::once(batch).chain(state).collect()
             }
             MetaEvent::Snapshot { id, records, .. } => {
-                let shown = Image::restore(records, id.end);
+                let restored = Image::restore(records, id.end);
 
-                // not all batches that it replaces may have been read
-                let complete = reported.image_at(id.end);
-                reported.snapshots += u64::from(complete.is_some());
-                let is_true = complete.map(|complete| complete.has_same_state(&shown));
-                if reported.image.next_offset() < id.end {
-                    reported.image = shown;
+                // The snapshot can only be checked if all batches that it replaces were read.
+                let mut observations = Vec::new();
+                if let Some(replayed) = history.image_at(id.end) {
+                    history.snapshots += 1;
+                    observations.push(OfMetadata::Snapshot {
+                        end: id.end,
+                        is_true: replayed.has_same_state(&restored),
+                    });
                 }
 
-                is_true
-                    .map(|is_true| OfMetadata::Snapshot {
-                        end: id.end,
-                        is_true,
-                    })
-                    .into_iter()
-                    .collect()
+                if history.image.next_offset() < id.end {
+                    history.image = restored;
+                }
+                observations
             }
             MetaEvent::Leadership(leadership) if leadership.is_self => {
-                reported.epochs.insert(leadership.epoch);
+                history.epochs.insert(leadership.epoch);
                 vec![OfMetadata::Leads {
                     epoch: leadership.epoch,
                 }]
@@ -188,20 +189,21 @@ impl MetadataReader {
 
     /// All records that any process has read, in order.
     pub(crate) fn records(&self) -> Vec<(Offset, MetadataRecord)> {
-        let told = self.lock();
-        let batches = told.batches.iter();
-        batches
-            .flat_map(|(base, (_, records))| (base.get()..).map(Offset).zip(records.clone()))
-            .collect()
+        let mut all = Vec::new();
+        for (base, (_, records)) in &self.lock().batches {
+            let offsets = (base.get()..).map(Offset);
+            all.extend(offsets.zip(records.iter().cloned()));
+        }
+        all
     }
 
     /// How much was read so far.
     pub(crate) fn counts(&self) -> ReadCounts {
-        let told = self.lock();
+        let history = self.lock();
         ReadCounts {
-            terms: told.epochs.len() as u64,
-            snapshots: told.snapshots,
-            compared: told.compared,
+            terms: history.epochs.len() as u64,
+            snapshots: history.snapshots,
+            compared: history.compared,
         }
     }
 }
@@ -213,14 +215,17 @@ fn committed(metalog: &MetaLog, led: Option<LeaderEpoch>) -> Option<Observation>
     let in_force = metalog.voters()?;
     let since = match in_force.origin {
         VotersOrigin::Bootstrap => Offset(-1),
-        VotersOrigin::Log(at) => at,
+        VotersOrigin::Log(offset) => offset,
     };
 
     let voters: Vec<NodeId> = in_force.set.iter().map(|voter| voter.key.id).collect();
+    if since >= end || voters.is_empty() {
+        return None;
+    }
+
     let led = led.filter(|led| *led == metalog.leadership().epoch);
-    let node = metalog.node_id();
-    (since < end && !voters.is_empty()).then_some(Observation::Voter {
-        node,
+    Some(Observation::Voter {
+        node: metalog.node_id(),
         what: OfVoter::Committed {
             end,
             led,
@@ -230,9 +235,9 @@ fn committed(metalog: &MetaLog, led: Option<LeaderEpoch>) -> Option<Observation>
     })
 }
 
-impl Told {
+impl History {
     /// Takes a batch. Returns the state of the metadata after it if no process has read it before.
-    fn go_on(
+    fn add_batch(
         &mut self,
         base: Offset,
         last: Offset,
@@ -250,10 +255,13 @@ impl Told {
             return None;
         }
 
-        add(&mut self.image, base, last, records);
-        let end = last.next();
-        (!self.image.in_transaction()).then(|| OfMetadata::State {
-            end,
+        apply_batch(&mut self.image, base, last, records);
+        if self.image.in_transaction() {
+            return None;
+        }
+
+        Some(OfMetadata::State {
+            end: last.next(),
             problem: self.image.check().err(),
         })
     }
@@ -265,13 +273,14 @@ impl Told {
             if *base != image.next_offset() {
                 return None;
             }
-            add(&mut image, *base, *last, records);
+            apply_batch(&mut image, *base, *last, records);
         }
+
         (image.next_offset() == end && !image.in_transaction()).then_some(image)
     }
 }
 
-fn add(image: &mut Image, base: Offset, last: Offset, records: &[MetadataRecord]) {
+fn apply_batch(image: &mut Image, base: Offset, last: Offset, records: &[MetadataRecord]) {
     for (offset, record) in (base.get()..).zip(records) {
         image.apply(record, Offset(offset));
     }

@@ -22,7 +22,7 @@ use milena_metalog::MetaLog;
 use milena_node::{Format, Formatting};
 use milena_runtime::sync::Notify;
 use milena_runtime::{Runtime, select};
-use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, Offset};
+use milena_types::{DirectoryId, ErrorCode, LeaderEpoch, NodeId, Offset};
 use milena_world::{DiskControl, Node, World, start};
 
 use crate::observation::{Observation, Payload};
@@ -51,6 +51,8 @@ const CRAWL_NS: (u64, u64) = (1_000_000_000, 5_000_000_000);
 const CRAWL_BYTES_PER_SECOND: u64 = 200;
 /// How long a node that ended by itself stays down.
 const RESTART: Duration = Duration::from_millis(100);
+/// How many reasons for the end of each node a message shows.
+const END_REASONS_SHOWN: usize = 3;
 
 /// The nodes and client machines. Clones share their state.
 #[derive(Clone)]
@@ -163,6 +165,12 @@ impl Cluster {
         (0..self.plan.nodes).map(|index| self.at(index))
     }
 
+    /// The `node.id` of this node.
+    fn node_id(&self) -> NodeId {
+        NodeId(i32::from(self.index) + 1)
+    }
+
+    /// The cluster as seen from node `index`.
     fn at(&self, index: u16) -> Cluster {
         Cluster {
             node: self.world.node(&Plan::node_name(index)),
@@ -174,8 +182,9 @@ impl Cluster {
     /// Reports observations of the nodes to `judge` from now on.
     pub fn set_judge(&self, judge: &Judge) {
         self.lock().judge = Some(judge.clone());
-        self.members()
-            .for_each(|member| member.watch_recovery_points());
+        for member in self.members() {
+            member.watch_recovery_points();
+        }
 
         if self.plan.nodes > 1 {
             let judge = judge.clone();
@@ -186,6 +195,7 @@ impl Cluster {
         }
     }
 
+    /// Checks the recovery points on each disk whenever its root directory was synced.
     fn watch_recovery_points(&self) {
         for index in 0..self.plan.disks {
             let cluster = self.clone();
@@ -235,6 +245,7 @@ impl Cluster {
         let others = (0..self.plan.disks).filter(|other| *other != index);
         let elsewhere = others.flat_map(|other| self.disk_at(other).durable_names(""));
         let gone = self.moved.iter().cloned().chain(elsewhere).collect();
+
         let claims = durable_claims(&disk, &gone);
         let before = self
             .member(|member| member.claims.insert(index, claims.clone()))
@@ -244,7 +255,7 @@ impl Cluster {
             if all || before.get(&dir) != Some(&claims) {
                 let durable = durable_end(&disk, &dir, self.plan.may_have_holes(&dir));
                 self.observe(&Observation::Witness {
-                    dir: self.own(dir),
+                    dir: self.qualified(dir),
                     claims,
                     durable,
                 });
@@ -266,7 +277,7 @@ impl Cluster {
         for (dir, claims) in claims {
             let durable = durable_end(disk, &dir, self.plan.may_have_holes(&dir));
             self.observe(&Observation::CleanStop {
-                dir: self.own(dir),
+                dir: self.qualified(dir),
                 claims,
                 durable,
             });
@@ -274,7 +285,7 @@ impl Cluster {
     }
 
     /// The name of `dir` of this node in messages.
-    fn own(&self, dir: String) -> String {
+    fn qualified(&self, dir: String) -> String {
         if self.plan.nodes == 1 {
             dir
         } else {
@@ -289,9 +300,13 @@ impl Cluster {
 
     /// A client machine.
     pub fn client(&self, index: i64) -> Node {
-        let index =
-            u16::try_from(index.rem_euclid(i64::from(self.plan.clients))).expect("clients are few");
-        self.world.node(&Plan::client_name(index))
+        self.world
+            .node(&Plan::client_name(self.client_index(index)))
+    }
+
+    /// Maps any number to the index of a client machine.
+    fn client_index(&self, number: i64) -> u16 {
+        u16::try_from(number.rem_euclid(i64::from(self.plan.clients))).expect("clients are few")
     }
 
     /// The disk that a fault acts on: the first, except for faults that name another.
@@ -313,17 +328,16 @@ impl Cluster {
     /// the disk that the node serves from or last served from. If it never served the partition, it
     /// is the disk with the longer log.
     pub fn disk_of(&self, tp: PlanPartition) -> DiskControl {
+        // A search is expensive, and with one disk there is no choice.
+        if self.plan.disks == 1 {
+            return self.disk_at(0);
+        }
+
         let dir = tp.to_string();
-
-        // a search is expensive, and with one disk there is no choice
-        let mut found: Vec<DiskControl> = match self.plan.disks {
-            1 => Vec::new(),
-            _ => self
-                .disks()
-                .filter(|disk| disk.is_populated(&dir))
-                .collect(),
-        };
-
+        let mut found: Vec<DiskControl> = self
+            .disks()
+            .filter(|disk| disk.is_populated(&dir))
+            .collect();
         if found.len() > 1 {
             let served = self.served_from(tp);
             found.sort_by_key(|disk| (directory_id(disk) == served, log_end(disk, tp)));
@@ -334,16 +348,17 @@ impl Cluster {
 
     /// The log directory from which this node serves `tp`, or last served it.
     fn served_from(&self, tp: PlanPartition) -> Option<DirectoryId> {
-        let broker = self.running().and_then(|running| running.broker.upgrade());
-        let found = broker.and_then(|broker| {
+        let found = self.broker().and_then(|broker| {
             broker
                 .snapshot_now()
                 .by_name(&tp.topic_name(), i32::from(tp.partition))
                 .ok()
         });
+
         self.member(|member| {
-            let now = found.map(|(partition, _)| partition.directory_id());
-            member.served_from.extend(now.map(|id| (tp, id)));
+            if let Some((partition, _)) = found {
+                member.served_from.insert(tp, partition.directory_id());
+            }
             member.served_from.get(&tp).copied()
         })
     }
@@ -363,16 +378,20 @@ impl Cluster {
         offset: Offset,
         sent: Duration,
     ) -> Result<(), String> {
-        let look = |member: Cluster| {
-            let is_gone = member.member(|member| member.new_disk_at.is_some_and(|at| at >= sent));
-            check_durable(&member.disk_of(payload.tp), payload, offset)
-                .err()
-                .filter(|_| !is_gone)
-        };
+        let mut missing = Vec::new();
+        for member in self.members() {
+            let new_disk_at = member.member(|state| state.new_disk_at);
+            let was_replaced = new_disk_at.is_some_and(|time| time >= sent);
+            let durable = check_durable(&member.disk_of(payload.tp), payload, offset);
+            if let Err(problem) = durable
+                && !was_replaced
+            {
+                missing.push(problem);
+            }
+        }
 
-        let missing: Vec<String> = self.members().filter_map(look).collect();
-        let there = usize::from(self.plan.nodes) - missing.len();
-        if there >= usize::from(self.plan.min_insync_replicas()) {
+        let copies = usize::from(self.plan.nodes) - missing.len();
+        if copies >= usize::from(self.plan.min_insync_replicas()) {
             Ok(())
         } else {
             Err(missing.join("; "))
@@ -405,7 +424,7 @@ impl Cluster {
             loop {
                 for member in &members {
                     let may_start =
-                        member.member(|known| !known.is_away && world.now() >= known.down_until);
+                        member.member(|state| !state.is_away && world.now() >= state.down_until);
                     if may_start && !member.node.is_up() {
                         member.boot();
                     }
@@ -417,7 +436,7 @@ impl Cluster {
     }
 
     fn boot(&self) {
-        let number = self.member(|member| {
+        let earlier_starts = self.member(|member| {
             member.running = None;
             member.starts += 1;
             // a node that ends immediately must not be restarted in a tight loop
@@ -425,7 +444,7 @@ impl Cluster {
             member.starts - 1
         });
 
-        let properties = self.plan.properties(self.index, number);
+        let properties = self.plan.properties(self.index, earlier_starts);
         let settings = parse_properties(&properties, "plan").expect("plans hold properties");
         let config = match ServerConfig::new(settings) {
             Ok((config, _)) => config,
@@ -447,13 +466,8 @@ impl Cluster {
     async fn run_node(self, runtime: Runtime, config: ServerConfig) {
         let incarnation = self.node.incarnation();
         if let Some(id) = self.cluster_to_format() {
-            match milena_node::format(
-                &runtime,
-                &config,
-                Formatting::of_the_rest(&id, Format::Configured),
-            )
-            .await
-            {
+            let formatting = Formatting::of_the_rest(&id, Format::Configured);
+            match milena_node::format(&runtime, &config, formatting).await {
                 // a disk that could not be used is formatted before a later start
                 Ok(done) => self.member(|member| member.has_new_disk &= !done.left_out.is_empty()),
                 Err(error) => return self.ended(format!("format: {error}")),
@@ -483,6 +497,7 @@ impl Cluster {
 
         self.member(|member| member.running = Some(running));
         self.world.note("serves", incarnation);
+
         let reason = select! {
             reason = node.failed() => Some(reason),
             () = stop.notified() => None,
@@ -498,19 +513,21 @@ impl Cluster {
     /// disks, and with several nodes until the node has run.
     fn cluster_to_format(&self) -> Option<String> {
         // after the repair, disks that could not be formatted at first are formatted as well
-        let is_new = |disk: DiskControl| disk.contents(META_PROPERTIES).is_none();
+        let is_unformatted = |disk: DiskControl| disk.contents(META_PROPERTIES).is_none();
         let has_new_disk = self.member(|member| member.has_new_disk)
-            || (self.is_healed() && self.disks().any(is_new));
+            || (self.is_healed() && self.disks().any(is_unformatted));
+
         if self.plan.nodes > 1 {
             // if the node has run, an empty directory may be a disk that is not mounted
             return (has_new_disk || !self.has_run()).then(|| CLUSTER.to_owned());
         }
 
-        let properties = self
-            .disk_at(0)
-            .contents(META_PROPERTIES)
-            .filter(|_| has_new_disk)?;
-        let properties = String::from_utf8_lossy(&properties).into_owned();
+        // A single node has drawn its own cluster id, which its first disk tells.
+        if !has_new_disk {
+            return None;
+        }
+        let properties = self.disk_at(0).contents(META_PROPERTIES)?;
+        let properties = String::from_utf8_lossy(&properties);
         properties
             .lines()
             .find_map(|line| line.strip_prefix("cluster.id="))
@@ -520,21 +537,23 @@ impl Cluster {
     /// Whether the node's metadata log has durable records, so that it has run.
     pub(crate) fn has_run(&self) -> bool {
         let disk = self.disk_at(0);
-        let is_log = |file: &String| file.starts_with(METADATA) && file.ends_with(".log");
-        let holds_records = |file: &String| disk.with_durable(file, |content| !content.is_empty());
         disk.files()
             .iter()
-            .filter(|file| is_log(file))
-            .any(|file| holds_records(file) == Some(true))
+            .filter(|file| file.starts_with(METADATA) && file.ends_with(".log"))
+            .any(|file| disk.with_durable(file, |content| !content.is_empty()) == Some(true))
     }
 
     /// Replaces the disk that the fault acts on by an empty one.
     pub(crate) fn replace_disk(&self) {
         self.disk().replace();
         let now = self.world.now();
-        self.member(|member| (member.has_new_disk, member.new_disk_at) = (true, Some(now)));
+        self.member(|member| {
+            member.has_new_disk = true;
+            member.new_disk_at = Some(now);
+        });
     }
 
+    /// Stops `node` cleanly and checks what it has left on its disks. Returns why it ended.
     async fn stop_node(&self, node: milena_node::Node) -> String {
         let snapshot = node.broker().expect("it is a broker").snapshot().await;
 
@@ -563,15 +582,16 @@ impl Cluster {
         }
     }
 
+    /// Records why the node ended, and reports it if no fault of a disk explains it.
     fn ended(&self, reason: String) {
         self.world.note("ended", &reason);
-        let is_whole = !self
+
+        let has_disk_faults = self
             .plan
             .faults
             .iter()
             .any(|fault| fault.node() == self.index && fault.affects_disk());
-
-        if reason != STOPPED && is_whole && self.plan.is_within_promises() {
+        if reason != STOPPED && !has_disk_faults && self.plan.is_within_promises() {
             // no client and no clock may end a node
             self.observe(&Observation::Stuck {
                 what: format!("a node ended, and its disks were whole: {reason}"),
@@ -601,7 +621,9 @@ impl Cluster {
     pub fn power_loss(&self, down: Duration) {
         self.set_down(down);
         self.node.power_loss();
-        (0..self.plan.disks).for_each(|index| self.check_recovery_points(index, true));
+        for index in 0..self.plan.disks {
+            self.check_recovery_points(index, true);
+        }
     }
 
     /// Cuts the power of the node, which stays down until [`Cluster::power_on_all`].
@@ -609,6 +631,7 @@ impl Cluster {
         if self.is_healed() {
             return;
         }
+
         self.power_loss(Duration::ZERO);
         self.member(|member| member.is_away = true);
         self.did("absent");
@@ -616,13 +639,13 @@ impl Cluster {
 
     /// Whether every node has applied all committed metadata.
     pub(crate) async fn has_applied_all_metadata(&self) -> bool {
-        let decided = self.members().filter_map(|member| member.quorum()?.1).max();
+        let committed = self.members().filter_map(|member| member.quorum()?.1).max();
         for member in self.members() {
-            let known = member
+            let applied = member
                 .snapshot()
                 .await
                 .map(|snapshot| snapshot.image.next_offset());
-            if decided.is_none() || known < decided {
+            if committed.is_none() || applied < committed {
                 return false;
             }
         }
@@ -642,10 +665,9 @@ impl Cluster {
 
     /// Lets all nodes start again that stay down.
     pub(crate) fn power_on_all(&self) {
-        self.lock()
-            .members
-            .values_mut()
-            .for_each(|member| member.is_away = false);
+        for member in self.lock().members.values_mut() {
+            member.is_away = false;
+        }
     }
 
     /// Stops the node cleanly if it runs, and restarts it after `down`. Returns whether it ran.
@@ -664,15 +686,12 @@ impl Cluster {
     /// must make progress.
     pub fn break_forever(&self, index: i64, how: &str) {
         let client = self.client(index);
-        let index =
-            u16::try_from(index.rem_euclid(i64::from(self.plan.clients))).expect("clients are few");
-        if index == 0
-            || self
-                .lock()
-                .broken_clients
-                .insert(index, how.to_owned())
-                .is_some()
-        {
+        let index = self.client_index(index);
+        if index == 0 {
+            return;
+        }
+        let previous = self.lock().broken_clients.insert(index, how.to_owned());
+        if previous.is_some() {
             return;
         }
 
@@ -687,17 +706,14 @@ impl Cluster {
         self.observe(&Observation::Did { what: "outcast" });
     }
 
+    /// Breaks the links between `client` and this node, if `how` is a fault of links.
     fn cut_off(&self, client: &Node, how: &str) {
-        let there = (client, &self.node);
-        let back = (&self.node, client);
-
+        let node = &self.node;
         match how {
-            "mute" => self
-                .world
-                .link(there.0, there.1, |link| link.blocked = true),
-            "deaf" => self.world.link(back.0, back.1, |link| link.blocked = true),
+            "mute" => self.world.link(client, node, |link| link.blocked = true),
+            "deaf" => self.world.link(node, client, |link| link.blocked = true),
             "slow" => {
-                for (from, to) in [there, back] {
+                for (from, to) in [(client, node), (node, client)] {
                     self.world.link(from, to, |link| {
                         link.latency_ns = CRAWL_NS;
                         link.bandwidth = Some(CRAWL_BYTES_PER_SECOND);
@@ -724,15 +740,15 @@ impl Cluster {
         self.lock().healed = true;
         self.world.heal_all();
         self.keep_broken_clients();
-        self.members().for_each(|member| member.heal_node());
+        for member in self.members() {
+            member.heal_node();
+        }
 
-        if self
-            .plan
-            .faults
-            .iter()
-            .any(|fault| fault.kind == "clock-drift")
-        {
-            self.world.nodes().iter().for_each(|node| node.set_drift(0));
+        let faults = &self.plan.faults;
+        if faults.iter().any(|fault| fault.kind == "clock-drift") {
+            for node in self.world.nodes() {
+                node.set_drift(0);
+            }
         }
     }
 
@@ -740,8 +756,9 @@ impl Cluster {
     pub(crate) fn keep_broken_clients(&self) {
         let broken_clients = self.lock().broken_clients.clone();
         for (index, how) in broken_clients {
-            self.members()
-                .for_each(|member| member.cut_off(&self.client(i64::from(index)), &how));
+            for member in self.members() {
+                member.cut_off(&self.client(i64::from(index)), &how);
+            }
         }
     }
 
@@ -769,19 +786,26 @@ impl Cluster {
 
     /// Why nodes ended, and why their starts failed.
     pub fn recent_failures(&self) -> String {
-        let last = |member: &mut NodeState| {
-            let from = member.end_reasons.len().saturating_sub(3);
-            member.end_reasons[from..].join("; ")
-        };
-        let reported = self
-            .members()
-            .map(|each| format!("{}: {}", each.node.name(), each.member(last)));
-        reported.collect::<Vec<_>>().join(", ")
+        let mut lines = Vec::new();
+        for member in self.members() {
+            let reasons = member.member(|state| {
+                let from = state.end_reasons.len().saturating_sub(END_REASONS_SHOWN);
+                state.end_reasons[from..].join("; ")
+            });
+            lines.push(format!("{}: {reasons}", member.node.name()));
+        }
+        lines.join(", ")
     }
 
+    /// The handles into this node's process, unless that has ended since they were stored.
     fn running(&self) -> Option<RunningNode> {
         let running = self.member(|member| member.running.clone())?;
-        (self.node.is_up() && self.node.incarnation() == running.incarnation).then_some(running)
+        let is_current = self.node.is_up() && self.node.incarnation() == running.incarnation;
+        is_current.then_some(running)
+    }
+
+    fn broker(&self) -> Option<Arc<Broker>> {
+        self.running()?.broker.upgrade()
     }
 
     /// Whether all nodes serve except those that stay down.

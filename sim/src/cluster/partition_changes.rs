@@ -6,6 +6,9 @@ use std::fmt::Write;
 use milena_types::Uuid;
 use milena_wire::metadata_record::MetadataRecord;
 
+/// The leader in a change that leaves the leader as it is.
+const NO_LEADER_CHANGE: i32 = -2;
+
 /// The names of topics, by id.
 #[derive(Default)]
 pub(super) struct PartitionChanges(BTreeMap<Uuid, String>);
@@ -18,21 +21,18 @@ impl PartitionChanges {
                 self.0.insert(topic.topic_id, topic.name.to_string());
                 None
             }
-            MetadataRecord::Partition(one) => {
-                let topic = self.0.get(&one.topic_id)?;
-                let index = one.partition_id;
+            MetadataRecord::Partition(partition) => {
+                let topic = self.0.get(&partition.topic_id)?;
+                let index = partition.partition_id;
                 Some(format!(
                     "decided {topic}-{index}: leader {}, replicas {:?}, isr {:?}",
-                    one.leader, one.replicas, one.isr
+                    partition.leader, partition.replicas, partition.isr
                 ))
             }
             MetadataRecord::PartitionChange(change) => {
-                let mut text = format!(
-                    "decided {}-{}:",
-                    self.0.get(&change.topic_id)?,
-                    change.partition_id
-                );
-                if change.leader > -2 {
+                let topic = self.0.get(&change.topic_id)?;
+                let mut text = format!("decided {topic}-{}:", change.partition_id);
+                if change.leader > NO_LEADER_CHANGE {
                     let _ = write!(text, " leader {}", change.leader);
                 }
 

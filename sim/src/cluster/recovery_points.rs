@@ -32,12 +32,16 @@ pub(crate) fn durable_claims(
 
 /// Whether the recovery point of `dir` promises a log, on a disk with the directories `names`.
 fn must_exist(dir: &str, names: &[String], gone: &BTreeSet<String>) -> bool {
+    if names.iter().any(|name| name == dir) {
+        return true;
+    }
+
+    // A follower deletes its log to start again at offset 0.
     let prefix = format!("{dir}.");
-    // a follower deletes its log to start again at offset 0
     let is_replaced = names
         .iter()
         .any(|name| name.starts_with(&prefix) && name.ends_with(DELETED_DIR_SUFFIX));
-    names.iter().any(|name| name == dir) || !(gone.contains(dir) || is_reborn(dir) || is_replaced)
+    !gone.contains(dir) && !is_recreated(dir) && !is_replaced
 }
 
 /// The offsets in a durable file, by directory.
@@ -48,7 +52,7 @@ pub(crate) fn durable_offsets(disk: &DiskControl, path: &str) -> BTreeMap<String
 }
 
 /// Whether `dir` belongs to a topic that the plan deletes and creates again.
-fn is_reborn(dir: &str) -> bool {
+fn is_recreated(dir: &str) -> bool {
     let topic = dir
         .strip_prefix('t')
         .and_then(|rest| rest.split('-').next()?.parse::<u16>().ok());
@@ -62,9 +66,11 @@ fn segments(disk: &DiskControl, dir: &str) -> Vec<(Offset, String)> {
     let names = disk.durable_names(dir);
     let mut segments: BTreeMap<Offset, String> = BTreeMap::new();
     for name in &names {
-        let base = base_of(name.strip_suffix(SWAP).unwrap_or(name), SegmentFile::Log);
-        if let Some(base) = base.filter(|base| name.ends_with(SWAP) || !segments.contains_key(base))
-        {
+        let unswapped = name.strip_suffix(SWAP).unwrap_or(name);
+        let Some(base) = base_of(unswapped, SegmentFile::Log) else {
+            continue;
+        };
+        if name.ends_with(SWAP) || !segments.contains_key(&base) {
             segments.insert(base, format!("{dir}/{name}"));
         }
     }
@@ -74,8 +80,10 @@ fn segments(disk: &DiskControl, dir: &str) -> Vec<(Offset, String)> {
         .get(dir)
         .copied()
         .unwrap_or(Offset::ZERO);
-    let is_below = |pair: &&[(Offset, String)]| pair[1].0 <= start;
-    let below = segments.windows(2).take_while(is_below).count();
+
+    // A segment is below the start if the next one begins at or before it.
+    let next_bases = segments.iter().skip(1).map(|(base, _)| *base);
+    let below = next_bases.take_while(|next| *next <= start).count();
     segments[below..].to_vec()
 }
 
@@ -147,10 +155,14 @@ pub(crate) fn records_below(
         found.extend(batches.into_iter().map(|records| (path.clone(), records)));
     }
 
-    let (path, (start, len)) = found
-        .get((which % found.len().max(1) as u64) as usize)?
-        .clone();
-    Some((path, (start as u64) * 8 + which / 7 % (len as u64 * 8)))
+    if found.is_empty() {
+        return None;
+    }
+
+    let (path, (start, len)) = found.swap_remove((which % found.len() as u64) as usize);
+    let first_bit = start as u64 * 8;
+    let bits = len as u64 * 8;
+    Some((path, first_bit + (which / 7) % bits))
 }
 
 /// The position and length of the records of each batch below `point`.

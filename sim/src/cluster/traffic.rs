@@ -41,13 +41,12 @@ impl Traffic {
         let traffic = self.clone();
         let world = world.clone();
         drop(machine.spawn("watch-traffic", async move {
-            let (votes, said, fetched) = Default::default();
             let mut reader = Reader {
                 traffic,
                 world: world.clone(),
-                votes,
-                said,
-                fetched,
+                votes: BTreeMap::new(),
+                last_ballots: BTreeMap::new(),
+                last_fetches: BTreeMap::new(),
                 seen: Vec::new(),
             };
 
@@ -63,10 +62,9 @@ impl Traffic {
                     reader.response(node, &frame)
                 };
 
-                reader
-                    .seen
-                    .drain(..)
-                    .for_each(|what| report(&frame.from, &Observation::Voter { node, what }));
+                for what in reader.seen.drain(..) {
+                    report(&frame.from, &Observation::Voter { node, what });
+                }
             }
         }));
     }
@@ -91,8 +89,8 @@ struct Reader {
     /// their candidate unless it is a pre-vote.
     votes: BTreeMap<(u64, i32), (i16, Option<NodeId>)>,
     /// What was reported last of each node, which is not reported again.
-    said: BTreeMap<NodeId, (u64, Ballot)>,
-    fetched: BTreeMap<NodeId, (LeaderEpoch, Offset)>,
+    last_ballots: BTreeMap<NodeId, (u64, Ballot)>,
+    last_fetches: BTreeMap<NodeId, (LeaderEpoch, Offset)>,
     /// What is to be reported of the current frame.
     seen: Vec<OfVoter>,
 }
@@ -105,34 +103,33 @@ impl Reader {
         match ApiKey::from_wire(header.api_key)? {
             ApiKey::Vote => {
                 let request: VoteRequest = milena_wire::decode(bytes, header.api_version).ok()?;
-                let asked = request.topics.first()?.partitions.first()?;
-                let vote = (!asked.pre_vote).then_some(node);
+                let partition = request.topics.first()?.partitions.first()?;
+                let vote = (!partition.pre_vote).then_some(node);
                 self.votes.insert(
                     (sent.connection, header.correlation_id),
                     (header.api_version, vote),
                 );
 
-                self.says(
-                    node,
-                    &sent.from,
-                    Ballot {
-                        epoch: LeaderEpoch(asked.replica_epoch),
-                        vote,
-                    },
-                );
+                let epoch = LeaderEpoch(partition.replica_epoch);
+                self.note_ballot(node, &sent.from, Ballot { epoch, vote });
             }
             ApiKey::Fetch => {
                 let request: FetchRequest = milena_wire::decode(bytes, header.api_version).ok()?;
-                let asked = request.topics.first()?.partitions.first()?;
-                let epoch = LeaderEpoch(asked.current_leader_epoch);
-                let offset = Offset(asked.fetch_offset);
-                self.says(node, &sent.from, Ballot { epoch, vote: None });
-                if self.fetched.insert(node, (epoch, offset)) != Some((epoch, offset)) {
+                let partition = request.topics.first()?.partitions.first()?;
+                let epoch = LeaderEpoch(partition.current_leader_epoch);
+                let offset = Offset(partition.fetch_offset);
+                self.note_ballot(node, &sent.from, Ballot { epoch, vote: None });
+
+                let previous = self.last_fetches.insert(node, (epoch, offset));
+                if previous != Some((epoch, offset)) {
                     self.seen.push(OfVoter::Fetches { epoch, offset });
                 }
             }
-            // the fault may have stopped waiting
-            ApiKey::AlterPartition => drop(self.traffic.waiting().pop()?.send(sent.clone())),
+            ApiKey::AlterPartition => {
+                let waiter = self.traffic.waiting().pop()?;
+                // The fault may have stopped waiting.
+                drop(waiter.send(sent.clone()));
+            }
             _ => {}
         }
 
@@ -142,23 +139,20 @@ impl Reader {
     /// `None` if the response says nothing of interest.
     fn response(&mut self, node: NodeId, sent: &Frame) -> Option<()> {
         let mut bytes = sent.bytes.clone();
-        let (version, candidate) = self
-            .votes
-            .remove(&(sent.connection, i32::from_be_bytes(*bytes.first_chunk()?)))?;
+        let correlation_id = i32::from_be_bytes(*bytes.first_chunk()?);
+        let (version, candidate) = self.votes.remove(&(sent.connection, correlation_id))?;
+
         frame::decode_response_header(&mut bytes, ApiKey::Vote, version).ok()?;
-
         let response: VoteResponse = milena_wire::decode(bytes, version).ok()?;
-        let answer = response.topics.first()?.partitions.first()?;
-        let vote = candidate.filter(|_| answer.vote_granted);
-        self.says(
-            node,
-            &sent.from,
-            Ballot {
-                epoch: LeaderEpoch(answer.leader_epoch),
-                vote,
-            },
-        );
+        let partition = response.topics.first()?.partitions.first()?;
 
+        let epoch = LeaderEpoch(partition.leader_epoch);
+        let vote = if partition.vote_granted {
+            candidate
+        } else {
+            None
+        };
+        self.note_ballot(node, &sent.from, Ballot { epoch, vote });
         if vote.is_some() {
             self.world.announce_mark(VOTE, &sent.from);
         }
@@ -166,9 +160,11 @@ impl Reader {
         Some(())
     }
 
-    fn says(&mut self, node: NodeId, machine: &Node, ballot: Ballot) {
+    /// Reports what a node has said on the wire, beside what its disk would say after a power loss.
+    fn note_ballot(&mut self, node: NodeId, machine: &Node, ballot: Ballot) {
         let start = machine.incarnation();
-        if self.said.insert(node, (start, ballot)) == Some((start, ballot)) {
+        let previous = self.last_ballots.insert(node, (start, ballot));
+        if previous == Some((start, ballot)) {
             return;
         }
 

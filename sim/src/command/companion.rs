@@ -36,15 +36,15 @@ pub(super) struct Seeds {
 }
 
 /// Returns whether all seeds passed.
-pub(super) fn run<F>(asked: &Seeds, limit: Duration, phases: fn(World) -> F) -> bool
+pub(super) fn run<F>(args: &Seeds, limit: Duration, phases: fn(World) -> F) -> bool
 where
     F: Future<Output = Counts> + 'static,
 {
     let mut sum = Counts::new();
     let mut failed = 0_u64;
-    let log = asked.log;
+    let log = args.log;
 
-    for seed in (0..asked.seeds).map(|number| asked.from.wrapping_add(number)) {
+    for seed in (0..args.seeds).map(|number| args.from.wrapping_add(number)) {
         let options = Options {
             record: log.is_some(),
             ..Options::new(seed, limit)
@@ -70,6 +70,6 @@ where
         }
     }
 
-    say!("{} seeds, {failed} failed: {sum:?}", asked.seeds);
+    say!("{} seeds, {failed} failed: {sum:?}", args.seeds);
     failed == 0
 }

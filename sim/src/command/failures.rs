@@ -17,26 +17,35 @@ struct Failed {
     file: PathBuf,
 }
 
+impl Failed {
+    fn json(&self) -> Value {
+        json!({
+            "seed": self.seed,
+            "rule": self.rule,
+            "fingerprint": self.fingerprint,
+            "message": self.message,
+            "plan": self.file,
+        })
+    }
+}
+
 /// The failures so far.
 pub(super) struct Failures {
     root: PathBuf,
     commit: String,
+    /// In the order of their seeds.
     all: Vec<Failed>,
+    /// The index of the newest in `all`.
     last: Option<usize>,
 }
 
-fn describe(
-    Failed {
-        seed,
-        rule,
-        message,
-        file,
-        ..
-    }: &Failed,
-) -> String {
+fn describe(failed: &Failed) -> String {
     format!(
-        "seed {seed} broke {rule}: {message}\n  cargo sim replay {}",
-        file.display()
+        "seed {} broke {}: {}\n  cargo sim replay {}",
+        failed.seed,
+        failed.rule,
+        failed.message,
+        failed.file.display()
     )
 }
 
@@ -64,6 +73,7 @@ impl Failures {
             message: broken.message.clone(),
             file,
         };
+
         let place = self.all.partition_point(|other| other.seed < failed.seed);
         self.all.insert(place, failed);
         self.last = Some(place);
@@ -80,9 +90,9 @@ impl Failures {
 
     /// Prints each failure with the command that replays it.
     pub(super) fn print(&self) {
-        self.all
-            .iter()
-            .for_each(|failed| say!("{}", describe(failed)));
+        for failed in &self.all {
+            say!("{}", describe(failed));
+        }
     }
 
     /// The newest failure, to be printed before the campaign ends.
@@ -94,9 +104,9 @@ impl Failures {
     /// Lines with each kind of failure once, the most frequent first.
     pub(super) fn by_fingerprint(&self) -> Vec<String> {
         let mut kinds: BTreeMap<&str, Vec<&Failed>> = BTreeMap::new();
-        self.all
-            .iter()
-            .for_each(|failed| kinds.entry(&failed.fingerprint).or_default().push(failed));
+        for failed in &self.all {
+            kinds.entry(&failed.fingerprint).or_default().push(failed);
+        }
         let mut kinds: Vec<_> = kinds.into_values().collect();
         kinds.sort_by_key(|kind| std::cmp::Reverse(kind.len()));
 
@@ -121,13 +131,7 @@ impl Failures {
     }
 
     pub(super) fn json(&self) -> Value {
-        let one = |one: &Failed| {
-            json!({
-                "seed": one.seed, "rule": one.rule, "fingerprint": one.fingerprint,
-                "message": one.message, "plan": one.file,
-            })
-        };
-        self.all.iter().map(one).collect()
+        self.all.iter().map(Failed::json).collect()
     }
 }
 

@@ -52,23 +52,23 @@ pub(super) fn hunt(hunt: &Hunt) -> Result<bool, Problem> {
     let from = match hunt.from {
         Some(from) => from,
         None => {
-            u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos() % (1 << 48))?
+            let now = SystemTime::now().duration_since(UNIX_EPOCH)?;
+            u64::try_from(now.as_nanos() % (1 << 48))?
         }
     };
+
     let mut tally = Tally::default();
     let mut failures = Failures::new(&root(), commit());
     let mut pool = Pool::new(jobs(hunt.jobs))?;
     let progress = ProgressBar::new(hunt.time.as_secs(), "seconds", hunt.json);
     let mut problem = None;
-    let mut next = from;
 
     // the pool stops asking for seeds when the time is up
     let begun = std::time::Instant::now();
     let time = hunt.time;
-    let work = std::iter::from_fn(move || {
-        next = next.wrapping_add(1);
-        (begun.elapsed() < time).then(|| Request::of_seed(next.wrapping_sub(1)))
-    });
+    let work = (0..)
+        .take_while(move |_| begun.elapsed() < time)
+        .map(move |number| Request::of_seed(from.wrapping_add(number)));
 
     pool.run(work, |_, report| {
         tally.take_in(&report);
@@ -102,25 +102,25 @@ fn print_summary(hunt: &Hunt, from: u64, tally: &Tally, failures: &Failures, ela
         let sums = tally
             .iter()
             .map(|(name, sum, runs)| (name.to_owned(), json!({ "sum": sum, "runs": runs })));
-        say!(
-            "{}",
-            json!({
-                "from": from, "runs": tally.runs, "seconds": seconds, "seeds_per_second": per_second,
-                "simulated_hours_per_hour": hours_an_hour, "failures": failures.json(),
-                "sums": sums.collect::<serde_json::Map<_, _>>(),
-            })
-        );
-
+        let summary = json!({
+            "from": from,
+            "runs": tally.runs,
+            "seconds": seconds,
+            "seeds_per_second": per_second,
+            "simulated_hours_per_hour": hours_an_hour,
+            "failures": failures.json(),
+            "sums": sums.collect::<serde_json::Map<_, _>>(),
+        });
+        say!("{summary}");
         return;
     }
 
     say!("marks, in how many of 1000 runs:");
-    for (name, sum, runs) in tally.iter().filter(|(name, ..)| name.starts_with("mark: ")) {
-        say!(
-            "{:>5}  {} ({sum} times)",
-            runs * 1000 / tally.runs.max(1),
-            &name["mark: ".len()..]
-        );
+    for (name, sum, runs) in tally.iter() {
+        if let Some(mark) = name.strip_prefix("mark: ") {
+            let per_1000 = runs * 1000 / tally.runs.max(1);
+            say!("{per_1000:>5}  {mark} ({sum} times)");
+        }
     }
 
     for line in failures.by_fingerprint() {
@@ -128,8 +128,8 @@ fn print_summary(hunt: &Hunt, from: u64, tally: &Tally, failures: &Failures, ela
     }
 
     say!(
-        "{} seeds from {from}, {} failed; {seconds:.0} s, {per_second:.1} seeds a second, {hours_an_hour:.0} \
-         simulated hours an hour",
+        "{} seeds from {from}, {} failed; {seconds:.0} s, {per_second:.1} seeds a second, \
+         {hours_an_hour:.0} simulated hours an hour",
         tally.runs,
         failures.len()
     );

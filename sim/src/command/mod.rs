@@ -119,32 +119,35 @@ pub fn main() -> ExitCode {
 /// The repository: the nearest folder from here up with `sim/floors.toml`, or this folder.
 fn root() -> PathBuf {
     let here = std::env::current_dir().unwrap_or_else(|_| PathBuf::from("."));
-    let has_floors = |folder: &&std::path::Path| folder.join("sim/floors.toml").is_file();
-    here.ancestors()
-        .find(has_floors)
-        .map_or(here.clone(), PathBuf::from)
+    let root = here
+        .ancestors()
+        .find(|folder| folder.join("sim/floors.toml").is_file());
+    root.unwrap_or(&here).to_owned()
 }
 
 /// The number of jobs: as requested, at least one, or the number of cores.
-fn jobs(asked: Option<usize>) -> usize {
-    asked
-        .map(|jobs| jobs.clamp(1, JOBS_MAX))
-        .unwrap_or_else(|| std::thread::available_parallelism().map_or(1, Into::into))
+fn jobs(requested: Option<usize>) -> usize {
+    match requested {
+        Some(jobs) => jobs.clamp(1, JOBS_MAX),
+        None => std::thread::available_parallelism().map_or(1, Into::into),
+    }
+}
+
+/// The output of git in the repository; `None` if it fails.
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = Process::new("git")
+        .args(arguments)
+        .current_dir(root())
+        .output()
+        .ok()?;
+    if !output.status.success() {
+        return None;
+    }
+    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// The current commit, with `+` if there are changes; `unknown` outside a repository.
 fn commit() -> String {
-    let git = |arguments: &[&str]| {
-        let output = Process::new("git")
-            .args(arguments)
-            .current_dir(root())
-            .output()
-            .ok()?;
-        output
-            .status
-            .success()
-            .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
-    };
     let Some(commit) = git(&["rev-parse", "--short=12", "HEAD"]) else {
         return "unknown".to_owned();
     };
@@ -158,30 +161,26 @@ fn commit() -> String {
 }
 
 /// How this build differs from the commit that a plan was saved on; `None` if it does not.
-fn differs(kept_on: &str) -> Option<String> {
+fn differs(saved_on: &str) -> Option<String> {
     let now = commit();
-    if kept_on == now && !now.ends_with('+') {
+    if saved_on == now && !now.ends_with('+') {
         return None;
     }
 
-    let output = Process::new("git")
-        .args([
-            "diff",
-            "--name-only",
-            kept_on.trim_end_matches('+'),
-            "--",
-            "src",
-            "sim",
-            "Cargo.lock",
-        ])
-        .current_dir(root())
-        .output();
-    let known = output.ok().filter(|output| output.status.success());
-    let files = known.map(|output| String::from_utf8_lossy(&output.stdout).lines().count());
-    let what = match files {
+    let base = saved_on.trim_end_matches('+');
+    let files = git(&[
+        "diff",
+        "--name-only",
+        base,
+        "--",
+        "src",
+        "sim",
+        "Cargo.lock",
+    ]);
+    let what = match files.map(|files| files.lines().count()) {
         None => "and the commit is not in this repository".to_owned(),
         Some(0) => "with the same sources".to_owned(),
         Some(files) => format!("and {files} source files differ"),
     };
-    Some(format!("saved on commit {kept_on}; this is {now}, {what}"))
+    Some(format!("saved on commit {saved_on}; this is {now}, {what}"))
 }

@@ -69,7 +69,7 @@ pub(super) struct Museum {
 pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
     let root = root();
     let bugs = planted_bugs(&root, &museum.ids)?;
-    let mut good = true;
+
     if let Some(options) = &museum.replay {
         return replay(&root, &bugs, options);
     }
@@ -77,6 +77,7 @@ pub(super) fn museum(museum: &Museum) -> Result<bool, Problem> {
         return check_some(museum, &root, &bugs);
     }
 
+    let mut good = true;
     if let Some(count) = museum.explore {
         for bug in &bugs {
             good &= print_result(museum, bug, || explore_one(museum, &root, bug, count));
@@ -126,18 +127,19 @@ fn check_some(museum: &Museum, root: &Path, bugs: &[PlantedBug]) -> Result<bool,
     };
 
     // a bug that is rare or was not measured may be missed in a short search
-    let median = |bug: &&PlantedBug| {
-        Some(Record::load(root, bug))
-            .filter(Record::counts)?
-            .median()
-    };
-    let mut order: Vec<(bool, u64, &PlantedBug)> = bugs
-        .iter()
-        .filter_map(|bug| Some((bug, median(&bug).filter(|median| *median <= MEDIAN_MAX)?)))
-        .map(|(bug, median)| (!is_changed(bug), median, bug))
-        .collect();
-    order.sort_by_key(|(unchanged, median, _)| (*unchanged, *median));
-    for (_, _, bug) in order.into_iter().take(museum.at_most) {
+    let mut order = Vec::new();
+    for bug in bugs {
+        let record = Record::load(root, bug);
+        if let Some(median) = record.median()
+            && record.counts()
+            && median <= MEDIAN_MAX
+        {
+            order.push((bug, median));
+        }
+    }
+    order.sort_by_key(|(bug, median)| (!is_changed(bug), *median));
+
+    for (bug, _) in order.into_iter().take(museum.at_most) {
         good &= print_result(museum, bug, || find(root, bug, &commit, jobs(museum.jobs)));
     }
 
@@ -152,11 +154,8 @@ fn replay(root: &Path, bugs: &[PlantedBug], options: &[String]) -> Result<bool, 
 
     let plan = shrunk_file(root, bug);
     if !plan.is_file() {
-        return Err(format!(
-            "{} has no shrunk failure yet: cargo sim museum {}",
-            bug.id, bug.id
-        )
-        .into());
+        let id = &bug.id;
+        return Err(format!("{id} has no shrunk failure yet: cargo sim museum {id}").into());
     }
 
     let mut command = Command::new(simulator(root, bug, &sources(root)?)?);
@@ -191,10 +190,10 @@ fn progress(museum: &Museum, bug: &PlantedBug) -> impl FnMut(Progress<'_>) {
                     .at(done, id.clone());
             }
             Progress::Range(record) => {
-                let last = record.found_after.last().copied().flatten();
-                let last = last.map_or("not found".to_owned(), |seeds| {
-                    format!("found after {seeds}")
-                });
+                let last = match record.found_after.last() {
+                    Some(Some(seeds)) => format!("found after {seeds}"),
+                    _ => "not found".to_owned(),
+                };
                 eprintln!(
                     "{id}: {seconds:>4} s  range {} of {RANGES}: {last}",
                     record.found_after.len()
@@ -204,6 +203,7 @@ fn progress(museum: &Museum, bug: &PlantedBug) -> impl FnMut(Progress<'_>) {
     }
 }
 
+/// After how many seeds each search found the bug, with `-` for a miss.
 fn list(found: &[Option<u64>]) -> String {
     let each = found
         .iter()
@@ -217,14 +217,8 @@ fn explore_one(
     bug: &PlantedBug,
     count: u64,
 ) -> Result<String, String> {
-    let found = explore(
-        root,
-        bug,
-        &sources(root)?,
-        (jobs(museum.jobs), count),
-        progress(museum, bug),
-    )?;
-
+    let limits = (jobs(museum.jobs), count);
+    let found = explore(root, bug, &sources(root)?, limits, progress(museum, bug))?;
     Ok(format!(
         "budget {}; found after {}",
         bug.seeds,
@@ -243,10 +237,6 @@ fn families_of(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String,
 
     let mut lines = Vec::new();
     for set in &sets {
-        let without = set
-            .without
-            .iter()
-            .map(|(family, found)| format!(", without {family} {found}"));
         let needed = if set.is_needed() {
             "needed"
         } else {
@@ -254,10 +244,11 @@ fn families_of(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String,
         };
         let families = set.families.join(" ");
         let found = list(&set.found);
-        lines.push(format!(
-            "{families} {needed}: {found}{}",
-            without.collect::<String>()
-        ));
+        let mut line = format!("{families} {needed}: {found}");
+        for (family, found) in &set.without {
+            line += &format!(", without {family} {found}");
+        }
+        lines.push(line);
     }
 
     let text = lines.join("; ");
@@ -271,9 +262,11 @@ fn families_of(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String,
 fn measure_one(museum: &Museum, root: &Path, bug: &PlantedBug) -> Result<String, String> {
     let limits = (jobs(museum.jobs), museum.ranges.unwrap_or(RANGES));
     let record = measure(root, bug, &sources(root)?, limits, progress(museum, bug))?;
-    let median = record.median();
+
     let measured = record.found_after.len();
-    let median = median.map_or("never".to_owned(), |median| median.to_string());
+    let median = record
+        .median()
+        .map_or("never".to_owned(), |median| median.to_string());
     let text = format!("median {median}, {} misses of {measured}", record.misses());
 
     match record.passes_unit_tests {
@@ -307,10 +300,8 @@ fn print_result(
             json!({ "id": id, "oracle": check, "good": good, "told": text, "seconds": seconds })
         );
     } else {
-        say!(
-            "{} {id:<32} {check:<20} {seconds:>4} s  {text}",
-            if good { "good" } else { "BAD " }
-        );
+        let verdict = if good { "good" } else { "BAD " };
+        say!("{verdict} {id:<32} {check:<20} {seconds:>4} s  {text}");
     }
 
     good

@@ -41,16 +41,12 @@ pub(super) fn oracles(options: &Oracles) -> Result<bool, Problem> {
         }
 
         let is_current = fs::read_to_string(root.join(file))? == page;
-        say!(
-            "{file}: {}",
-            if is_current {
-                "good"
-            } else {
-                "out of date: cargo sim oracles --write"
-            }
-        );
-
-        good &= is_current;
+        if is_current {
+            say!("{file}: good");
+        } else {
+            say!("{file}: out of date: cargo sim oracles --write");
+            good = false;
+        }
     }
 
     Ok(good)

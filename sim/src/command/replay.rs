@@ -38,7 +38,8 @@ pub(super) struct Replay {
     #[arg(long)]
     seed: Option<u64>,
     /// The number of nodes, with --seed.
-    #[arg(long, requires = "seed", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
+    #[arg(long, requires = "seed", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
     /// Only events on these nodes: n1, c0, world.
     #[arg(long, value_delimiter = ',')]
@@ -95,28 +96,37 @@ enum Until {
 impl std::str::FromStr for Until {
     type Err = String;
     fn from_str(text: &str) -> Result<Until, String> {
-        text.parse()
-            .map(Until::Step)
-            .or_else(|_| time(text).map(Until::Time))
-            .map_err(|_: String| format!("`{text}` is not a step (104233) or a time (3.5s, 20ms)"))
+        if let Ok(step) = text.parse() {
+            return Ok(Until::Step(step));
+        }
+        match time(text) {
+            Ok(ns) => Ok(Until::Time(ns)),
+            Err(_) => Err(format!(
+                "`{text}` is not a step (104233) or a time (3.5s, 20ms)"
+            )),
+        }
     }
 }
 
 /// Parses a time to nanoseconds.
 fn time(text: &str) -> Result<u64, String> {
-    let units = [("ms", 1e6), ("us", 1e3), ("ns", 1.0), ("s", 1e9)];
-    let found = units
-        .iter()
-        .find_map(|(unit, ns)| Some((text.strip_suffix(unit)?, *ns)));
-    let number = found.and_then(|(number, ns)| Some((number.trim().parse::<f64>().ok()?, ns)));
-    match number {
-        Some((number, ns)) if number >= 0.0 => Ok((number * ns) as u64),
-        _ => Err(format!("`{text}` is not a time; write 3.5s, 20ms or 700us")),
+    // Seconds come last, because the other units also end in `s`.
+    for (unit, unit_ns) in [("ms", 1e6), ("us", 1e3), ("ns", 1.0), ("s", 1e9)] {
+        let Some(number) = text.strip_suffix(unit) else {
+            continue;
+        };
+        match number.trim().parse::<f64>() {
+            Ok(number) if number >= 0.0 => return Ok((number * unit_ns) as u64),
+            _ => break,
+        }
     }
+
+    Err(format!("`{text}` is not a time; write 3.5s, 20ms or 700us"))
 }
 
 pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
     super::run::check_rule(replay.only.as_deref())?;
+
     let (plan, broke) = match (&replay.file, replay.seed) {
         (Some(file), _) => {
             let kept = super::shrink::read_kept(file)?;
@@ -125,7 +135,8 @@ pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
         (None, seed) => (draw_nodes(seed.unwrap_or_default(), replay.nodes), None),
     };
     if replay.plan {
-        return check_written(write!(stdout(), "{plan}")).map(|()| true);
+        check_written(write!(stdout(), "{plan}"))?;
+        return Ok(true);
     }
 
     // partitions log what they are told at this level, and most views need it
@@ -139,10 +150,9 @@ pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
 
     if let Some(file) = &replay.html {
         let title = format!("seed {}", outcome.plan.seed);
-        let about = About::of(&outcome.result, title, outcome.plan.to_string(), commit());
         let about = About {
             stall: outcome.counts.longest_stall,
-            ..about
+            ..About::of(&outcome.result, title, outcome.plan.to_string(), commit())
         };
         write_page(
             &page(&view, &about),
@@ -161,11 +171,8 @@ pub(super) fn replay(replay: &Replay) -> Result<bool, Problem> {
             check_written(writeln!(out, "# {differs}"))?;
         }
 
-        check_written(writeln!(
-            out,
-            "# {}",
-            campaign::verdict(&broke, &Report::of(&outcome, true))
-        ))?;
+        let verdict = campaign::verdict(&broke, &Report::of(&outcome, true));
+        check_written(writeln!(out, "# {verdict}"))?;
     }
 
     check_written(out.flush())?;
@@ -186,13 +193,13 @@ fn check_written(written: std::io::Result<()>) -> Result<(), Problem> {
 pub(super) fn write_page(
     text: &str,
     file: &Path,
-    wanted: Option<&Path>,
+    picture_file: Option<&Path>,
     look: &str,
 ) -> Result<(), Problem> {
     std::fs::write(file, text).map_err(|error| format!("{}: {error}", file.display()))?;
     say!("{} shows the run; open it in a browser", file.display());
 
-    if let Some(out) = wanted {
+    if let Some(out) = picture_file {
         let browser = browser().ok_or("a picture needs Chromium in the path")?;
         picture(&browser, file, look, out)?;
         say!("{} shows a picture of it", out.display());
@@ -250,29 +257,28 @@ fn comment(plan: &Plan) -> String {
         .collect()
 }
 
+/// Prints what led to the last event of step `wanted`. An event of the engine is chosen only if the
+/// step has no other.
 fn why(view: &View, wanted: u64, out: &mut impl Write) -> std::io::Result<()> {
-    let reported = |index: &usize| view.moments[*index].step == wanted;
-    let found = view
-        .at_step(wanted)
-        .into_iter()
-        .flat_map(|first| first..view.moments.len())
-        .take_while(reported);
+    let moments = &view.moments;
+    let first = view.at_step(wanted).unwrap_or(moments.len());
+    let of_step: Vec<usize> = (first..moments.len())
+        .take_while(|index| moments[*index].step == wanted)
+        .collect();
 
-    let of_step: Vec<usize> = found.collect();
-    let is_told = |index: &&usize| view.moments[**index].layer != Layer::Engine;
-    match of_step.iter().rfind(is_told).or(of_step.last()).copied() {
-        None => writeln!(
-            out,
-            "the run has no step {wanted}; it ended after {}",
-            last_step(view)
-        ),
-        Some(index) => {
-            writeln!(out, "{LINE_HEADER}")?;
-            view.why(index)
-                .iter()
-                .try_for_each(|index| writeln!(out, "{}", line(&view.moments[*index])))
-        }
+    let outside_engine = of_step
+        .iter()
+        .rfind(|index| moments[**index].layer != Layer::Engine);
+    let Some(&event) = outside_engine.or(of_step.last()) else {
+        let last = last_step(view);
+        return writeln!(out, "the run has no step {wanted}; it ended after {last}");
+    };
+
+    writeln!(out, "{LINE_HEADER}")?;
+    for index in view.why(event) {
+        writeln!(out, "{}", line(&moments[index]))?;
     }
+    Ok(())
 }
 
 fn last_step(view: &View) -> u64 {
@@ -281,25 +287,21 @@ fn last_step(view: &View) -> u64 {
 
 fn verdict(outcome: &Outcome, view: &View, out: &mut impl Write) -> std::io::Result<()> {
     let result = &outcome.result;
+    let counts = &outcome.counts;
+
     writeln!(
         out,
         "# {:?} simulated, {} events, hash {:016x}; {} records acknowledged, {} read",
-        result.simulated,
-        result.events,
-        result.hash,
-        outcome.counts.acknowledged,
-        outcome.counts.read
+        result.simulated, result.events, result.hash, counts.acknowledged, counts.read
     )?;
 
-    let counts = &outcome.counts;
-    for (what, stall) in [
-        ("longest stall", counts.longest_stall),
-        ("least explained", counts.least_explained),
-    ] {
-        stall.map_or(Ok(()), |stall| writeln!(out, "# {what}: {stall}"))?;
+    if let Some(stall) = counts.longest_stall {
+        writeln!(out, "# longest stall: {stall}")?;
     }
-
-    for (rule, count) in &outcome.counts.passed_over {
+    if let Some(stall) = counts.least_explained {
+        writeln!(out, "# least explained: {stall}")?;
+    }
+    for (rule, count) in &counts.passed_over {
         writeln!(out, "# ignored: {rule}, {count} times")?;
     }
 

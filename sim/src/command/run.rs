@@ -70,17 +70,19 @@ pub(super) fn run(run: &Run) -> Result<bool, Problem> {
     let mut results = Vec::new();
     let mut problem = None;
     let progress = ProgressBar::new(run.seeds, "seeds", run.json);
-    let request = |seed| Request {
+
+    let work = (0..run.seeds).map(|number| Request {
         only: run.only.clone(),
         twice: run.twice,
         nodes: run.nodes,
-        ..Request::of_seed(seed)
-    };
-
-    let work = (0..run.seeds).map(|number| request(run.from.wrapping_add(number)));
+        ..Request::of_seed(run.from.wrapping_add(number))
+    });
     pool.run(work, |_, report| {
         tally.take_in(&report);
-        results.extend(run.json.then(|| result(&report)));
+        if run.json {
+            results.push(result(&report));
+        }
+
         let kept = failures.take_in(&report);
         let failed = matches!(kept, Ok(true));
         if failed && !run.json {
@@ -122,8 +124,10 @@ pub(super) fn check_rule(only: Option<&str>) -> Result<(), Problem> {
         return Ok(());
     }
 
-    let meant = nearest(only, known.iter().copied()).map(|rule| format!("did you mean `{rule}`? "));
-    let meant = meant.unwrap_or_default();
+    let meant = match nearest(only, known.iter().copied()) {
+        Some(rule) => format!("did you mean `{rule}`? "),
+        None => String::new(),
+    };
     Err(format!("no oracle is called `{only}`; {meant}`cargo sim oracles` lists them").into())
 }
 
@@ -154,11 +158,17 @@ fn summary(
     results: Vec<Value>,
 ) -> Value {
     let floors = floors.iter().map(|floor| {
-        json!({ "name": floor.name, "least": floor.least, "reached": floor.reached, "holds": floor.holds() })
+        json!({
+            "name": floor.name,
+            "least": floor.least,
+            "reached": floor.reached,
+            "holds": floor.holds(),
+        })
     });
     let sums = tally
         .iter()
         .map(|(name, sum, runs)| (name.to_owned(), json!({ "sum": sum, "runs": runs })));
+
     json!({
         "runs": tally.runs,
         "failures": failures.json(),
@@ -186,8 +196,8 @@ fn print(
         say!("{}", floors::table(floors).trim_end());
     }
 
-    if let (Some((ms, longest)), Some(((_, stall), seed))) =
-        (tally.longest_stall, &tally.least_explained)
+    if let Some((ms, longest)) = tally.longest_stall
+        && let Some(((_, stall), seed)) = &tally.least_explained
     {
         say!("longest stall: {:.3} s in seed {longest}", ms as f64 / 1e3);
         say!("least explained: in seed {seed} {stall}");

@@ -91,12 +91,8 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
 
         let played = scenario::play(&read);
         if let Some(out) = &play.html {
-            super::replay::write_page(
-                &page_of(&file, text.clone(), &played),
-                out,
-                play.picture.as_deref(),
-                &play.look,
-            )?;
+            let page = page_of(&file, text.clone(), &played);
+            super::replay::write_page(&page, out, play.picture.as_deref(), &play.look)?;
         }
 
         if play.rewrite && played.failure.is_none() {
@@ -114,9 +110,9 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
             read
         };
         let differences = scenario::differences(&file, &now, &played);
-        differences
-            .iter()
-            .for_each(|difference| say!("{difference}"));
+        for difference in &differences {
+            say!("{difference}");
+        }
         if differences.is_empty() {
             say!("{}: {} commands", file.display(), now.blocks.len());
         }

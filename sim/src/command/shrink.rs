@@ -52,11 +52,10 @@ pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
         only: shrink.only.clone(),
         twice,
     };
+
     let shrunk = shrink_plan(&mut pool, &kept.plan, None, &limits, |step| {
-        progress.at(
-            step.runs,
-            format!("{} lines; {}", lines(&step.plan.to_string()), step.name),
-        );
+        let lines = lines(&step.plan.to_string());
+        progress.at(step.runs, format!("{lines} lines; {}", step.name));
     })?;
     progress.clear();
 
@@ -69,10 +68,8 @@ pub(super) fn shrink(shrink: &Shrink) -> Result<bool, Problem> {
         .to
         .clone()
         .unwrap_or_else(|| shrink.file.with_extension("shrunk.plan"));
-    let text = shrunk_file(
-        &shrunk,
-        &format!("{file}, {} lines", lines(&kept.to_string())),
-    )?;
+    let origin = format!("{file}, {} lines", lines(&kept.to_string()));
+    let text = shrunk_file(&shrunk, &origin)?;
     fs::write(&to, &text).map_err(|error| format!("{}: {error}", to.display()))?;
     print_result(shrink, &kept, &shrunk, &text, &to);
     Ok(true)
@@ -113,20 +110,24 @@ fn print_result(shrink: &Shrink, kept: &SavedPlan, shrunk: &Shrunk, text: &str, 
     let now = broken.map_or("", |broken| broken.fingerprint.as_str());
 
     if shrink.json {
-        say!(
-            "{}",
-            json!({
-                "rule": broken.map(|broken| &broken.rule), "fingerprint": now, "before": before,
-                "after": after, "runs": shrunk.runs, "seconds": shrunk.elapsed.as_secs_f64(),
-                "finished": shrunk.finished, "plan": to,
-            })
-        );
-
+        let summary = json!({
+            "rule": broken.map(|broken| &broken.rule),
+            "fingerprint": now,
+            "before": before,
+            "after": after,
+            "runs": shrunk.runs,
+            "seconds": shrunk.elapsed.as_secs_f64(),
+            "finished": shrunk.finished,
+            "plan": to,
+        });
+        say!("{summary}");
         return;
     }
 
     print!("{text}");
-    if let Some(broke) = kept.broke.as_ref().filter(|broke| broke.fingerprint != now) {
+    if let Some(broke) = &kept.broke
+        && broke.fingerprint != now
+    {
         let rule = &broke.rule;
         let was = &broke.fingerprint;
         say!(

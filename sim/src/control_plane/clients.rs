@@ -25,6 +25,8 @@ const PAUSE: Duration = Duration::from_millis(600);
 const REQUESTS_MAX: u64 = 8;
 /// `timeout_ms` of requests.
 const TIMEOUT_MS: i32 = 10_000;
+/// How often the final checks are repeated until they pass.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// One client.
 struct Client {
@@ -32,8 +34,10 @@ struct Client {
     random: Random,
     known: KnownState,
     runtime: Runtime,
+    /// The beginning of the names of its topics.
     name: String,
     brokers: Vec<String>,
+    /// How many topics it has tried to create.
     topics: u64,
 }
 
@@ -72,15 +76,13 @@ impl Client {
                     if self.known.is_over() || self.act(&connection).await.is_err() {
                         break;
                     }
-                    self.world
-                        .sleep(self.random.span(Duration::ZERO, PAUSE))
-                        .await;
+                    let pause = self.random.span(Duration::ZERO, PAUSE);
+                    self.world.sleep(pause).await;
                 }
             }
 
-            self.world
-                .sleep(self.random.span(Duration::from_millis(1), PAUSE))
-                .await;
+            let pause = self.random.span(Duration::from_millis(1), PAUSE);
+            self.world.sleep(pause).await;
         }
     }
 
@@ -100,10 +102,10 @@ impl Client {
         let name = format!("{}{}", self.name, self.topics);
         self.topics += 1;
         self.known.learn(&name, Fate::CreateRequested);
-        let num_partitions = self.random.between(1, 4) as i32;
+
         let topic = CreatableTopic {
             name: Str::copy_from(&name),
-            num_partitions,
+            num_partitions: self.random.between(1, 4) as i32,
             replication_factor: 1,
             ..Default::default()
         };
@@ -113,12 +115,12 @@ impl Client {
             ..Default::default()
         };
 
-        let reported = connection.call(&request).await?;
-        let reported = reported.topics.first().expect("an answer a topic");
-        match ErrorCode::from_wire(reported.error_code) {
+        let response = connection.call(&request).await?;
+        let result = response.topics.first().expect("an answer a topic");
+        match ErrorCode::from_wire(result.error_code) {
             Some(ErrorCode::None) => {
-                self.known.learn(&name, Fate::Made(Some(reported.topic_id)));
-                self.is_shown(connection, &name, Some(reported.topic_id))
+                self.known.learn(&name, Fate::Made(Some(result.topic_id)));
+                self.check_shown(connection, &name, Some(result.topic_id))
                     .await?;
             }
             // a broker repeats a request to the controller if it does not know whether it was
@@ -138,6 +140,7 @@ impl Client {
 
         let (name, topic_id) = self.random.pick(&made).clone();
         self.known.learn(&name, Fate::DeleteRequested);
+
         let topic = DeleteTopicState {
             name: None,
             topic_id,
@@ -149,12 +152,12 @@ impl Client {
             ..Default::default()
         };
 
-        let reported = connection.call(&request).await?;
-        let reported = reported.responses.first().expect("an answer a topic");
-        match ErrorCode::from_wire(reported.error_code) {
+        let response = connection.call(&request).await?;
+        let result = response.responses.first().expect("an answer a topic");
+        match ErrorCode::from_wire(result.error_code) {
             Some(ErrorCode::None) => {
                 self.known.learn(&name, Fate::Deleted);
-                self.is_shown(connection, &name, None).await?;
+                self.check_shown(connection, &name, None).await?;
             }
             // a repeated request of the broker, of which the first was received
             Some(ErrorCode::UnknownTopicId) => self.known.learn(&name, Fate::Deleted),
@@ -165,7 +168,7 @@ impl Client {
     }
 
     /// Checks that a broker shows a change once it has answered the request.
-    async fn is_shown(
+    async fn check_shown(
         &self,
         connection: &RpcClient,
         name: &str,
@@ -181,12 +184,12 @@ impl Client {
             ..Default::default()
         };
 
-        let reported = connection.call(&request).await?;
-        let reported = reported.topics.first().expect("an answer a topic");
-        let is_there = reported.error_code != ErrorCode::UnknownTopicOrPartition.code();
-        if is_there.then_some(reported.topic_id) != expected {
+        let response = connection.call(&request).await?;
+        let shown = response.topics.first().expect("an answer a topic");
+        let exists = shown.error_code != ErrorCode::UnknownTopicOrPartition.code();
+        if exists.then_some(shown.topic_id) != expected {
             let message = format!(
-                "{name} was changed to {expected:?}, but the broker that answered shows {reported:?}"
+                "{name} was changed to {expected:?}, but the broker that answered shows {shown:?}"
             );
             self.world.fail("topics-shown", message);
         }
@@ -200,11 +203,11 @@ impl Client {
             ..Default::default()
         };
 
-        let reported = connection.call(&request).await?;
-        if reported.error_code == ErrorCode::None.code()
-            && !self.known.is_new_producer_id(reported.producer_id)
+        let response = connection.call(&request).await?;
+        if response.error_code == ErrorCode::None.code()
+            && !self.known.is_new_producer_id(response.producer_id)
         {
-            let message = format!("producer id {} was given out twice", reported.producer_id);
+            let message = format!("producer id {} was given out twice", response.producer_id);
             self.world.fail("producer-id-shared", message);
         }
 
@@ -236,20 +239,20 @@ pub(super) async fn check_brokers(nodes: &Nodes, known: &KnownState, patience: D
                 return nodes.world.fail("topics-agree", message);
             }
 
-            nodes.world.sleep(Duration::from_millis(100)).await;
+            nodes.world.sleep(POLL_INTERVAL).await;
         };
         first.get_or_insert(shown);
     }
 
     for broker in nodes.brokers() {
-        while let Err(wrong) = takes(&runtime, &broker).await {
+        while let Err(wrong) = create_topic(&runtime, &broker).await {
             if nodes.world.now() >= until {
                 let message = format!(
                     "{broker} cannot create a topic, long after all faults were repaired: {wrong}"
                 );
                 return nodes.world.fail("liveness", message);
             }
-            nodes.world.sleep(Duration::from_millis(100)).await;
+            nodes.world.sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -261,21 +264,22 @@ async fn topics_of(runtime: &Runtime, broker: &str) -> Result<BTreeMap<String, T
         allow_auto_topic_creation: false,
         ..Default::default()
     };
-    let reported = connection.call(&request).await?;
-    let topics = reported
+
+    let response = connection.call(&request).await?;
+    let topics = response
         .topics
         .iter()
         .filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic.topic_id)));
     Ok(topics.collect())
 }
 
-async fn takes(runtime: &Runtime, broker: &str) -> Result<(), String> {
+async fn create_topic(runtime: &Runtime, broker: &str) -> Result<(), String> {
     let connection = connect(runtime, broker)
         .await
         .map_err(|error| error.to_string())?;
-    let name = Str::copy_from(&format!("after-{broker}"));
+
     let topic = CreatableTopic {
-        name,
+        name: Str::copy_from(&format!("after-{broker}")),
         num_partitions: 1,
         replication_factor: 1,
         ..Default::default()
@@ -285,16 +289,13 @@ async fn takes(runtime: &Runtime, broker: &str) -> Result<(), String> {
         timeout_ms: TIMEOUT_MS,
         ..Default::default()
     };
-    let reported = connection
+    let response = connection
         .call(&request)
         .await
         .map_err(|error| error.to_string())?;
 
-    match reported
-        .topics
-        .first()
-        .and_then(|topic| ErrorCode::from_wire(topic.error_code))
-    {
+    let result = response.topics.first();
+    match result.and_then(|topic| ErrorCode::from_wire(topic.error_code)) {
         Some(ErrorCode::None | ErrorCode::TopicAlreadyExists) => Ok(()),
         other => Err(format!("{other:?}")),
     }

@@ -24,9 +24,8 @@ pub(crate) async fn inject_faults(nodes: &Nodes, span: Duration) -> u64 {
 
     let mut faults = 0;
     loop {
-        world
-            .sleep(random.span(Duration::from_millis(20), PAUSE_MAX))
-            .await;
+        let pause = random.span(Duration::from_millis(20), PAUSE_MAX);
+        world.sleep(pause).await;
         if world.now() >= until {
             return faults;
         }
@@ -54,7 +53,9 @@ pub(super) fn aim(nodes: &Nodes, known: &KnownState) {
                     (0..this.count()).find(|index| this.node(*index).index() == machine.index());
 
                 // if every vote were followed by a fault, no leader would stay
-                if let Some(victim) = victim.filter(|_| random.below(3) == 0) {
+                if let Some(victim) = victim
+                    && random.below(3) == 0
+                {
                     known.count(|counts| counts.aimed += 1);
                     strike(&this, &random, victim);
                 }
@@ -114,21 +115,18 @@ fn pause(nodes: &Nodes, victim: u16, duration: Duration) {
 /// Blocks the links between a node and the others: to it, from it, or both.
 fn cut(nodes: &Nodes, random: &Random, victim: u16, duration: Duration) {
     let way = random.below(3);
-    let own = nodes.clone();
+    let affects_outgoing = way != 1;
+    let affects_incoming = way != 2;
 
     let this = nodes.clone();
     let block = move |blocked: bool| {
         let node = this.node(victim);
-        for other in (0..this.count())
-            .filter(|other| *other != victim)
-            .map(|other| this.node(other))
-        {
-            if way != 1 {
+        for other in this.others(victim) {
+            if affects_outgoing {
                 this.world
                     .link(&node, &other, |link| link.blocked = blocked);
             }
-
-            if way != 2 {
+            if affects_incoming {
                 this.world
                     .link(&other, &node, |link| link.blocked = blocked);
             }
@@ -136,8 +134,8 @@ fn cut(nodes: &Nodes, random: &Random, victim: u16, duration: Duration) {
     };
     block(true);
 
-    let world = own.world.clone();
-    own.later(async move {
+    let world = nodes.world.clone();
+    nodes.later(async move {
         world.sleep(duration).await;
         block(false);
     });
@@ -151,10 +149,7 @@ fn slow(nodes: &Nodes, random: &Random, victim: u16, duration: Duration) {
 
     let set = move |latency_ns: (u64, u64)| {
         let node = this.node(victim);
-        for other in (0..this.count())
-            .filter(|other| *other != victim)
-            .map(|other| this.node(other))
-        {
+        for other in this.others(victim) {
             this.world
                 .link(&node, &other, |link| link.latency_ns = latency_ns);
             this.world
@@ -162,6 +157,7 @@ fn slow(nodes: &Nodes, random: &Random, victim: u16, duration: Duration) {
         }
     };
     set(latency_ns);
+
     nodes.later(async move {
         world.sleep(duration).await;
         set(milena_world::Link::default().latency_ns);

@@ -24,10 +24,10 @@ pub(super) enum Fate {
 
 /// The knowledge of all clients. Clones share it.
 #[derive(Clone, Default)]
-pub(super) struct KnownState(Arc<Mutex<Told>>);
+pub(super) struct KnownState(Arc<Mutex<Knowledge>>);
 
 #[derive(Default)]
-struct Told {
+struct Knowledge {
     topics: BTreeMap<String, Fate>,
     producer_ids: BTreeSet<i64>,
     counts: Counts,
@@ -35,7 +35,7 @@ struct Told {
 }
 
 impl KnownState {
-    fn lock(&self) -> MutexGuard<'_, Told> {
+    fn lock(&self) -> MutexGuard<'_, Knowledge> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -50,13 +50,13 @@ impl KnownState {
 
     /// A client sent a request or got its reply.
     pub(super) fn learn(&self, topic: &str, fate: Fate) {
-        let mut reported = self.lock();
+        let mut known = self.lock();
         match fate {
-            Fate::Made(_) => reported.counts.made += 1,
-            Fate::Deleted => reported.counts.deleted += 1,
+            Fate::Made(_) => known.counts.made += 1,
+            Fate::Deleted => known.counts.deleted += 1,
             Fate::CreateRequested | Fate::DeleteRequested => {}
         }
-        reported.topics.insert(topic.to_owned(), fate);
+        known.topics.insert(topic.to_owned(), fate);
     }
 
     /// A request ended without a result.
@@ -71,29 +71,28 @@ impl KnownState {
 
     /// A producer got `id`. Returns whether it is new.
     pub(super) fn is_new_producer_id(&self, id: i64) -> bool {
-        let mut reported = self.lock();
-        reported.counts.producer_ids += 1;
-        reported.producer_ids.insert(id)
+        let mut known = self.lock();
+        known.counts.producer_ids += 1;
+        known.producer_ids.insert(id)
     }
 
     /// The existing topics that `client` created, with their ids.
     pub(super) fn made_by(&self, client: &str) -> Vec<(String, TopicId)> {
-        let reported = self.lock();
-        let own = reported
-            .topics
-            .iter()
-            .filter(|(name, _)| name.starts_with(client));
-        let made = own.filter_map(|(name, fate)| match fate {
-            Fate::Made(Some(id)) => Some((name.clone(), *id)),
-            _ => None,
-        });
-        made.collect()
+        let mut made = Vec::new();
+        for (name, fate) in &self.lock().topics {
+            if let Fate::Made(Some(id)) = fate
+                && name.starts_with(client)
+            {
+                made.push((name.clone(), *id));
+            }
+        }
+        made
     }
 
     /// How a broker that shows `topics` contradicts what clients were told.
     pub(super) fn contradiction(&self, topics: &BTreeMap<String, TopicId>) -> Option<String> {
-        let reported = self.lock();
-        for (name, fate) in &reported.topics {
+        let known = self.lock();
+        for (name, fate) in &known.topics {
             let wrong = match (fate, topics.get(name)) {
                 (Fate::Made(_), None) => true,
                 (Fate::Made(Some(id)), Some(shown)) => id != shown,
@@ -110,7 +109,7 @@ impl KnownState {
 
         topics
             .keys()
-            .find(|name| !reported.topics.contains_key(*name))
+            .find(|name| !known.topics.contains_key(*name))
             .map(|name| format!("{name} was never created"))
     }
 

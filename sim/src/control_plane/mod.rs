@@ -12,7 +12,7 @@ mod voter_changes;
 
 use std::time::Duration;
 
-use milena_world::{Options, RunResult, World, run_with};
+use milena_world::{Options, RunResult, Salt, World, run_with};
 
 use crate::cluster::MetadataReader;
 
@@ -85,39 +85,40 @@ pub async fn run_phases(world: World, controllers: u16) -> Counts {
     let known = KnownState::default();
     let metadata_reader = MetadataReader::default();
     let nodes = Nodes::new(&world, Shape::draw(&world, controllers), &metadata_reader);
+
     nodes.supervise();
     if !nodes.until_all_serve(TIMEOUT).await {
-        world.fail(
-            "liveness",
-            format!("not all nodes serve before any fault: {}", nodes.last_end()),
-        );
+        let message = format!("not all nodes serve before any fault: {}", nodes.last_end());
+        world.fail("liveness", message);
     }
+
     let mut clients: Vec<_> = (0..CLIENTS)
         .map(|client| clients::begin(&nodes, &known, client))
         .collect();
+
     // every other seed keeps its voters, and with them a majority more often
-    if world.random(milena_world::Salt::Workload).below(2) == 0 {
+    if world.random(Salt::Workload).below(2) == 0 {
         clients.push(voter_changes::begin(&nodes, &known, controllers, TIMEOUT));
     }
+
     faults::aim(&nodes, &known);
     let span = world
-        .random(milena_world::Salt::Faults)
+        .random(Salt::Faults)
         .span(FAULT_PHASE.0, FAULT_PHASE.1);
     let faults = faults::inject_faults(&nodes, span).await;
+
     known.end();
     nodes.heal();
     for client in clients {
         client.join().await;
     }
+
     if !nodes.until_all_serve(TIMEOUT).await {
-        world.fail(
-            "liveness",
-            format!(
-                "not all nodes serve after all faults were repaired: {}",
-                nodes.last_end()
-            ),
-        );
+        let ends = nodes.last_end();
+        let message = format!("not all nodes serve after all faults were repaired: {ends}");
+        world.fail("liveness", message);
     }
+
     clients::check_brokers(&nodes, &known, TIMEOUT).await;
 
     let read = metadata_reader.counts();

@@ -33,6 +33,7 @@ pub(crate) struct Shape {
     apart: bool,
     /// Whether the voters are configured on every node.
     configured: bool,
+    /// The settings that were drawn, as lines of properties.
     knobs: String,
 }
 
@@ -59,8 +60,10 @@ impl Shape {
         let knobs = match random.below(4) {
             0 => knobs,
             _ => format!(
-                "{knobs}metadata.log.max.record.bytes.between.snapshots={}\nmetadata.max.retention.bytes={}\n\
-                 metadata.log.max.snapshot.interval.ms={}\ninternal.metadata.log.segment.bytes={}\n",
+                "{knobs}metadata.log.max.record.bytes.between.snapshots={}\n\
+                 metadata.max.retention.bytes={}\n\
+                 metadata.log.max.snapshot.interval.ms={}\n\
+                 internal.metadata.log.segment.bytes={}\n",
                 random.between(500, 6_000),
                 random.between(1, 20_000),
                 random.between(0, 20_000),
@@ -118,14 +121,14 @@ impl Shape {
             listeners.push(format!("CONTROLLER://{host}:{CONTROLLER_PORT}"));
         }
 
-        let at = |index: u16| format!("{}:{CONTROLLER_PORT}", self::host(index));
-        let servers: Vec<String> = (0..self.controllers).map(at).collect();
-        let voters: Vec<String> = (0..self.controllers)
-            .map(|index| format!("{}@{}", index + 1, at(index)))
-            .collect();
+        let address = |index: u16| format!("{}:{CONTROLLER_PORT}", self::host(index));
         let quorum = if self.configured {
+            let voters: Vec<String> = (0..self.controllers)
+                .map(|index| format!("{}@{}", index + 1, address(index)))
+                .collect();
             format!("controller.quorum.voters={}", voters.join(","))
         } else {
+            let servers: Vec<String> = (0..self.controllers).map(address).collect();
             format!("controller.quorum.bootstrap.servers={}", servers.join(","))
         };
 
@@ -179,7 +182,7 @@ pub(crate) struct Nodes {
 struct State {
     /// The node is not restarted before this time.
     down_until: Duration,
-    /// The process that serves now.
+    /// The incarnation of the process that serves now, and the signal that stops it.
     serves: Option<(u64, Arc<Notify>)>,
     last_end: Option<String>,
     /// The end of the committed metadata when the last process started.
@@ -200,10 +203,7 @@ impl Nodes {
     pub(crate) fn new(world: &World, shape: Shape, metadata_reader: &MetadataReader) -> Nodes {
         let lab = world.node("lab");
         lab.boot_idle();
-        let state = Arc::new(Mutex::new(vec![
-            State::default();
-            usize::from(shape.nodes())
-        ]));
+        let states = vec![State::default(); usize::from(shape.nodes())];
         world.note("shape", format!("{shape:?}"));
 
         Nodes {
@@ -212,7 +212,7 @@ impl Nodes {
             metadata_reader: metadata_reader.clone(),
             oracles: Oracles::new(),
             lab,
-            state,
+            state: Arc::new(Mutex::new(states)),
         }
     }
 
@@ -233,6 +233,13 @@ impl Nodes {
     /// The node `index`.
     pub(super) fn node(&self, index: u16) -> Node {
         self.world.node(&host(index))
+    }
+
+    /// All nodes except `index`.
+    pub(super) fn others(&self, index: u16) -> impl Iterator<Item = Node> {
+        (0..self.count())
+            .filter(move |other| *other != index)
+            .map(|other| self.node(other))
     }
 
     /// The hosts of the brokers.
@@ -297,9 +304,11 @@ impl Nodes {
     fn boot(&self, index: u16) {
         self.lock()[usize::from(index)].serves = None;
         self.lock()[usize::from(index)].committed_at_start = self.metadata_reader.end();
+
         let settings =
             parse_properties(&self.shape.properties(index), "shape").expect("they are properties");
         let (config, _) = ServerConfig::new(settings).expect("a node takes them");
+
         let nodes = self.clone();
         self.node(index).boot(start(move |runtime| {
             let nodes = nodes.clone();
@@ -312,10 +321,8 @@ impl Nodes {
         let incarnation = self.node(index).incarnation();
 
         // an operator formats once, and again if a crash interrupted it
-        let how = self.shape.format(index);
-        if let Err(error) =
-            milena_node::format(&runtime, &config, Formatting::of_the_rest(CLUSTER, how)).await
-        {
+        let formatting = Formatting::of_the_rest(CLUSTER, self.shape.format(index));
+        if let Err(error) = milena_node::format(&runtime, &config, formatting).await {
             return self.ended_by_itself(index, format!("format: {error}"));
         }
 
@@ -427,18 +434,14 @@ impl Nodes {
 
     /// The nodes that do not serve, and why each ended last.
     pub(crate) fn last_end(&self) -> String {
-        let state = self.lock().clone();
-        let silent = (0..self.count())
-            .zip(&state)
-            .filter(|(_, state)| state.serves.is_none());
-
-        let reported = |(index, state): (u16, &State)| {
-            format!(
-                "{} (last end: {})",
-                host(index),
-                state.last_end.as_deref().unwrap_or("none")
-            )
-        };
-        silent.map(reported).collect::<Vec<_>>().join(", ")
+        let states = self.lock().clone();
+        let mut lines = Vec::new();
+        for (index, state) in (0..self.count()).zip(&states) {
+            if state.serves.is_none() {
+                let last_end = state.last_end.as_deref().unwrap_or("none");
+                lines.push(format!("{} (last end: {last_end})", host(index)));
+            }
+        }
+        lines.join(", ")
     }
 }

@@ -21,12 +21,8 @@ impl Oracles {
 
     /// Passes an observation to the oracles. The run fails if a rule is broken.
     pub(super) fn observe(&self, world: &World, seen: &Observation) {
-        for (rule, oracle) in self
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .iter_mut()
-        {
+        let mut oracles = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for (rule, oracle) in oracles.iter_mut() {
             // these oracles do not use the time
             if let Err(broken) = oracle.observe(seen, 0) {
                 world.fail(rule.id, broken);

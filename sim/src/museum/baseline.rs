@@ -52,17 +52,17 @@ impl Baseline {
     }
 }
 
-/// Runs `seeds` with the sources as they are at `commit`, without the bug. The inner error names a
-/// seed that fails the bug's check anyway, so that the check does not prove the bug. A seed that
+/// Runs `seeds` with the sources as they are at `commit`, without the bug. Returns the first seed
+/// that fails the bug's check anyway, so that the check does not prove the bug. A seed that
 /// fails another check first is run again for this check alone. `report` gets how many seeds are
 /// done, of how many.
-pub(super) fn passes(
+pub(super) fn check_without_bug(
     (root, commit): (&Path, &str),
     bug: &PlantedBug,
     seeds: impl Iterator<Item = u64>,
     pool: &mut Pool,
     mut report: impl FnMut(u64, u64),
-) -> Result<Result<(), String>, String> {
+) -> Result<Option<u64>, String> {
     let request = |seed: &u64| Request {
         nodes: bug.nodes,
         ..Request::of_seed(*seed)
@@ -90,35 +90,24 @@ pub(super) fn passes(
         baseline.save(root, bug.nodes)?;
     }
 
-    let failed: Vec<u64> = wanted
-        .into_iter()
-        .filter(|seed| !baseline.seeds[seed].is_empty())
-        .collect();
+    for seed in wanted {
+        let failed_check = &baseline.seeds[&seed];
+        if failed_check.is_empty() {
+            continue;
+        }
+        if *failed_check == bug.check {
+            return Ok(Some(seed));
+        }
 
-    for seed in failed {
-        let fails_check = baseline.seeds[&seed] == bug.check || {
-            let request = Request {
-                only: Some(bug.check.clone()),
-                ..request(&seed)
-            };
-            let is_found = |report: &Report| {
-                report
-                    .broken
-                    .as_ref()
-                    .is_some_and(|broken| broken.rule == bug.check)
-            };
-            pool.first([request].into_iter(), is_found)
-                .map_err(|error| error.to_string())?
-                .is_some()
+        let request = Request {
+            only: Some(bug.check.clone()),
+            ..request(&seed)
         };
-
-        if fails_check {
-            return Ok(Err(format!(
-                "without the bug seed {seed} fails {} too",
-                bug.check
-            )));
+        let found = pool.first([request].into_iter(), |report| bug.is_found_by(report));
+        if found.map_err(|error| error.to_string())?.is_some() {
+            return Ok(Some(seed));
         }
     }
 
-    Ok(Ok(()))
+    Ok(None)
 }

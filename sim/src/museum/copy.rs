@@ -41,30 +41,28 @@ pub fn plant(root: &Path, bug: &PlantedBug) -> Result<PatchedCopy, String> {
 /// call.
 pub fn simulator(root: &Path, bug: &PlantedBug, commit: &str) -> Result<PathBuf, String> {
     let built = folder(root).join("built").join(&bug.id);
-    let kept = built.join(format!(
-        "sim-{commit}-{:016x}",
-        digest(bug.patch_text.as_bytes())
-    ));
+    let patch = digest(bug.patch_text.as_bytes());
+    let kept = built.join(format!("sim-{commit}-{patch:016x}"));
 
     // uncommitted sources may differ from one call to the next
     if !commit.ends_with('+') && kept.is_file() {
         return Ok(kept);
     }
 
+    // The bug is removed from the copy even if the build fails.
     let simulator = plant(root, bug).and_then(|copy| copy.build());
     remove(root)?;
     let simulator = simulator?;
 
     // one build is kept of each bug
-    let cleared = if built.is_dir() {
-        fs::remove_dir_all(&built)
-    } else {
-        Ok(())
+    let keep = || {
+        if built.is_dir() {
+            fs::remove_dir_all(&built)?;
+        }
+        fs::create_dir_all(&built)?;
+        fs::copy(&simulator, &kept)
     };
-    let moved = cleared
-        .and_then(|()| fs::create_dir_all(&built))
-        .and_then(|()| fs::copy(simulator, &kept));
-    moved.map_err(|error| format!("{}: {error}", kept.display()))?;
+    keep().map_err(|error| format!("{}: {error}", kept.display()))?;
     Ok(kept)
 }
 

@@ -86,14 +86,14 @@ fn measure(
         let mut found = Vec::new();
         for number in 0..TRIED {
             let from = range_from(RANGES + EXPLORED + number);
-            found.push(
-                search_with(pool, bug, (from, within), Some(families))?.map(|(seeds, _)| seeds),
-            );
+            let hit = search_with(pool, bug, (from, within), Some(families))?;
+            found.push(hit.map(|(seeds, _)| seeds));
             report(Progress::Done(number + 1, TRIED));
         }
 
         Ok::<_, String>(found)
     };
+
     let found = search(pool, families, bug.seeds)?;
     let most = found.iter().flatten().max().copied().unwrap_or(0);
     let within = most.clamp(WITHOUT_MIN, bug.seeds.max(WITHOUT_MIN));
@@ -102,7 +102,7 @@ fn measure(
     for family in families {
         let others: Vec<String> = families
             .iter()
-            .filter(|one| *one != family)
+            .filter(|other| *other != family)
             .cloned()
             .collect();
         let found = search(pool, &others, within)?.iter().flatten().count() as u64;

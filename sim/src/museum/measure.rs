@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::baseline::passes;
+use super::baseline::check_without_bug;
 use super::record::{range_from, shrunk_file};
 use super::{PlantedBug, RANGES, Record, plant, remove, simulator};
 use crate::campaign::{Pool, Report, Request};
@@ -60,14 +60,10 @@ pub(super) fn search_with(
     range: (u64, u64),
     families: Option<&[String]>,
 ) -> Result<Option<(u64, Report)>, String> {
-    let is_found = |report: &Report| {
-        report
-            .broken
-            .as_ref()
-            .is_some_and(|broken| broken.rule == bug.check)
-    };
     let found = pool
-        .first(requests(bug, range, families), is_found)
+        .first(requests(bug, range, families), |report| {
+            bug.is_found_by(report)
+        })
         .map_err(|error| error.to_string())?;
     Ok(found.map(|(number, report)| (number as u64 + 1, report)))
 }
@@ -81,19 +77,20 @@ pub fn find(root: &Path, bug: &PlantedBug, commit: &str, jobs: usize) -> Result<
     };
 
     let mut pool = Pool::new(jobs).map_err(|error| error.to_string())?;
-    passes(
-        (root, commit),
-        bug,
-        from..from + seeds,
-        &mut pool,
-        |_, _| {},
-    )??;
+    let searched = from..from + seeds;
+    if let Some(seed) = check_without_bug((root, commit), bug, searched, &mut pool, |_, _| {})? {
+        return Err(fails_without_bug(bug, seed));
+    }
 
     let message = report
         .broken
         .map(|broken| broken.message)
         .unwrap_or_default();
     Ok(format!("found after {seeds} seeds: {message}"))
+}
+
+fn fails_without_bug(bug: &PlantedBug, seed: u64) -> String {
+    format!("without the bug seed {seed} fails {} too", bug.check)
 }
 
 /// Searches for `bug` in ranges of `count` seeds that the measurement does not use. Returns after
@@ -133,15 +130,9 @@ pub fn measure(
     }
 
     report(Progress::Begins("building"));
-    let simulator = simulator(root, bug, commit)?;
-    ranges(
-        root,
-        bug,
-        &mut Pool::of(&simulator, jobs),
-        most,
-        &mut record,
-        &mut report,
-    )?;
+    let mut pool = Pool::of(&simulator(root, bug, commit)?, jobs);
+    search_ranges(root, bug, &mut pool, most, &mut record, &mut report)?;
+    drop(pool);
 
     if record.passes_unit_tests.is_none() {
         report(Progress::Begins("unit tests"));
@@ -156,29 +147,31 @@ pub fn measure(
     }
 
     report(Progress::Begins("the same seeds without the bug"));
-    let seeds: Vec<u64> = (0..)
-        .zip(&record.found_after)
-        .flat_map(|(number, found)| {
-            range_from(number)..range_from(number) + found.unwrap_or(bug.seeds)
-        })
-        .collect();
+    let mut seeds = Vec::new();
+    for (number, found) in (0..).zip(&record.found_after) {
+        let from = range_from(number);
+        seeds.extend(from..from + found.unwrap_or(bug.seeds));
+    }
 
     let mut pool = Pool::new(jobs).map_err(|error| error.to_string())?;
-    let clean = passes(
+    let failing_seed = check_without_bug(
         (root, commit),
         bug,
         seeds.into_iter(),
         &mut pool,
-        |done, of| {
-            report(Progress::Done(done, of));
-        },
+        |done, of| report(Progress::Done(done, of)),
     )?;
-    record.clean = Some(clean.is_ok());
+    record.clean = Some(failing_seed.is_none());
     record.save(root, bug)?;
-    clean.map(|()| record)
+
+    match failing_seed {
+        Some(seed) => Err(fails_without_bug(bug, seed)),
+        None => Ok(record),
+    }
 }
 
-fn ranges(
+/// Searches at most `most` ranges that `record` lacks, and shrinks the first failure.
+fn search_ranges(
     root: &Path,
     bug: &PlantedBug,
     pool: &mut Pool,
@@ -195,7 +188,9 @@ fn ranges(
         record.save(root, bug)?;
         report(Progress::Range(record));
 
-        if let Some((_, failure)) = found.filter(|_| !record.shrunk) {
+        if let Some((_, failure)) = found
+            && !record.shrunk
+        {
             report(Progress::Begins("shrinking"));
             record.shrunk = save_shrunk(root, bug, pool, &failure, &record.commit)?;
             record.save(root, bug)?;

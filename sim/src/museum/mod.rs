@@ -22,7 +22,7 @@ pub use patch::Patch;
 pub use record::{RANGES, Record, shrunk_file};
 pub use table::{PAGE, page};
 
-use crate::campaign::Settings;
+use crate::campaign::{Report, Settings};
 
 /// Where planted bugs are, under the repository.
 const FOLDER: &str = "scenarios/museum";
@@ -56,25 +56,34 @@ pub struct PlantedBug {
     pub families: Vec<Vec<String>>,
 }
 
+impl PlantedBug {
+    /// Whether the run of `report` failed this bug's check.
+    fn is_found_by(&self, report: &Report) -> bool {
+        report
+            .broken
+            .as_ref()
+            .is_some_and(|broken| broken.rule == self.check)
+    }
+}
+
 /// The planted bugs under `root` with the names `ids`, or all of them; sorted by name.
 pub fn planted_bugs(root: &Path, ids: &[String]) -> Result<Vec<PlantedBug>, String> {
     let folder = root.join(FOLDER);
     let entries =
         fs::read_dir(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+
     let mut bugs = Vec::new();
-    for entry in entries
-        .flatten()
-        .filter(|entry| entry.path().join("bug.toml").is_file())
-    {
+    for entry in entries.flatten() {
         let id = entry.file_name().to_string_lossy().into_owned();
-        if ids.is_empty() || ids.contains(&id) {
-            bugs.push(
-                read(&entry.path(), &id).map_err(|error| format!("planted bug {id}: {error}"))?,
-            );
+        let is_wanted = ids.is_empty() || ids.contains(&id);
+        if is_wanted && entry.path().join("bug.toml").is_file() {
+            let bug =
+                read(&entry.path(), &id).map_err(|error| format!("planted bug {id}: {error}"))?;
+            bugs.push(bug);
         }
     }
+    bugs.sort_by(|a, b| a.id.cmp(&b.id));
 
-    bugs.sort_by(|one, other| one.id.cmp(&other.id));
     if let Some(missing) = ids.iter().find(|id| !bugs.iter().any(|bug| bug.id == **id)) {
         return Err(format!("no planted bug is called {missing}"));
     }
@@ -92,6 +101,7 @@ fn read(folder: &Path, id: &str) -> Result<PlantedBug, String> {
             .map(str::to_owned)
             .ok_or_else(|| format!("`{key}` is missing"))
     };
+
     let check = text("check")?;
     let is_oracle = crate::oracle::rules().iter().any(|rule| rule.id == check);
     if !is_oracle && !WORLD_CHECKS.contains(&check.as_str()) {
@@ -118,12 +128,14 @@ fn read(folder: &Path, id: &str) -> Result<PlantedBug, String> {
 /// Checks that the bug's patch still applies to the sources.
 pub fn check(root: &Path, bug: &PlantedBug) -> Result<(), String> {
     bug.patch.apply(root)?;
-    match bug.patch.changed_lines() {
-        lines if lines > CHANGED_MAX => Err(format!(
+
+    let lines = bug.patch.changed_lines();
+    if lines > CHANGED_MAX {
+        return Err(format!(
             "the patch changes {lines} lines, more than {CHANGED_MAX}"
-        )),
-        _ => Ok(()),
+        ));
     }
+    Ok(())
 }
 
 /// The files that changed in the last commit or since.
@@ -156,15 +168,15 @@ pub fn sources(root: &Path) -> Result<String, String> {
     let ask = |what: &[&str]| git(root, what.iter().chain(&SOURCES).map(OsStr::new));
     let commit = ask(&["log", "-1", "--format=%h", "--abbrev=12"])?;
     let is_changed = !ask(&["status", "--porcelain"])?.is_empty();
-    Ok(format!(
-        "{}{}",
-        commit.trim(),
-        if is_changed { "+" } else { "" }
-    ))
+    let suffix = if is_changed { "+" } else { "" };
+    Ok(format!("{}{suffix}", commit.trim()))
 }
 
-fn git<'a>(at: &Path, arguments: impl IntoIterator<Item = &'a OsStr>) -> Result<String, String> {
-    let output = Command::new("git").args(arguments).current_dir(at).output();
+fn git<'a>(root: &Path, arguments: impl IntoIterator<Item = &'a OsStr>) -> Result<String, String> {
+    let output = Command::new("git")
+        .args(arguments)
+        .current_dir(root)
+        .output();
     let output = output.map_err(|error| format!("git cannot be run: {error}"))?;
     if !output.status.success() {
         return Err(String::from_utf8_lossy(&output.stderr).trim().to_owned());

@@ -69,6 +69,7 @@ impl Patch {
         for block in &self.0 {
             let mut sources = BTreeMap::new();
             read_sources(&root.join(&block.folder), &mut sources)?;
+            // A block sees what the blocks before it have changed.
             sources.extend(changed.clone());
             let (file, text) = block
                 .apply(&sources)
@@ -83,10 +84,8 @@ impl Patch {
 /// Reads all Rust files under `folder`.
 fn read_sources(folder: &Path, sources: &mut BTreeMap<PathBuf, String>) -> Result<(), String> {
     let failed = |path: &Path, error| format!("{}: {error}", path.display());
-    for entry in fs::read_dir(folder)
-        .map_err(|error| failed(folder, error))?
-        .flatten()
-    {
+    let entries = fs::read_dir(folder).map_err(|error| failed(folder, error))?;
+    for entry in entries.flatten() {
         let path = entry.path();
         if path.is_dir() {
             read_sources(&path, sources)?;
@@ -109,17 +108,21 @@ impl Block {
 
         let mut found = Vec::new();
         for (file, text) in sources {
-            let lines: Vec<&str> = text.lines().collect();
-            let is_code = |line: &str| !line.trim().is_empty() && !line.trim().starts_with("//");
-            let code: Vec<usize> = (0..lines.len()).filter(|at| is_code(lines[*at])).collect();
-            let is_here = |place: &&[usize]| {
-                place
-                    .iter()
-                    .zip(&expected)
-                    .all(|(at, line)| lines[*at].trim() == line.as_str())
-            };
-            let places = code.windows(expected.len()).filter(is_here);
-            found.extend(places.map(|place| (file, place.to_vec())));
+            // The lines of code, each with its number.
+            let code: Vec<(usize, &str)> = text
+                .lines()
+                .map(str::trim)
+                .enumerate()
+                .filter(|(_, line)| !line.is_empty() && !line.starts_with("//"))
+                .collect();
+
+            for window in code.windows(expected.len()) {
+                let mut pairs = window.iter().zip(&expected);
+                if pairs.all(|((_, line), expected)| *line == expected.as_str()) {
+                    let place: Vec<usize> = window.iter().map(|(number, _)| *number).collect();
+                    found.push((file, place));
+                }
+            }
         }
 
         let [(file, place)] = &found[..] else {
@@ -144,12 +147,13 @@ impl Block {
                 continue;
             }
 
-            let at = *place.next().expect("one place for each expected line");
-            lines.extend(&source[next..at]);
+            // Comments and empty lines between the lines of the block stay.
+            let number = *place.next().expect("one place for each expected line");
+            lines.extend(&source[next..number]);
             if let Line::Keep(_) = line {
-                lines.push(source[at]);
+                lines.push(source[number]);
             }
-            next = at + 1;
+            next = number + 1;
         }
 
         lines.extend(&source[next..]);

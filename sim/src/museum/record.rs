@@ -69,13 +69,17 @@ impl Record {
 
         // uncommitted sources may differ from one call to the next
         let is_committed = !commit.ends_with('+');
-        match is_committed && saved.commit == fresh.commit && saved.patch == fresh.patch {
-            true if saved.seeds == bug.seeds => saved,
-            true => Record {
-                passes_unit_tests: saved.passes_unit_tests,
-                ..fresh
-            },
-            false => fresh,
+        if !is_committed || saved.commit != fresh.commit || saved.patch != fresh.patch {
+            return fresh;
+        }
+        if saved.seeds == bug.seeds {
+            return saved;
+        }
+
+        // Only the result of the unit tests does not depend on the length of a range.
+        Record {
+            passes_unit_tests: saved.passes_unit_tests,
+            ..fresh
         }
     }
 

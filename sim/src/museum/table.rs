@@ -35,8 +35,10 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
     // writing to a string cannot fail
     let _ = write!(
         page,
-        "*Seeds* is the median number of seeds until the check fails, over {RANGES} ranges of seeds, or as many as the brackets say; *nodes* is the size of the cluster.\n\n\
-         | name | what it brings back | source | check | seeds | nodes |\n| --- | --- | --- | --- | ---: | ---: |\n"
+        "*Seeds* is the median number of seeds until the check fails, over {RANGES} ranges of \
+         seeds, or as many as the brackets say; *nodes* is the size of the cluster.\n\n\
+         | name | what it brings back | source | check | seeds | nodes |\n\
+         | --- | --- | --- | --- | ---: | ---: |\n"
     );
 
     for bug in bugs {
@@ -57,7 +59,8 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
         };
         let _ = writeln!(
             page,
-            "| [{id}](../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} | {median} | {nodes} |"
+            "| [{id}](../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} \
+             | {median} | {nodes} |"
         );
     }
 

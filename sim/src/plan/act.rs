@@ -34,16 +34,17 @@ pub struct Act {
 impl Plan {
     /// The directories of partitions that may leave a node or disk.
     pub(crate) fn moved(&self) -> BTreeSet<String> {
-        let moves = |act: &&Act| {
-            (act.kind == REASSIGN && self.nodes > 1)
-                || (act.kind == MOVE_DIRECTORY && self.disks > 1)
-        };
-        let partitions = self
-            .acts
-            .iter()
-            .filter(moves)
-            .filter_map(|act| self.moved_partition(&act.args));
-        partitions.map(|partition| partition.to_string()).collect()
+        let mut moved = BTreeSet::new();
+        for act in &self.acts {
+            let leaves_node = act.kind == REASSIGN && self.nodes > 1;
+            let leaves_disk = act.kind == MOVE_DIRECTORY && self.disks > 1;
+            if (leaves_node || leaves_disk)
+                && let Some(partition) = self.moved_partition(&act.args)
+            {
+                moved.insert(partition.to_string());
+            }
+        }
+        moved
     }
 
     /// The partition that an operation with these arguments moves.
@@ -60,14 +61,12 @@ pub(crate) fn reborn(act: &Act) -> Option<(PlanPartition, bool)> {
         return None;
     }
 
-    let topic = RECREATED_TOPICS + act.args.get::<u16>("number").unwrap_or(1);
-    Some((
-        PlanPartition {
-            topic,
-            partition: 0,
-        },
-        act.args.get("compacted") == Ok(1),
-    ))
+    let partition = PlanPartition {
+        topic: RECREATED_TOPICS + act.args.get::<u16>("number").unwrap_or(1),
+        partition: 0,
+    };
+    let is_compacted = act.args.get("compacted") == Ok(1);
+    Some((partition, is_compacted))
 }
 
 /// `delete.retention.ms` of the plan's compacted topic, if there is one.
