@@ -60,8 +60,9 @@ impl Args {
         let Some(value) = self.0.get(key) else {
             return Ok(None);
         };
-        let bad = |_| PlanError::new(format!("`{key}={value}` is invalid")).expected(form::<T>());
-        value.parse().map(Some).map_err(bad)
+        value.parse().map(Some).map_err(|_| {
+            PlanError::new(format!("`{key}={value}` is invalid")).expected(form::<T>())
+        })
     }
 
     /// Removes the argument `key` and returns it.
@@ -87,12 +88,11 @@ impl Args {
             return Ok(usual);
         };
 
-        let known: Vec<String> = words.iter().map(T::to_string).collect();
-        let bad = |_| {
+        value.parse().map_err(|_| {
+            let known: Vec<String> = words.iter().map(T::to_string).collect();
             let what = format!("`{key}={value}` is invalid");
             PlanError::new(what).among(&value, known.iter().map(String::as_str))
-        };
-        value.parse().map_err(bad)
+        })
     }
 
     /// Checks that the arguments are exactly those in `numbers` and `words`.
@@ -114,11 +114,8 @@ impl Args {
             }
         }
 
-        let known: Vec<&str> = numbers
-            .iter()
-            .copied()
-            .chain(words.iter().map(|word| word.0))
-            .collect();
+        let mut known = numbers.to_vec();
+        known.extend(words.iter().map(|(key, _)| *key));
         left.end(&known)
     }
 
@@ -160,11 +157,12 @@ impl<'a> FromIterator<&'a str> for Args {
     /// # Panics
     /// As [`Args::with`]. Only for constant tables.
     fn from_iter<I: IntoIterator<Item = &'a str>>(pairs: I) -> Args {
-        let split = |pair: &'a str| pair.split_once('=').expect("key=value");
-        pairs
-            .into_iter()
-            .map(split)
-            .fold(Args::new(), |args, (key, value)| args.with(key, value))
+        let mut args = Args::new();
+        for pair in pairs {
+            let (key, value) = pair.split_once('=').expect("key=value");
+            args = args.with(key, value);
+        }
+        args
     }
 }
 
@@ -184,8 +182,11 @@ pub(crate) fn read_line(line: &str) -> Result<(&str, Args), PlanError> {
 
     let mut args = Args::new();
     for argument in words {
-        let not = || PlanError::new(format!("`{argument}` has no value")).expected("`key=value`");
-        let (key, value) = argument.split_once('=').ok_or_else(not)?;
+        let Some((key, value)) = argument.split_once('=') else {
+            return Err(
+                PlanError::new(format!("`{argument}` has no value")).expected("`key=value`")
+            );
+        };
         if args.0.insert(key.to_owned(), value.to_owned()).is_some() {
             return Err(PlanError::new(format!("`{key}=` is here twice")));
         }

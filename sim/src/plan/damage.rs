@@ -77,13 +77,14 @@ pub struct DamagedNodes {
 impl DamagedNodes {
     /// Adds a loss of `node`.
     pub fn counter(&mut self, node: usize, data_loss: DataLoss) {
-        match data_loss {
-            DataLoss::Nothing => {}
-            DataLoss::Unclean => drop(self.unclean.insert(node)),
-            DataLoss::Unsynced => drop(self.unsynced.insert(node)),
-            DataLoss::Corruption => drop(self.rotten.insert(node)),
-            DataLoss::Disk => drop(self.replaced.insert(node)),
-        }
+        let nodes = match data_loss {
+            DataLoss::Nothing => return,
+            DataLoss::Unclean => &mut self.unclean,
+            DataLoss::Unsynced => &mut self.unsynced,
+            DataLoss::Corruption => &mut self.rotten,
+            DataLoss::Disk => &mut self.replaced,
+        };
+        nodes.insert(node);
     }
 
     /// The promises that are exceeded with `shape`.
@@ -95,16 +96,18 @@ impl DamagedNodes {
             self.may_have_lost()
         };
         let kept = shape.voters.saturating_sub(self.replaced.len());
-        let promises = [
-            (Exceeded::P1, lost > spare),
-            (Exceeded::P2, kept * 2 <= shape.voters),
-            (Exceeded::P3, self.rotten.len() > spare),
-        ];
-        promises
-            .into_iter()
-            .filter(|(_, broken)| *broken)
-            .map(|(promise, _)| promise)
-            .collect()
+
+        let mut exceeded = BTreeSet::new();
+        if lost > spare {
+            exceeded.insert(Exceeded::P1);
+        }
+        if kept * 2 <= shape.voters {
+            exceeded.insert(Exceeded::P2);
+        }
+        if self.rotten.len() > spare {
+            exceeded.insert(Exceeded::P3);
+        }
+        exceeded
     }
 
     /// The number of nodes that may have lost unsynced records, as far as the others can tell. A
@@ -138,16 +141,19 @@ impl Plan {
     /// The losses of all faults of the plan.
     fn damaged_nodes(&self) -> DamagedNodes {
         let mut damaged_nodes = DamagedNodes::default();
-        self.faults
-            .iter()
-            .for_each(|fault| damaged_nodes.counter(usize::from(fault.node()), fault.data_loss()));
+        for fault in &self.faults {
+            damaged_nodes.counter(usize::from(fault.node()), fault.data_loss());
+        }
 
         let last = match self.last {
             Last::Power => DataLoss::Unsynced,
             Last::Kill => DataLoss::Unclean,
             Last::Nothing | Last::Stop => DataLoss::Nothing,
         };
-        (0..self.nodes).for_each(|node| damaged_nodes.counter(usize::from(node), last));
+        for node in 0..self.nodes {
+            damaged_nodes.counter(usize::from(node), last);
+        }
+
         damaged_nodes
     }
 
@@ -173,7 +179,7 @@ impl Plan {
             .topics
             .get(usize::from(index))
             .is_none_or(|topic| topic.is_durable());
-        self.damaged_nodes().damage(self.shape(durable)) >= Damage::UnsyncedLost && !durable
+        !durable && self.damaged_nodes().damage(self.shape(false)) >= Damage::UnsyncedLost
     }
 
     /// Whether a file of one of several nodes is corrupted, which the others repair.

@@ -87,7 +87,6 @@ impl PlanError {
         if let Some(expected) = &self.expected {
             text.push_str(&format!("; expected {expected}"));
         }
-
         if let Some(meant) = &self.meant {
             text.push_str(&format!("; did you mean `{meant}`?"));
         }
@@ -108,12 +107,11 @@ impl std::error::Error for PlanError {}
 
 /// The one of `words` that is most similar to `word`, if any is similar enough.
 pub fn nearest<'a>(word: &str, words: &[&'a str]) -> Option<&'a str> {
-    let alike = |other: &&'a str| (strsim::jaro_winkler(word, other), *other);
-    let best = words
+    let (similarity, best) = words
         .iter()
-        .map(alike)
-        .max_by(|one, other| one.0.total_cmp(&other.0))?;
-    (best.0 >= ALIKE).then_some(best.1)
+        .map(|other| (strsim::jaro_winkler(word, other), *other))
+        .max_by(|(a, _), (b, _)| a.total_cmp(b))?;
+    (similarity >= ALIKE).then_some(best)
 }
 
 #[cfg(test)]

@@ -93,15 +93,11 @@ impl Fault {
     /// The same fault of another node.
     #[must_use]
     pub(crate) fn on_node(self, node: u16) -> Fault {
-        let args = self.args.without(NODE);
-        Fault {
-            args: if node > 0 {
-                args.with(NODE, node)
-            } else {
-                args
-            },
-            ..self
+        let mut args = self.args.without(NODE);
+        if node > 0 {
+            args = args.with(NODE, node);
         }
+        Fault { args, ..self }
     }
 
     /// Whether the node may go on without being heard, so that another node leads in its place.

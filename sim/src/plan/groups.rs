@@ -35,25 +35,20 @@ impl Plan {
 
     /// Whether the offsets of groups without members expire during the run.
     pub(crate) fn offsets_expire(&self) -> bool {
-        self.knobs.iter().any(|knobs| {
-            knobs
-                .find::<u64>(RETENTION)
-                .is_ok_and(|found| found.is_some())
-        })
+        self.knobs
+            .iter()
+            .any(|knobs| knobs.get::<u64>(RETENTION).is_ok())
     }
 
     /// The number of partitions of the topic of group coordinators; 0 without groups.
     pub(crate) fn group_partition_count(&self) -> u16 {
-        let of_first = self
-            .knobs
-            .first()
-            .and_then(|knobs| knobs.find(PARTITIONS).ok().flatten());
-
-        if self.has_groups() {
-            of_first.unwrap_or(PARTITIONS_DEFAULT)
-        } else {
-            0
+        if !self.has_groups() {
+            return 0;
         }
+
+        let first = self.knobs.first();
+        let configured = first.and_then(|knobs| knobs.get(PARTITIONS).ok());
+        configured.unwrap_or(PARTITIONS_DEFAULT)
     }
 
     /// The properties for group coordinators that `knobs` leaves open.
@@ -68,12 +63,15 @@ impl Plan {
             (REPLICAS, replicas.as_str()),
             (PARTITIONS, partitions.as_str()),
         ];
-        let all = DEFAULTS.into_iter().chain(of_topic);
-        let is_open =
-            |key: &str| knobs.is_none_or(|knobs| knobs.iter().all(|(known, _)| known != key));
-        all.filter(|(key, _)| is_open(key))
-            .map(|(key, value)| format!("{key}={value}\n"))
-            .collect()
+
+        let mut text = String::new();
+        for (key, value) in DEFAULTS.into_iter().chain(of_topic) {
+            let is_set = knobs.is_some_and(|knobs| knobs.iter().any(|(known, _)| known == key));
+            if !is_set {
+                text.push_str(&format!("{key}={value}\n"));
+            }
+        }
+        text
     }
 
     /// The partitions of the topic of group coordinators.
@@ -87,18 +85,17 @@ impl Plan {
 
     /// Whether it has members of both protocols.
     pub(crate) fn mixes_protocols(&self) -> bool {
-        let members = || {
-            self.acts
-                .iter()
-                .filter(|act| act.kind == GROUP_MEMBER)
-                .map(|act| &act.args)
-        };
-        let is_classic = |args: &Args| {
-            !args
-                .get::<String>("assignor")
-                .is_ok_and(|name| name.starts_with(SERVER_ASSIGNOR))
-        };
-        members().any(is_classic) && !members().all(is_classic)
+        let mut has_classic = false;
+        let mut has_consumer = false;
+        for member in self.acts.iter().filter(|act| act.kind == GROUP_MEMBER) {
+            let assignor = member.args.get::<String>("assignor");
+            if assignor.is_ok_and(|name| name.starts_with(SERVER_ASSIGNOR)) {
+                has_consumer = true;
+            } else {
+                has_classic = true;
+            }
+        }
+        has_classic && has_consumer
     }
 
     /// The name of group `index`.

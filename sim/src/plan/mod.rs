@@ -148,8 +148,12 @@ pub struct Reader {
     pub pause_us: u64,
 }
 
+/// Defines an enum whose values are written as single words in a plan.
 macro_rules! words {
-    ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)+ }) => {
+    (
+        $(#[$doc:meta])*
+        $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)+ }
+    ) => {
         $(#[$doc])*
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
         pub enum $name { $($(#[$variant_doc])* $variant,)+ }
@@ -314,21 +318,14 @@ impl Default for Reader {
 impl Topic {
     /// Whether records are synced before they are acknowledged: `flush.messages` is 1, the default.
     pub fn is_durable(&self) -> bool {
-        self.config
-            .find("flush.messages")
-            .ok()
-            .flatten()
-            .unwrap_or(1)
-            == 1
+        self.config.get("flush.messages").unwrap_or(1) == 1
     }
-}
 
-impl Topic {
     /// Whether retention may delete records during the run.
     pub fn has_retention(&self) -> bool {
         ["retention.ms", "retention.bytes"]
             .iter()
-            .any(|key| self.config.get::<i64>(key).is_ok_and(|it| it >= 0))
+            .any(|key| self.config.get::<i64>(key).is_ok_and(|limit| limit >= 0))
     }
 }
 
@@ -404,15 +401,20 @@ impl Plan {
 
     /// Whether the log in `dir` may have gaps between offsets, because it is compacted.
     pub(crate) fn may_have_holes(&self, dir: &str) -> bool {
-        let is_cleaned =
-            |(place, is_compacted): (PlanPartition, bool)| is_compacted && place.to_string() == dir;
+        let is_recreated_compacted = |(partition, is_compacted): (PlanPartition, bool)| {
+            is_compacted && partition.to_string() == dir
+        };
         dir == COMPACTED.to_string()
             || dir.strip_suffix("-0") == Some(ALTERED)
             || dir.starts_with(GROUPS_TOPIC)
             || dir.starts_with(transactions::STATE_TOPIC)
             || dir == transactions::KEYED.to_string()
             || cleaned_partitions().any(|partition| partition.to_string() == dir)
-            || self.acts.iter().filter_map(reborn).any(is_cleaned)
+            || self
+                .acts
+                .iter()
+                .filter_map(reborn)
+                .any(is_recreated_compacted)
     }
 
     /// The properties of node `node` at its start `start`, both counted from 0.
@@ -422,30 +424,38 @@ impl Plan {
         let host = Plan::node_name(node);
         let id = node + 1;
 
-        // without a host, others get the machine's host name
-        let (another, named) = if self.broker_listener {
-            (
-                format!(",BROKERS://:{BROKER_PORT}"),
-                "inter.broker.listener.name=BROKERS\n\
-                 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT\n",
-            )
+        // A listener without a host is advertised with the machine's host name.
+        let broker_listener = if self.broker_listener {
+            format!(",BROKERS://:{BROKER_PORT}")
         } else {
-            Default::default()
+            String::new()
         };
-
         let mut text = format!(
-            "process.roles=broker,controller\nnode.id={id}\nlog.dirs={dirs}\n\
-             listeners=PLAINTEXT://{host}:{PORT},CONTROLLER://{host}:{CONTROLLER_PORT}{another}\n\
-             advertised.listeners=PLAINTEXT://{host}:{PORT}{another}\n{named}"
+            "process.roles=broker,controller\n\
+             node.id={id}\n\
+             log.dirs={dirs}\n\
+             listeners=PLAINTEXT://{host}:{PORT},\
+             CONTROLLER://{host}:{CONTROLLER_PORT}{broker_listener}\n\
+             advertised.listeners=PLAINTEXT://{host}:{PORT}{broker_listener}\n"
         );
+        if self.broker_listener {
+            text.push_str(
+                "inter.broker.listener.name=BROKERS\n\
+                 listener.security.protocol.map=\
+                 PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT\n",
+            );
+        }
 
         if self.nodes > 1 {
             let voter =
                 |index| format!("{}@{}:{CONTROLLER_PORT}", index + 1, Plan::node_name(index));
             let voters: Vec<String> = (0..self.nodes).map(voter).collect();
             text.push_str(&format!(
-                "controller.quorum.voters={}\ndefault.replication.factor={}\nmin.insync.replicas={}\n\
-                 broker.rack={}\nreplica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n",
+                "controller.quorum.voters={}\n\
+                 default.replication.factor={}\n\
+                 min.insync.replicas={}\n\
+                 broker.rack={}\n\
+                 replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n",
                 voters.join(","),
                 self.replicas(),
                 self.min_insync_replicas(),
@@ -453,6 +463,7 @@ impl Plan {
             ));
         }
 
+        // Each start takes the next set of knobs, if the plan has any.
         let set = (start + u64::from(node)).checked_rem(self.knobs.len() as u64);
         let knobs = set.map(|set| &self.knobs[set as usize]);
         for (key, value) in knobs.into_iter().flat_map(Args::iter) {

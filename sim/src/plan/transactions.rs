@@ -62,14 +62,21 @@ impl Plan {
 
     /// The partitions that transactions need, with those of coordinators.
     pub(crate) fn transaction_partitions(&self) -> impl Iterator<Item = PlanPartition> + use<> {
-        let of =
+        let of_coordinators =
             |topic| (0..STATE_PARTITIONS).map(move |partition| PlanPartition { topic, partition });
-        let all = PARTITIONS.into_iter().chain(of(STATE)).chain(of(GROUPS));
+        let all = PARTITIONS
+            .into_iter()
+            .chain(of_coordinators(STATE))
+            .chain(of_coordinators(GROUPS));
         self.has_transactions().then_some(all).into_iter().flatten()
     }
 
     /// Adds the properties that transactions need, unless `text` has them.
     pub(super) fn with_transaction_properties(&self, mut text: String) -> String {
+        if !self.has_transactions() {
+            return text;
+        }
+
         let needed = [
             ("transaction.state.log.num.partitions", STATE_PARTITIONS),
             ("transaction.state.log.replication.factor", self.replicas()),
@@ -80,7 +87,7 @@ impl Plan {
             ("group.initial.rebalance.delay.ms", 0),
         ];
 
-        for (key, value) in needed.into_iter().filter(|_| self.has_transactions()) {
+        for (key, value) in needed {
             if !text.contains(&format!("\n{key}=")) {
                 text.push_str(&format!("{key}={value}\n"));
             }

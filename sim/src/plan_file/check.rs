@@ -6,7 +6,7 @@ use milena_config::{
 };
 
 use crate::plan::act::VOTERS;
-use crate::plan::{Act, Args, Fault, Made, Mode, Plan, PlanError};
+use crate::plan::{Act, Args, Fault, Made, Mode, Plan, PlanError, Producer, Reader, Topic};
 
 /// The longest fault phase.
 const SAFETY_MS_MAX: u64 = 3_600_000;
@@ -22,6 +22,8 @@ const DISKS_MAX: u16 = 8;
 const PARTITIONS_MAX: u16 = 64;
 /// The longest value of a record, in bytes.
 const VALUE_BYTES_MAX: u64 = 16 << 20;
+/// The most requests that an idempotent producer may have in flight.
+const IDEMPOTENT_IN_FLIGHT_MAX: u16 = 5;
 /// The largest number in an argument of an operation or a fault: about 12 days in microseconds, or
 /// a terabyte.
 const NUMBER_MAX: i64 = 1 << 40;
@@ -62,53 +64,36 @@ fn within<T: PartialOrd + std::fmt::Display>(
     Ok(())
 }
 
+/// The error for `key=number`, which names a `what` of which the plan has only `count`.
+fn does_not_exist(key: &str, number: i64, what: &str, count: usize) -> PlanError {
+    PlanError::new(format!("`{key}={number}` does not exist"))
+        .expected(format!("a {what} below {count}"))
+}
+
 impl Plan {
     /// Checks that all parts fit together. Returns the first that does not, and why.
     pub(super) fn check(&self) -> Result<(), (Part, PlanError)> {
         self.check_world().map_err(|error| (Part::World, error))?;
         for (index, topic) in self.topics.iter().enumerate() {
-            let checked = within("partitions", topic.partitions, 1, PARTITIONS_MAX)
-                .and_then(|()| check_topic_config(&topic.config))
-                .and_then(|()| self.check_auto(topic.made, topic.partitions));
-            checked.map_err(|error| (Part::Topic(index), error))?;
+            self.check_topic(topic)
+                .map_err(|error| (Part::Topic(index), error))?;
         }
-
-        for (index, one) in self.producers.iter().enumerate() {
-            let most = if one.mode == Mode::Idempotent {
-                5
-            } else {
-                u16::MAX
-            };
-            let checked = self
-                .check_place(one.client, one.topic)
-                .and_then(|()| within("burst", one.burst, 1, u64::MAX))
-                .and_then(|()| within("in_flight", one.in_flight, 1, most))
-                .and_then(|()| within("batch_bytes", one.batch_bytes, 1, 1 << 30))
-                .and_then(|()| within("value_bytes", one.value_bytes, 0, VALUE_BYTES_MAX));
-            checked.map_err(|error| (Part::Producer(index), error))?;
+        for (index, producer) in self.producers.iter().enumerate() {
+            self.check_producer(producer)
+                .map_err(|error| (Part::Producer(index), error))?;
         }
-
-        for (index, one) in self.readers.iter().enumerate() {
-            let checked = self
-                .check_place(one.client, one.topic)
-                .and_then(|()| within("max_bytes", one.max_bytes, 1, i32::MAX))
-                .and_then(|()| within("min_bytes", one.min_bytes, 0, i32::MAX));
-            checked.map_err(|error| (Part::Reader(index), error))?;
+        for (index, reader) in self.readers.iter().enumerate() {
+            self.check_reader(reader)
+                .map_err(|error| (Part::Reader(index), error))?;
         }
-
         for (index, knobs) in self.knobs.iter().enumerate() {
             self.check_knobs(index, knobs)
                 .map_err(|error| (Part::Knobs(index), error))?;
         }
-
         for (index, act) in self.acts.iter().enumerate() {
-            let checked = within("client", act.client, 0, self.clients.saturating_sub(1))
-                .and_then(|()| within("at_us", act.at_us, 0, self.safety_ms.saturating_mul(1_000)))
-                .and_then(|()| check_numbers(&act.args))
-                .and_then(|()| self.check_voters(act));
-            checked.map_err(|error| (Part::Act(index), error))?;
+            self.check_act(act)
+                .map_err(|error| (Part::Act(index), error))?;
         }
-
         for (index, fault) in self.faults.iter().enumerate() {
             self.check_fault(fault)
                 .map_err(|error| (Part::Fault(index), error))?;
@@ -117,7 +102,40 @@ impl Plan {
         Ok(())
     }
 
-    fn check_voters(&self, act: &Act) -> Result<(), PlanError> {
+    fn check_topic(&self, topic: &Topic) -> Result<(), PlanError> {
+        within("partitions", topic.partitions, 1, PARTITIONS_MAX)?;
+        check_topic_config(&topic.config)?;
+        if topic.made == Made::Auto {
+            self.check_auto(topic.partitions)?;
+        }
+        Ok(())
+    }
+
+    fn check_producer(&self, producer: &Producer) -> Result<(), PlanError> {
+        let in_flight_max = if producer.mode == Mode::Idempotent {
+            IDEMPOTENT_IN_FLIGHT_MAX
+        } else {
+            u16::MAX
+        };
+
+        self.check_place(producer.client, producer.topic)?;
+        within("burst", producer.burst, 1, u64::MAX)?;
+        within("in_flight", producer.in_flight, 1, in_flight_max)?;
+        within("batch_bytes", producer.batch_bytes, 1, 1 << 30)?;
+        within("value_bytes", producer.value_bytes, 0, VALUE_BYTES_MAX)
+    }
+
+    fn check_reader(&self, reader: &Reader) -> Result<(), PlanError> {
+        self.check_place(reader.client, reader.topic)?;
+        within("max_bytes", reader.max_bytes, 1, i32::MAX)?;
+        within("min_bytes", reader.min_bytes, 0, i32::MAX)
+    }
+
+    fn check_act(&self, act: &Act) -> Result<(), PlanError> {
+        within("client", act.client, 0, self.clients.saturating_sub(1))?;
+        within("at_us", act.at_us, 0, self.safety_ms.saturating_mul(1_000))?;
+        check_numbers(&act.args)?;
+
         if act.kind == VOTERS && self.misses_a_voter() {
             let what =
                 format!("`kind={VOTERS}` leaves too few controllers while another one is down");
@@ -138,43 +156,48 @@ impl Plan {
 
     fn check_place(&self, client: u16, topic: u16) -> Result<(), PlanError> {
         if client >= self.clients {
-            let what = format!("`client={client}` does not exist");
-            return Err(PlanError::new(what).expected(format!("a client below {}", self.clients)));
+            return Err(does_not_exist(
+                "client",
+                client.into(),
+                "client",
+                self.clients.into(),
+            ));
         }
-
         if usize::from(topic) >= self.topics.len() {
-            let what = format!("`topic={topic}` does not exist");
-            return Err(
-                PlanError::new(what).expected(format!("a topic below {}", self.topics.len()))
-            );
+            return Err(does_not_exist(
+                "topic",
+                topic.into(),
+                "topic",
+                self.topics.len(),
+            ));
         }
         Ok(())
     }
 
     /// A topic that is created automatically has as many partitions as the node's configuration
     /// says, at every start.
-    fn check_auto(&self, made: Made, partitions: u16) -> Result<(), PlanError> {
-        let of_node = |knobs: &Args| knobs.find("num.partitions").ok().flatten().unwrap_or(1);
+    fn check_auto(&self, partitions: u16) -> Result<(), PlanError> {
         let usual = [Args::new()];
-        let knobs = if self.knobs.is_empty() {
+        let all_knobs = if self.knobs.is_empty() {
             &usual
         } else {
             self.knobs.as_slice()
         };
 
-        match knobs
-            .iter()
-            .map(of_node)
-            .find(|count: &u16| made == Made::Auto && *count != partitions)
-        {
-            None => Ok(()),
-            Some(count) => Err(PlanError::new(format!(
-                "a topic that is created automatically cannot have partitions={partitions} with num.partitions={count}"
-            ))),
+        for knobs in all_knobs {
+            let count: u16 = knobs.get("num.partitions").unwrap_or(1);
+            if count != partitions {
+                return Err(PlanError::new(format!(
+                    "a topic that is created automatically cannot have partitions={partitions} \
+                     with num.partitions={count}"
+                )));
+            }
         }
+        Ok(())
     }
 
     fn check_knobs(&self, index: usize, knobs: &Args) -> Result<(), PlanError> {
+        let known_keys = || broker_keys().chain(own_keys()).map(|known| known.name());
         for (key, _) in knobs.iter() {
             if OWN_KEYS.contains(&key) {
                 return Err(PlanError::new(format!("`{key}` is set by the simulator")));
@@ -184,22 +207,17 @@ impl Plan {
                 return Err(PlanError::new(what).expected("`flush.messages` on a topic's line"));
             }
 
-            if !broker_keys()
-                .chain(own_keys())
-                .any(|known| known.name() == key)
-            {
+            if !known_keys().any(|known| known == key) {
                 let what = format!("`{key}` is not a broker property");
-                return Err(PlanError::new(what).among(
-                    key,
-                    broker_keys().chain(own_keys()).map(|known| known.name()),
-                ));
+                return Err(PlanError::new(what).among(key, known_keys()));
             }
         }
 
         let text = self.properties(0, index as u64);
-        let made = parse_properties(&text, "knobs").and_then(ServerConfig::new);
-        made.map(drop)
-            .map_err(|error| PlanError::new(format!("invalid properties: {error}")))
+        match parse_properties(&text, "knobs").and_then(ServerConfig::new) {
+            Ok(_) => Ok(()),
+            Err(error) => Err(PlanError::new(format!("invalid properties: {error}"))),
+        }
     }
 
     fn check_fault(&self, fault: &Fault) -> Result<(), PlanError> {
@@ -223,20 +241,16 @@ impl Plan {
                 continue;
             };
 
-            if key == "client" && number >= i64::from(self.clients) {
-                let what = format!("`client={number}` does not exist");
-                return Err(
-                    PlanError::new(what).expected(format!("a client below {}", self.clients))
-                );
-            }
-
-            if (key == "node" || key == "other") && number >= i64::from(self.nodes) {
-                let what = format!("`{key}={number}` does not exist");
-                return Err(PlanError::new(what).expected(format!("a node below {}", self.nodes)));
-            }
-            if key == "disk" && number >= i64::from(self.disks) {
-                let what = format!("`disk={number}` does not exist");
-                return Err(PlanError::new(what).expected(format!("a disk below {}", self.disks)));
+            let referred = match key {
+                "client" => Some(("client", self.clients)),
+                "node" | "other" => Some(("node", self.nodes)),
+                "disk" => Some(("disk", self.disks)),
+                _ => None,
+            };
+            if let Some((what, count)) = referred
+                && number >= i64::from(count)
+            {
+                return Err(does_not_exist(key, number, what, count.into()));
             }
 
             match key {

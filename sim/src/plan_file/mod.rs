@@ -47,7 +47,7 @@ impl FromStr for Plan {
     type Err = PlanError;
 
     fn from_str(text: &str) -> Result<Plan, PlanError> {
-        text.parse().map(|kept: SavedPlan| kept.plan)
+        text.parse().map(|saved: SavedPlan| saved.plan)
     }
 }
 
@@ -55,12 +55,12 @@ impl FromStr for SavedPlan {
     type Err = PlanError;
 
     fn from_str(text: &str) -> Result<SavedPlan, PlanError> {
-        let mut kept = SavedPlan {
+        let mut saved = SavedPlan {
             plan: Plan::default(),
             broke: None,
         };
-        let mut titled = false;
-        let mut last = 0;
+        let mut has_title = false;
+        let mut last_line = 0;
 
         // the line of each part, for errors that show only after everything was read
         let mut places = vec![];
@@ -71,46 +71,47 @@ impl FromStr for SavedPlan {
             }
 
             let (word, args) = read_line(line).map_err(|error| error.at(number))?;
-            if titled == (word == TITLE) {
-                let what = if titled {
-                    "a second plan begins here"
-                } else {
-                    "this is not a plan"
-                };
+            let misplaced = match (has_title, word == TITLE) {
+                (true, true) => Some("a second plan begins here"),
+                (false, false) => Some("this is not a plan"),
+                _ => None,
+            };
+            if let Some(what) = misplaced {
                 return Err(PlanError::new(what)
                     .expected(format!("`{TITLE} form={FORM}`, once, first"))
                     .at(number));
             }
+            has_title = true;
+            last_line = number;
 
-            titled = true;
-            last = number;
-            let part = kept.read(word, args).map_err(|error| error.at(number))?;
-            if part == Some(Part::World) && places.iter().any(|(placed, _)| *placed == Part::World)
-            {
+            let Some(part) = saved.read(word, args).map_err(|error| error.at(number))? else {
+                continue;
+            };
+            if part == Part::World && places.iter().any(|(placed, _)| *placed == Part::World) {
                 return Err(PlanError::new("a plan has only one `world`").at(number));
             }
-
-            places.extend(part.map(|part| (part, number)));
+            places.push((part, number));
         }
 
-        if !titled {
+        if !has_title {
             return Err(
                 PlanError::new("the text has no plan").expected(format!("`{TITLE} form={FORM}`"))
             );
         }
 
-        kept.plan.check().map_err(|(part, error)| {
+        if let Err((part, error)) = saved.plan.check() {
             let place = places.iter().find(|(placed, _)| *placed == part);
-            error.at(place.map_or(last, |(_, number)| *number))
-        })?;
-        Ok(kept)
+            return Err(error.at(place.map_or(last_line, |(_, number)| *number)));
+        }
+        Ok(saved)
     }
 }
 
 impl SavedPlan {
+    /// Takes in one line. Returns the part of the plan that it adds, if any.
     fn read(&mut self, word: &str, mut args: Args) -> Result<Option<Part>, PlanError> {
         let plan = &mut self.plan;
-        Ok(Some(match word {
+        let part = match word {
             TITLE => {
                 let form: u32 = args.take("form")?;
                 if !(FORM_OLDEST..=FORM).contains(&form) {
@@ -161,7 +162,8 @@ impl SavedPlan {
             other => {
                 return Err(PlanError::new(format!("plans have no `{other}`")).among(other, WORDS));
             }
-        }))
+        };
+        Ok(Some(part))
     }
 }
 
@@ -185,22 +187,19 @@ impl Plan {
             .unless("clients", self.clients, usual.clients)
             .unless("last", self.last, usual.last);
         writeln!(f, "world seed={}{world}", self.seed)?;
+
         for knobs in &self.knobs {
             writeln!(f, "knobs{knobs}")?;
         }
-
         for topic in &self.topics {
             writeln!(f, "topic{}", topic.to_args())?;
         }
-
         for producer in &self.producers {
             writeln!(f, "producer{}", producer.to_args())?;
         }
-
         for reader in &self.readers {
             writeln!(f, "reader{}", reader.to_args())?;
         }
-
         for act in &self.acts {
             writeln!(
                 f,
@@ -208,7 +207,6 @@ impl Plan {
                 act.at_us, act.client, act.kind, act.args
             )?;
         }
-
         for fault in &self.faults {
             writeln!(
                 f,
@@ -299,8 +297,8 @@ macro_rules! fields {
 }
 
 fields! { Producer: mode of Mode, codec of Codec, ;
-    client, topic, in_flight, records, value_bytes, batch_bytes, linger_us, pause_us, burst, delivery_ms,
-    request_ms,
+    client, topic, in_flight, records, value_bytes, batch_bytes, linger_us, pause_us, burst,
+    delivery_ms, request_ms,
 }
 fields! { Reader: kind of ReaderKind, ; client, topic, max_bytes, min_bytes, wait_ms, pause_us, }
 

@@ -42,18 +42,19 @@ impl Broke {
     pub(super) fn from_args(mut args: Args) -> Result<Broke, PlanError> {
         let rule = args.take("rule")?;
         let fingerprint = args.take("fingerprint")?;
-        let commit: String = args.take("commit")?;
+        let commit = args.take("commit")?;
         let hash: String = args.take("hash")?;
         args.end(&["rule", "fingerprint", "commit", "hash"])?;
 
-        let bad = |_| {
-            PlanError::new(format!("`hash={hash}` is not a hash")).expected("16 hexadecimal digits")
+        let Ok(hash) = u64::from_str_radix(&hash, 16) else {
+            let what = format!("`hash={hash}` is not a hash");
+            return Err(PlanError::new(what).expected("16 hexadecimal digits"));
         };
         Ok(Broke {
             rule,
             fingerprint,
             commit,
-            hash: u64::from_str_radix(&hash, 16).map_err(bad)?,
+            hash,
         })
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use milena_client::{Client, ClientError, GroupState as Phase};
+use milena_client::{Client, ClientError, GroupState};
 use milena_types::Offset;
 
 use super::wait::{POLL_INTERVAL, TIMEOUT, last_client, until};
@@ -38,11 +38,12 @@ pub(super) async fn check_groups(
     let (runtime, client) = last_client(context);
     let groups = groups(plan);
     for member in groups.values() {
-        settles(context, &client, member, &of_group(plan, member, ends)).await?;
+        let ends = of_group(plan, member, ends);
+        wait_until_settled(context, &client, member, &ends).await?;
     }
 
     if plan.offsets_expire() {
-        offsets_stay(context, plan, &client, ends).await?;
+        check_offsets_stay(context, plan, &client, ends).await?;
     }
 
     for group in register_groups(plan) {
@@ -61,22 +62,14 @@ pub(super) async fn check_groups(
     }
 
     compare_states(context, plan, &client).await?;
+
     context.members.end();
-
-    let ended = || {
-        context
-            .members
-            .machines()
-            .iter()
-            .all(|(_, machine)| !machine.is_up())
+    let all_closed = || {
+        let machines = context.members.machines();
+        machines.iter().all(|(_, machine)| !machine.is_up())
     };
-
-    until(
-        context,
-        "a member of a group does not close its consumer",
-        ended,
-    )
-    .await
+    let what = "a member of a group does not close its consumer";
+    until(context, what, all_closed).await
 }
 
 /// The settings of each group, as its first member has them.
@@ -98,7 +91,7 @@ fn of_group(plan: &Plan, member: &MemberPlan, ends: &Ends) -> Vec<(PlanPartition
 }
 
 /// Waits until the group is stable and has committed the ends of all its partitions.
-async fn settles(
+async fn wait_until_settled(
     context: &RunContext,
     client: &Client,
     member: &MemberPlan,
@@ -115,16 +108,15 @@ async fn settles(
         }
 
         let changes = context.members.changes(group);
-        let lack = match lack(context, client, group, ends).await {
+        let problem = match find_problem(context, client, group, ends).await {
             Ok(None) => {
                 world.sleep(STABLE).await;
                 if context.members.changes(group) == changes {
                     break;
-                } else {
-                    "its members get other partitions again and again".to_owned()
                 }
+                "its members get other partitions again and again".to_owned()
             }
-            Ok(Some(lack)) => lack,
+            Ok(Some(problem)) => problem,
             Err(error) => error.to_string(),
         };
 
@@ -136,7 +128,7 @@ async fn settles(
 
         if world.now() >= deadline {
             return Err(format!(
-                "group {id} is not at rest {TIMEOUT:?} after all faults were repaired: {lack}"
+                "group {id} is not at rest {TIMEOUT:?} after all faults were repaired: {problem}"
             ));
         }
 
@@ -153,20 +145,20 @@ async fn settles(
 
 /// Requires that the offsets of groups with members do not expire: as much time passes for the
 /// brokers as offsets are kept without members.
-async fn offsets_stay(
+async fn check_offsets_stay(
     context: &RunContext,
     plan: &Plan,
     client: &Client,
     ends: &Ends,
 ) -> Result<(), String> {
-    context
-        .cluster
-        .members()
-        .for_each(|member| member.node.jump_wall(EXPIRY_JUMP_MS));
+    for member in context.cluster.members() {
+        member.node.jump_wall(EXPIRY_JUMP_MS);
+    }
     context.cluster.world.sleep(EXPIRY_TIME).await;
 
     for member in groups(plan).values() {
-        let settled = settles(context, client, member, &of_group(plan, member, ends)).await;
+        let ends = of_group(plan, member, ends);
+        let settled = wait_until_settled(context, client, member, &ends).await;
         settled.map_err(|what| {
             format!("{what}, after the time for which offsets are kept without members")
         })?;
@@ -179,18 +171,17 @@ async fn offsets_stay(
 }
 
 /// What the group lacks to be stable and at the end.
-async fn lack(
+async fn find_problem(
     context: &RunContext,
     client: &Client,
     group: u16,
     ends: &Ends,
 ) -> Result<Option<String>, ClientError> {
     let id = Plan::group_id(group);
-    if let Some((tp, end)) = ends
-        .iter()
-        .find(|(tp, end)| !context.members.has_reached(group, *tp, *end))
-    {
-        return Ok(Some(format!("no member has read {tp} up to {end}")));
+    for (tp, end) in ends {
+        if !context.members.has_reached(group, *tp, *end) {
+            return Ok(Some(format!("no member has read {tp} up to {end}")));
+        }
     }
 
     let mut described = client.describe_groups(&[&id]).await?;
@@ -199,7 +190,7 @@ async fn lack(
     };
 
     let running = context.members.running(group).len();
-    if described.state != Phase::Stable || described.members.len() != running {
+    if described.state != GroupState::Stable || described.members.len() != running {
         let state = described.state;
         let members = described.members.len();
         return Ok(Some(format!(
@@ -207,11 +198,11 @@ async fn lack(
         )));
     }
 
-    let all = described
+    let assigned = described
         .members
         .iter()
         .flat_map(|member| member.assignment.iter().flatten());
-    let mut owned: Vec<String> = all.map(ToString::to_string).collect();
+    let mut owned: Vec<String> = assigned.map(ToString::to_string).collect();
     owned.sort_unstable();
 
     let mut all: Vec<String> = ends.iter().map(|(tp, _)| tp.to_string()).collect();
@@ -230,19 +221,18 @@ async fn lack(
         .unwrap_or_default();
     let committed: BTreeMap<String, Offset> = committed
         .into_iter()
-        .map(|(at, committed)| (at.to_string(), committed.offset))
+        .map(|(partition, committed)| (partition.to_string(), committed.offset))
         .collect();
-    let behind = ends.iter().find(|(tp, end)| {
-        committed
-            .get(&tp.to_string())
-            .is_none_or(|offset| offset < end)
-    });
-    Ok(behind.map(|(tp, end)| {
-        format!(
-            "it has committed {:?} of {tp}, which ends at {end}",
-            committed.get(&tp.to_string())
-        )
-    }))
+    for (tp, end) in ends {
+        let offset = committed.get(&tp.to_string());
+        if offset.is_none_or(|offset| offset < end) {
+            return Ok(Some(format!(
+                "it has committed {offset:?} of {tp}, which ends at {end}"
+            )));
+        }
+    }
+
+    Ok(None)
 }
 
 /// Compares the state of each group with the records of its partition. Nothing changes groups any
@@ -259,20 +249,22 @@ async fn compare_states(context: &RunContext, plan: &Plan, client: &Client) -> R
 
     loop {
         let states = async {
-            Ok::<_, ClientError>((replayed(client, plan).await?, told(client, &names).await?))
+            let replayed = replayed(client, plan).await?;
+            let told = told(client, &names).await?;
+            Ok::<_, ClientError>((replayed, told))
         };
         let is_last = world.now() >= deadline;
 
         match states.await {
             Ok((mut replayed, told)) => {
-                let mut replayed_of = |name: &String| replayed.remove(name).unwrap_or_default();
-                let pairs: Vec<_> = told
-                    .into_iter()
-                    .map(|(name, told)| (replayed_of(&name), name, told))
-                    .collect();
+                let mut pairs = Vec::new();
+                for (group, told) in told {
+                    let replayed = replayed.remove(&group).unwrap_or_default();
+                    pairs.push((group, told, replayed));
+                }
 
-                if is_last || pairs.iter().all(|(replayed, _, told)| replayed == told) {
-                    for (replayed, group, told) in pairs {
+                if is_last || pairs.iter().all(|(_, told, replayed)| told == replayed) {
+                    for (group, told, replayed) in pairs {
                         context.observe(&Observation::Group {
                             group,
                             what: OfGroup::State { told, replayed },

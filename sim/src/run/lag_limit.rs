@@ -19,9 +19,9 @@ pub(super) struct LagLimit {
 impl LagLimit {
     /// For `reader` of a topic with so many partitions.
     pub(super) fn new(reader: &Reader, partitions: u16, patience: Duration) -> LagLimit {
+        let poll = Duration::from_millis(reader.wait_ms) + PAUSE_AFTER_REPAIR;
         LagLimit {
-            round: (Duration::from_millis(reader.wait_ms) + PAUSE_AFTER_REPAIR)
-                * u32::from(partitions),
+            round: poll * u32::from(partitions),
             patience,
         }
     }

@@ -51,35 +51,47 @@ struct Sample {
     delays: u64,
 }
 
-impl Sample {
-    fn of(members: &[Cluster]) -> Sample {
-        let state = |member: &Cluster| NodeState {
+impl NodeState {
+    fn of(member: &Cluster) -> NodeState {
+        let mut disk_errors = 0;
+        for disk in member.disks() {
+            let stats = disk.stats();
+            disk_errors += stats.eio_syncs
+                + stats.eio_writes
+                + stats.eio_reads
+                + stats.eio_names
+                + stats.enospc;
+        }
+
+        NodeState {
             serves: member.is_up(),
             is_up: member.node.is_up(),
             is_silent: member.node.is_silent(),
             incarnation: member.node.incarnation(),
             power_cycles: member.node.power_cycles(),
-            disk_errors: member
-                .disks()
-                .map(|disk| disk.stats())
-                .map(|it| it.eio_syncs + it.eio_writes + it.eio_reads + it.eio_names + it.enospc)
-                .sum(),
+            disk_errors,
             voters: member.voters(),
-        };
+        }
+    }
+}
 
+impl Sample {
+    fn of(members: &[Cluster]) -> Sample {
         let world = &members[0].world;
-        let all = 0..members.len();
-        let links = all
-            .clone()
-            .flat_map(|from| all.clone().map(move |to| (from, to)));
-        let cut = links
-            .filter(|(from, to)| world.is_blocked(&members[*from].node, &members[*to].node))
-            .collect();
+        let mut cut = BTreeSet::new();
+        for (from, sender) in members.iter().enumerate() {
+            for (to, receiver) in members.iter().enumerate() {
+                if world.is_blocked(&sender.node, &receiver.node) {
+                    cut.insert((from, to));
+                }
+            }
+        }
+
         let fired = |site: &str| world.times_fired(site);
         let lost_heartbeats = fired(HEARTBEAT_LEFT_OUT);
         let delays = DELAYING.map(fired).iter().sum();
         Sample {
-            nodes: members.iter().map(state).collect(),
+            nodes: members.iter().map(NodeState::of).collect(),
             cut,
             lost_heartbeats,
             delays,
@@ -89,9 +101,7 @@ impl Sample {
     /// Whether a link is blocked between two nodes that both reach a third, so that the controller
     /// may fence neither.
     fn has_partial_cut(&self) -> bool {
-        let is_cut = |one: usize, other: usize| {
-            self.cut.contains(&(one, other)) || self.cut.contains(&(other, one))
-        };
+        let is_cut = |a: usize, b: usize| self.cut.contains(&(a, b)) || self.cut.contains(&(b, a));
         let is_isolated =
             |node: usize| (0..self.nodes.len()).all(|other| other == node || is_cut(node, other));
         self.cut
@@ -156,14 +166,12 @@ impl Watch {
     fn note_changes(&self, before: &Sample, now: &Sample) {
         let context = &self.context;
         let failover = self.context.failover();
-        let changed = before
-            .nodes
-            .iter()
-            .zip(&now.nodes)
-            .enumerate()
-            .filter(|(_, (old, new))| old != new);
 
-        for (index, (old, new)) in changed {
+        for (index, (old, new)) in before.nodes.iter().zip(&now.nodes).enumerate() {
+            if old == new {
+                continue;
+            }
+
             let has_lost_power = new.power_cycles != old.power_cycles;
             if has_lost_power {
                 context.disrupt(Scope::Silence, INTERVAL);
@@ -175,11 +183,12 @@ impl Watch {
                 new.incarnation != old.incarnation && !new.serves && self.is_unfenced(index);
             let has_failed =
                 (new.is_silent && !old.is_silent) || new.disk_errors != old.disk_errors;
+            let has_started_or_ended = old.serves != new.serves
+                || old.is_up != new.is_up
+                || old.incarnation != new.incarnation;
             if has_lost_power || is_unnoticed || has_failed {
                 context.disrupt(Scope::All, failover);
-            } else if (old.serves, old.is_up, old.is_silent, old.incarnation)
-                != (new.serves, new.is_up, new.is_silent, new.incarnation)
-            {
+            } else if has_started_or_ended || old.is_silent != new.is_silent {
                 context.disrupt(Scope::All, HANDOVER);
             }
         }
@@ -195,27 +204,17 @@ impl Watch {
         }
 
         if now.cut != before.cut {
-            // a leader looks for lagging followers twice in this time
-            let shrink = context
-                .cluster
-                .plan()
-                .longest("replica.lag.time.max.ms", LAG_MAX)
-                * 3
-                / 2;
-            let span = if now.has_partial_cut() {
-                shrink.max(failover)
+            let span = if now.cut.is_empty() {
+                RETRANSMISSION
+            } else if now.has_partial_cut() {
+                // The ISR must shrink, and a leader looks for lagging followers twice in this time.
+                let plan = context.cluster.plan();
+                let lag_max = plan.longest("replica.lag.time.max.ms", LAG_MAX);
+                failover.max(lag_max * 3 / 2)
             } else {
                 failover
             };
-
-            context.disrupt(
-                Scope::All,
-                if now.cut.is_empty() {
-                    RETRANSMISSION
-                } else {
-                    span
-                },
-            );
+            context.disrupt(Scope::All, span);
         }
     }
 
@@ -228,13 +227,11 @@ impl Watch {
     fn note_state(&self, now: &Sample) {
         let context = &self.context;
         let plan = self.context.cluster.plan();
-        let is_out = |node: &NodeState| !node.serves || node.is_silent;
-        let out = now
-            .nodes
-            .iter()
-            .enumerate()
-            .filter(|(_, node)| is_out(node))
-            .map(|(index, _)| index);
+
+        let out = (0..now.nodes.len()).filter(|index| {
+            let node = &now.nodes[*index];
+            !node.serves || node.is_silent
+        });
         let broken = Broken {
             dead: out.chain(context.stalls.failing_nodes()).collect(),
             cut: now.cut.clone(),
@@ -245,24 +242,21 @@ impl Watch {
             context.disrupt(Scope::Silence, INTERVAL * 2);
         }
 
-        let (has_topics, has_coordinators, unserved) =
-            context.cluster.metadata().with_image(|image| {
-                let exists = |tp: PlanPartition| image.topic(&tp.topic_name()).is_some();
+        let metadata = context.cluster.metadata();
+        let exists = |tp: PlanPartition| {
+            metadata.with_image(|image| image.topic(&tp.topic_name()).is_some())
+        };
+        let has_topics = plan.partitions().all(exists);
 
-                // the topics of coordinators are created at their first use, which needs all nodes
-                let is_ready = |tp: PlanPartition| {
-                    exists(tp) || (is_whole && !transactions::PARTITIONS.contains(&tp))
-                };
-                let has_coordinators = plan
-                    .group_partitions()
-                    .chain(plan.transaction_partitions())
-                    .all(is_ready);
-                (
-                    plan.partitions().all(exists),
-                    has_coordinators,
-                    self.unserved(now, &broken, image),
-                )
-            });
+        // The topics of coordinators are created at their first use, which needs all nodes.
+        let is_ready =
+            |tp: PlanPartition| exists(tp) || (is_whole && !transactions::PARTITIONS.contains(&tp));
+        let has_coordinators = plan
+            .group_partitions()
+            .chain(plan.transaction_partitions())
+            .all(is_ready);
+
+        let unserved = metadata.with_image(|image| self.unserved(now, &broken, image));
         if let Some(scope) = unserved {
             context.disrupt(scope, context.failover());
         }
@@ -289,11 +283,14 @@ impl Watch {
         }
 
         let all: Vec<usize> = (0..now.nodes.len()).collect();
-        let Some(core) =
-            core(&all, broken).filter(|_| is_whole || now.fewest_voters() == all.len())
-        else {
+        let core = core(&all, broken);
+        let has_all_voters = now.fewest_voters() == all.len();
+        let Some(core) = core else {
             return Some(Scope::All);
         };
+        if !is_whole && !has_all_voters {
+            return Some(Scope::All);
+        }
 
         let takes_records = |partition: &Partition| {
             let in_sync: Vec<usize> = partition
@@ -301,25 +298,22 @@ impl Watch {
                 .iter()
                 .map(|id| id.get() as usize - 1)
                 .collect();
-            must_take_records(
-                &core,
-                &in_sync,
-                usize::from(plan.min_insync_replicas()).min(partition.replicas.len()),
-            )
+            let min_isr = usize::from(plan.min_insync_replicas()).min(partition.replicas.len());
+            must_take_records(&core, &in_sync, min_isr)
         };
 
-        let mut short = image
-            .topics()
-            .filter(|topic| !topic.partitions.values().all(takes_records))
-            .peekable();
-        short.peek()?;
-
-        // the topic of groups may have a single replica
-        Some(if short.all(|topic| topic.name.as_str() == GROUPS_TOPIC) {
-            Scope::Coordinators
-        } else {
-            Scope::All
-        })
+        let mut scope = None;
+        for topic in image.topics() {
+            if topic.partitions.values().all(takes_records) {
+                continue;
+            }
+            if topic.name.as_str() != GROUPS_TOPIC {
+                return Some(Scope::All);
+            }
+            // The topic of groups may have a single replica.
+            scope = Some(Scope::Coordinators);
+        }
+        scope
     }
 
     fn report_lone_leaders(&mut self, before: &Sample, now: &Sample) {

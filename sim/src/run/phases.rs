@@ -39,6 +39,10 @@ const REPAIR_TIMEOUT: Duration = Duration::from_secs(45);
 const RESIGNED: Duration = Duration::from_secs(2);
 /// How long the nodes are down at the last restart.
 const LAST_DOWN: Duration = Duration::from_millis(50);
+/// For a run beyond the promises: how long it waits for nodes that need not serve, and for each
+/// partition to be read.
+const SERVE_TIMEOUT_BEYOND: Duration = Duration::from_secs(5);
+const READ_TIMEOUT_BEYOND: Duration = Duration::from_secs(3);
 
 /// Runs all phases of `plan`.
 pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
@@ -46,9 +50,10 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
     let context = RunContext::new(cluster.clone(), judge);
     cluster.set_judge(&context.judge);
     cluster.supervise();
-    cluster
-        .members()
-        .for_each(|member| watch_quorum(&context, member));
+
+    for member in cluster.members() {
+        watch_quorum(&context, member);
+    }
     watch_replicas(&context, &plan);
     watch_outages(&context);
 
@@ -77,21 +82,22 @@ pub(super) async fn run_phases(world: World, plan: Plan, judge: Judge) {
         tell_when_settled(&context, &plan);
     }
 
-    if plan.is_within_promises() {
-        if let Err(what) = check_all(&context, &plan).await {
-            // the reason tells different failures of this kind apart
-            let why = cluster
-                .last_failure()
-                .map(|why| format!(", {why}"))
-                .unwrap_or_default();
-            let what = format!("{what}{why}; the node: {}", cluster.recent_failures());
-            context
-                .judge
-                .observe(&cluster.node, &Observation::Stuck { what });
-        }
-    } else {
+    if !plan.is_within_promises() {
         cluster.power_on_all();
         check_beyond_promises(&context, &plan).await;
+        return;
+    }
+
+    if let Err(what) = check_all(&context, &plan).await {
+        // the reason tells different failures of this kind apart
+        let why = cluster
+            .last_failure()
+            .map(|why| format!(", {why}"))
+            .unwrap_or_default();
+        let what = format!("{what}{why}; the node: {}", cluster.recent_failures());
+        context
+            .judge
+            .observe(&cluster.node, &Observation::Stuck { what });
     }
 }
 
@@ -148,10 +154,10 @@ fn tell_when_settled(context: &RunContext, plan: &Plan) {
 
         // until then a silent node may still be fenced
         world.sleep(session).await;
+
         let may_lose_leader = || {
-            context
-                .progress
-                .has_removal_after(world.now().saturating_sub(RESIGNED))
+            let since = world.now().saturating_sub(RESIGNED);
+            context.progress.has_removal_after(since)
         };
         while may_lose_leader() || !context.cluster.has_applied_all_metadata().await {
             world.sleep(POLL_INTERVAL).await;
@@ -167,17 +173,15 @@ fn watch_quorum(context: &RunContext, member: Cluster) {
         let mut last = None;
         loop {
             let now = member.quorum();
-            if let Some((epoch, high_watermark)) = now.filter(|_| now != last) {
-                let node = member.node.name();
-                judge.observe(
-                    &member.node,
-                    &Observation::Quorum {
-                        node,
-                        epoch,
-                        high_watermark,
-                    },
-                );
-
+            if let Some((epoch, high_watermark)) = now
+                && now != last
+            {
+                let quorum = Observation::Quorum {
+                    node: member.node.name(),
+                    epoch,
+                    high_watermark,
+                };
+                judge.observe(&member.node, &quorum);
                 last = now;
             }
 
@@ -247,17 +251,18 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
     };
 
     let voters: Vec<usize> = (0..usize::from(plan.nodes)).collect();
-    if let Some(core) =
-        core(&voters, &broken).filter(|_| !away.is_empty() && plan.faults.iter().all(is_spared))
+    let must_go_on = !away.is_empty() && plan.faults.iter().all(is_spared);
+    if let Some(core) = core(&voters, &broken)
+        && must_go_on
     {
         let mut partitions = Vec::new();
 
         // a partition may be about to move to nodes of which too few are left
         let moved = plan.moved();
-        let is_asked = |tp: &PlanPartition| {
+        let is_required = |tp: &PlanPartition| {
             plan.topics[usize::from(tp.topic)].is_durable() && !moved.contains(&tp.to_string())
         };
-        for tp in plan.partitions().filter(is_asked) {
+        for tp in plan.partitions().filter(is_required) {
             // partitions that are not created yet or are moving may need the missing node. Usually
             // any two of three nodes have all committed records; if a lone leader may acknowledge,
             // it may be the missing one
@@ -283,8 +288,18 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
     }
 
     cluster.power_on_all();
-    until(context, "a node that was away does not serve", || {
-        cluster.serves()
+    until_serving(context, "a node that was away does not serve").await
+}
+
+/// Waits until all nodes serve except those that stay down. `what` is the failure if they do not.
+async fn until_serving(context: &RunContext, what: &str) -> Result<(), String> {
+    until(context, what, || context.cluster.serves()).await
+}
+
+/// Waits until a node that was told to stop no longer serves.
+async fn until_stopped(context: &RunContext) -> Result<(), String> {
+    until(context, "a node does not stop", || {
+        !context.cluster.serves()
     })
     .await
 }
@@ -293,7 +308,7 @@ async fn require_progress_without(context: &RunContext, plan: &Plan) -> Result<(
 async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     let cluster = &context.cluster;
     let progress = &context.progress;
-    until(context, "not all nodes serve", || cluster.serves()).await?;
+    until_serving(context, "not all nodes serve").await?;
 
     for (node, member) in (0..).zip(cluster.members()) {
         let is_repaired = plan
@@ -304,13 +319,8 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
         if is_repaired && !cluster.away().contains(&node) {
             // the operator has repaired the disk
             member.stop(LAST_DOWN);
-            until(context, "a node does not stop", || !cluster.serves()).await?;
-            until(
-                context,
-                "a node does not serve after its disk was repaired",
-                || cluster.serves(),
-            )
-            .await?;
+            until_stopped(context).await?;
+            until_serving(context, "a node does not serve after its disk was repaired").await?;
         }
     }
 
@@ -324,7 +334,7 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     // clients that are broken forever need not make progress
     let working = (0..)
         .zip(&plan.producers)
-        .filter(|(_, one)| !cluster.is_broken_forever(one.client));
+        .filter(|(_, producer)| !cluster.is_broken_forever(producer.client));
     let producers: Vec<u16> = working.map(|(index, _)| index).collect();
     until(context, "producers have unanswered records", || {
         progress.all_answered(&producers)
@@ -338,26 +348,22 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     }
 
     transactions_end(context, plan).await?;
+
+    // The last restart of all nodes.
     match plan.last {
         Last::Nothing => {}
         Last::Stop => {
             for member in cluster.members() {
                 member.stop(LAST_DOWN);
             }
-            until(context, "a node does not stop", || !cluster.serves()).await?;
+            until_stopped(context).await?;
         }
         Last::Kill => cluster.members().for_each(|member| member.kill(LAST_DOWN)),
         Last::Power => cluster
             .members()
             .for_each(|member| member.power_loss(LAST_DOWN)),
     }
-
-    until(
-        context,
-        "not all nodes serve after the last restart",
-        || cluster.serves(),
-    )
-    .await?;
+    until_serving(context, "not all nodes serve after the last restart").await?;
 
     if plan.last == Last::Power && plan.repairs_corruption() {
         // if all replicas may have lost unsynced records, only the last leader may lead, and it may
@@ -366,23 +372,27 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
     }
 
     demand_records(context, plan, 1, plan.partitions().collect()).await?;
+
+    // Everything is read back.
     let ends = read_everything(context, plan).await?;
     consumers_reach_end(context, plan, &ends).await?;
     check_groups(context, plan, &ends).await?;
     check_transactions(context, plan).await?;
     read_compacted(context, plan).await?;
     read_reborn(context).await?;
+
     progress.end_readers();
-    topics_and_epochs(context, plan).await?;
+    check_topics_and_epochs(context, plan).await?;
     until(
         context,
         "replicas are on their way to other log directories",
         || cluster.no_replica_moves(),
     )
     .await?;
+
     report_epochs(context, plan).await;
-    replicas_agree(context, plan).await?;
-    directories_are_known(context).await?;
+    check_replicas_agree(context, plan).await?;
+    check_directories(context).await?;
     report_files(context, plan);
     Ok(())
 }
@@ -392,32 +402,26 @@ async fn check_all(context: &RunContext, plan: &Plan) -> Result<(), String> {
 /// may have been missing at a start: if the last leader's log was there, no replica is known to
 /// have everything.
 async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String> {
-    if plan.nodes == 1
-        || !(plan.disks > 1
-            || plan
-                .faults
-                .iter()
-                .any(|fault| fault.data_loss() >= DataLoss::Corruption))
-    {
+    let destroys_synced_data = |fault: &Fault| fault.data_loss() >= DataLoss::Corruption;
+    let may_be_needed = plan.disks > 1 || plan.faults.iter().any(destroys_synced_data);
+    if plan.nodes == 1 || !may_be_needed {
         return Ok(());
     }
 
     let (runtime, client) = last_client(context);
     let deadline = runtime.now().monotonic.after(TIMEOUT);
 
-    let forgetful = plan
+    let lossy = plan
         .partitions()
         .filter(|tp| plan.may_lose_unsynced(tp.topic));
-    for tp in forgetful.chain(context.cluster.new_leaderless_partitions().await) {
-        let named = TopicPartition {
+    let leaderless = context.cluster.new_leaderless_partitions().await;
+    for tp in lossy.chain(leaderless) {
+        let named = [TopicPartition {
             topic: tp.topic(),
             partition: tp.index(),
-        };
+        }];
 
-        while let Err(error) = client
-            .elect_leaders(Some(std::slice::from_ref(&named)), true)
-            .await
-        {
+        while let Err(error) = client.elect_leaders(Some(&named), true).await {
             if runtime.now().monotonic >= deadline {
                 return Err(format!(
                     "an operator cannot elect a leader of {tp}: {error}"
@@ -434,17 +438,20 @@ async fn elect_uncleanly(context: &RunContext, plan: &Plan) -> Result<(), String
 /// it and stay out of the ISR. An operator reads that in the leader's log, stops this node, elects
 /// another leader and starts the node again.
 async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<(), String> {
-    for tp in plan
+    if plan.nodes == 1 {
+        return Ok(());
+    }
+
+    let partitions = plan
         .partitions()
         .chain(plan.group_partitions())
-        .chain(plan.transaction_partitions())
-        .filter(|_| plan.nodes > 1)
-    {
+        .chain(plan.transaction_partitions());
+    for tp in partitions {
         for (node, member) in (0..).zip(context.cluster.members()) {
             let since = context.cluster.world.now();
             while member.blocks_isr(tp).await {
                 if context.cluster.world.now() - since >= REPAIR_TIMEOUT {
-                    replace_leader(context, (node, &member), tp).await?;
+                    replace_leader(context, node, &member, tp).await?;
                     break;
                 }
                 context.cluster.world.sleep(STATE_INTERVAL).await;
@@ -455,20 +462,20 @@ async fn replace_corrupted_leaders(context: &RunContext, plan: &Plan) -> Result<
     Ok(())
 }
 
+/// Stops `member`, which is node number `node`, until another node leads `tp`.
 async fn replace_leader(
     context: &RunContext,
-    (node, member): (usize, &Cluster),
+    node: usize,
+    member: &Cluster,
     tp: PlanPartition,
 ) -> Result<(), String> {
     let cluster = &context.cluster;
     let (runtime, client) = last_client(context);
 
+    let name = Plan::node_name(node as u16);
     cluster.world.note(
         "operator",
-        format_args!(
-            "{tp}: {} keeps all others out of sync",
-            Plan::node_name(node as u16)
-        ),
+        format_args!("{tp}: {name} keeps all others out of sync"),
     );
 
     member.stop(TIMEOUT);
@@ -495,34 +502,32 @@ async fn replace_leader(
     }
 
     member.end_downtime();
-    until(
-        context,
-        "a node does not serve after it was replaced as leader",
-        || cluster.serves(),
-    )
-    .await
+    let what = "a node does not serve after it was replaced as leader";
+    until_serving(context, what).await
 }
 
 /// Requires that all replicas become equal, byte for byte, and that no other node keeps a copy.
-async fn replicas_agree(context: &RunContext, plan: &Plan) -> Result<(), String> {
+async fn check_replicas_agree(context: &RunContext, plan: &Plan) -> Result<(), String> {
+    if plan.nodes == 1 {
+        return Ok(());
+    }
+
     let cluster = &context.cluster;
     let world = &context.cluster.world;
 
-    for tp in plan.partitions().filter(|_| plan.nodes > 1) {
+    for tp in plan.partitions() {
         let deadline = world.now() + TIMEOUT;
         loop {
             let replica_nodes = cluster.replica_nodes(tp).await;
             let logs = replicas(context, tp);
-            let names = |replica_nodes: Vec<usize>| {
-                replica_nodes
-                    .into_iter()
-                    .map(|node| Plan::node_name(node as u16))
-            };
-            let is_held = replica_nodes.is_some_and(|replica_nodes| {
-                names(replica_nodes).eq(logs.iter().map(|(node, _)| node.clone()))
+
+            let is_on_its_nodes = replica_nodes.is_some_and(|nodes| {
+                let expected = nodes.iter().map(|node| Plan::node_name(*node as u16));
+                let holders = logs.iter().map(|(name, _)| name.clone());
+                expected.eq(holders)
             });
-            let is_same = logs.windows(2).all(|two| two[0].1 == two[1].1);
-            if is_held && is_same && have_equal_ends(cluster, tp) {
+            let is_same = logs.windows(2).all(|pair| pair[0].1 == pair[1].1);
+            if is_on_its_nodes && is_same && have_equal_ends(cluster, tp) {
                 break;
             }
 
@@ -530,7 +535,8 @@ async fn replicas_agree(context: &RunContext, plan: &Plan) -> Result<(), String>
                 // a permanent difference is reported by its own oracle, before this timeout
                 context.observe(&Observation::Replicas { tp, logs });
                 return Err(format!(
-                    "the replicas of {tp} do not become equal within {TIMEOUT:?} after all faults were repaired"
+                    "the replicas of {tp} do not become equal within {TIMEOUT:?} after all faults \
+                     were repaired"
                 ));
             }
 
@@ -542,7 +548,7 @@ async fn replicas_agree(context: &RunContext, plan: &Plan) -> Result<(), String>
 }
 
 /// Requires that the metadata names the right log directory of each replica (KIP-858).
-async fn directories_are_known(context: &RunContext) -> Result<(), String> {
+async fn check_directories(context: &RunContext) -> Result<(), String> {
     let cluster = &context.cluster;
     let world = &context.cluster.world;
     let deadline = world.now() + TIMEOUT;
@@ -569,23 +575,24 @@ async fn read_everything(
     let (runtime, client) = last_client(context);
 
     // a former leader that does not know its successor answers with old offsets
-    let know = async {
+    let all_applied = async {
         while plan.nodes > 1 && !context.cluster.has_applied_all_metadata().await {
             runtime.sleep(POLL_INTERVAL).await;
         }
     };
-    let known = runtime.timeout(TIMEOUT, know).await;
-    known.map_err(|_| format!("not all nodes apply the committed metadata within {TIMEOUT:?}"))?;
+    if runtime.timeout(TIMEOUT, all_applied).await.is_err() {
+        return Err(format!(
+            "not all nodes apply the committed metadata within {TIMEOUT:?}"
+        ));
+    }
 
     let mut ends = Vec::new();
     for tp in plan.partitions() {
         let read = async || read_all(context, &runtime, &client, tp).await;
         // a leader may serve corrupted records until its disks were checked; then another node
         // leads
-        ends.push((
-            tp,
-            in_time(plan.repairs_corruption(), &runtime, &tp.to_string(), read).await?,
-        ));
+        let end = in_time(plan.repairs_corruption(), &runtime, &tp.to_string(), read).await?;
+        ends.push((tp, end));
     }
 
     Ok(ends)
@@ -596,13 +603,8 @@ async fn read_reborn(context: &RunContext) -> Result<(), String> {
     let (runtime, client) = last_client(context);
 
     // a log that could not be created on a full disk is tried again later
-    in_time(
-        true,
-        &runtime,
-        "a topic that was created again",
-        async || read_lives(context, &client).await,
-    )
-    .await
+    let read = async || read_lives(context, &client).await;
+    in_time(true, &runtime, "a topic that was created again", read).await
 }
 
 /// Reads the compacted topic, if there is one, before and after the cleaner had time.
@@ -620,15 +622,10 @@ async fn read_compacted(context: &RunContext, plan: &Plan) -> Result<(), String>
         Err(error) => return Err(format!("the compacted topic cannot be described: {error}")),
     }
 
+    let retry = plan.repairs_corruption();
     for _ in 0..2 {
-        in_time(
-            plan.repairs_corruption(),
-            &runtime,
-            "the compacted topic",
-            async || read_back(context, &client).await,
-        )
-        .await?;
-
+        let read = async || read_back(context, &client).await;
+        in_time(retry, &runtime, "the compacted topic", read).await?;
         runtime.sleep(COMPACTION_TIME).await;
     }
 
@@ -647,11 +644,8 @@ async fn consumers_reach_end(
             continue;
         }
 
-        let pace = LagLimit::new(
-            reader,
-            plan.topics[usize::from(reader.topic)].partitions,
-            TIMEOUT,
-        );
+        let partitions = plan.topics[usize::from(reader.topic)].partitions;
+        let pace = LagLimit::new(reader, partitions, TIMEOUT);
         for (tp, end) in ends.iter().filter(|(tp, _)| tp.topic == reader.topic) {
             keeps_up(context, index, (*tp, *end), pace).await?;
         }
@@ -676,7 +670,8 @@ async fn keeps_up(
         let steps = progress.steps(reader, tp) - before;
         if pace.is_behind(world.now() - began, steps) {
             return Err(format!(
-                "consumer {reader} does not reach the end of {tp}, {end}: it is {TIMEOUT:?} late after {steps} polls"
+                "consumer {reader} does not reach the end of {tp}, {end}: it is {TIMEOUT:?} late \
+                 after {steps} polls"
             ));
         }
         world.sleep(POLL_INTERVAL).await;
@@ -686,16 +681,20 @@ async fn keeps_up(
 }
 
 /// Checks that every topic exists, and that the epoch of each first record is known.
-async fn topics_and_epochs(context: &RunContext, plan: &Plan) -> Result<(), String> {
+async fn check_topics_and_epochs(context: &RunContext, plan: &Plan) -> Result<(), String> {
     let (_, client) = last_client(context);
-    let reported = show_topics(context, &context.cluster.client(context.client), &client).await;
-    reported.map_err(|error| format!("topics cannot be listed: {error}"))?;
-    let reported = show_configs(context, &client).await;
-    reported.map_err(|error| format!("topics' configurations cannot be described: {error}"))?;
+    let machine = context.cluster.client(context.client);
+    show_topics(context, &machine, &client)
+        .await
+        .map_err(|error| format!("topics cannot be listed: {error}"))?;
+    show_configs(context, &client)
+        .await
+        .map_err(|error| format!("topics' configurations cannot be described: {error}"))?;
 
     for tp in plan.partitions() {
-        let reported = epoch_of_first(context, &client, tp).await;
-        reported.map_err(|error| format!("the earliest offset of {tp} cannot be read: {error}"))?;
+        epoch_of_first(context, &client, tp)
+            .await
+            .map_err(|error| format!("the earliest offset of {tp} cannot be read: {error}"))?;
     }
     Ok(())
 }
@@ -705,7 +704,7 @@ async fn topics_and_epochs(context: &RunContext, plan: &Plan) -> Result<(), Stri
 async fn check_beyond_promises(context: &RunContext, plan: &Plan) {
     let (runtime, client) = last_client(context);
     let cluster = &context.cluster;
-    let serves = until(context, "the node does not serve", || cluster.serves());
+    let serves = until_serving(context, "the node does not serve");
 
     if plan.damage() == Damage::Corrupted && cluster.has_only_lost_records() {
         if let Err(what) = serves.await {
@@ -714,19 +713,15 @@ async fn check_beyond_promises(context: &RunContext, plan: &Plan) {
             });
         }
     } else {
-        drop(runtime.timeout(Duration::from_secs(5), serves).await);
+        drop(runtime.timeout(SERVE_TIMEOUT_BEYOND, serves).await);
     }
 
     for tp in plan.partitions() {
         let read = read_all(context, &runtime, &client, tp);
-        drop(runtime.timeout(Duration::from_secs(3), read).await);
+        drop(runtime.timeout(READ_TIMEOUT_BEYOND, read).await);
     }
 
-    drop(
-        until(context, "replicas are on their way", || {
-            cluster.no_replica_moves() || !cluster.serves()
-        })
-        .await,
-    );
+    let has_settled = || cluster.no_replica_moves() || !cluster.serves();
+    drop(until(context, "replicas are on their way", has_settled).await);
     report_files(context, plan);
 }

@@ -30,8 +30,8 @@ const STUCK: PlanPartition = PlanPartition {
 /// Two transactional ids with the same hash, and so with the same coordinator.
 const NEIGHBORS: [&str; 2] = ["Aa", "BB"];
 
-/// What is not yet as it must be.
-type Lack = Result<Option<String>, ClientError>;
+/// The result of a check: what is not yet as it must be, if anything.
+type Problem = Result<Option<String>, ClientError>;
 
 /// Kills all applications, and requires that their transactions end. This comes before the last
 /// restart of the nodes, which would hide a coordinator that has stopped working.
@@ -41,7 +41,10 @@ pub(super) async fn transactions_end(context: &RunContext, plan: &Plan) -> Resul
     }
 
     let actor = &Actor::new(context, &last_client(context).0);
-    machines(context).for_each(|machine| machine.kill());
+    for machine in machines(context) {
+        machine.kill();
+    }
+
     wait(actor, TIMEOUT, || out_of_sync(actor)).await?;
     wait(actor, plan.transaction_timeout() + GRACE, || open(actor)).await
 }
@@ -64,38 +67,38 @@ pub(super) async fn check_transactions(context: &RunContext, plan: &Plan) -> Res
     }
 
     let what = "the records of transactions";
-    let input = in_time(true, &actor.runtime, what, async || {
-        read_all(actor, &INPUT).await
-    })
-    .await?;
-    Application {
+    let read_input = async || read_all(actor, &INPUT).await;
+    let input = in_time(true, &actor.runtime, what, read_input).await?;
+
+    let application = Application {
         config: config("last", LAST_TIMEOUT),
         processes: true,
         pause_us: 0,
-    }
-    .boot(context);
+    };
+    application.boot(context);
     wait(actor, TIMEOUT, || unprocessed(actor, &input)).await?;
     transactions_end(context, plan).await?;
 
     let asked = context.judge.tick();
-    let reads = in_time(true, &actor.runtime, what, async || {
-        read_all(actor, &PARTITIONS).await
-    })
-    .await?;
+    let read_everything = async || read_all(actor, &PARTITIONS).await;
+    let reads = in_time(true, &actor.runtime, what, read_everything).await?;
     actor.report(OfTransaction::End { asked, reads });
     actor.did("transactions: read everything");
     Ok(())
 }
 
-/// Waits until nothing lacks, for at most `limit`.
-async fn wait<F: Future<Output = Lack>>(
+/// Waits until `check` finds no problem, for at most `limit`. An error counts as a problem.
+async fn wait<F: Future<Output = Problem>>(
     actor: &Actor,
     limit: Duration,
-    lack: impl Fn() -> F,
+    check: impl Fn() -> F,
 ) -> Result<(), String> {
     let world = &actor.context.cluster.world;
     let deadline = world.now() + limit;
-    while let Some(what) = lack().await.unwrap_or_else(|error| Some(error.to_string())) {
+    while let Some(what) = check()
+        .await
+        .unwrap_or_else(|error| Some(error.to_string()))
+    {
         if world.now() >= deadline {
             return Err(format!("{what}, {limit:?} after all faults were repaired"));
         }
@@ -106,30 +109,24 @@ async fn wait<F: Future<Output = Lack>>(
 
 /// The partitions of transactions that exist, and whether all replicas of each are in sync.
 async fn existing(actor: &Actor) -> Result<Vec<(PlanPartition, bool)>, ClientError> {
-    let cluster = actor.client.list_topics().await?;
-    let find = |tp: PlanPartition| {
-        let found = cluster
-            .topics
-            .get(&tp.topic())?
-            .partitions
-            .get(&tp.index())?;
-        Some((
-            tp,
-            found.leader.get() >= 0 && found.isr.len() == found.replicas.len(),
-        ))
-    };
+    let metadata = actor.client.list_topics().await?;
+    let plan = actor.context.cluster.plan();
 
-    Ok(actor
-        .context
-        .cluster
-        .plan()
-        .transaction_partitions()
-        .chain([STUCK])
-        .filter_map(find)
-        .collect())
+    let mut found = Vec::new();
+    for tp in plan.transaction_partitions().chain([STUCK]) {
+        if let Some(topic) = metadata.topics.get(&tp.topic())
+            && let Some(partition) = topic.partitions.get(&tp.index())
+        {
+            let has_leader = partition.leader.get() >= 0;
+            let has_full_isr = partition.isr.len() == partition.replicas.len();
+            found.push((tp, has_leader && has_full_isr));
+        }
+    }
+    Ok(found)
 }
 
-async fn out_of_sync(actor: &Actor) -> Lack {
+/// A partition of which not all replicas are in sync.
+async fn out_of_sync(actor: &Actor) -> Problem {
     let behind = existing(actor)
         .await?
         .into_iter()
@@ -138,7 +135,7 @@ async fn out_of_sync(actor: &Actor) -> Lack {
 }
 
 /// A transaction that is open, according to its coordinator or a partition.
-async fn open(actor: &Actor) -> Lack {
+async fn open(actor: &Actor) -> Problem {
     let mut filter = TransactionFilter::default();
     filter.states = vec![
         TransactionState::Ongoing,
@@ -152,19 +149,13 @@ async fn open(actor: &Actor) -> Lack {
         )));
     }
 
-    unstable(
-        actor,
-        existing(actor)
-            .await?
-            .into_iter()
-            .map(|(tp, _)| named(tp))
-            .collect(),
-    )
-    .await
+    let existing = existing(actor).await?;
+    let partitions = existing.into_iter().map(|(tp, _)| named(tp)).collect();
+    unstable(actor, partitions).await
 }
 
 /// A partition whose last stable offset is below its high watermark.
-async fn unstable(actor: &Actor, partitions: BTreeSet<TopicPartition>) -> Lack {
+async fn unstable(actor: &Actor, partitions: BTreeSet<TopicPartition>) -> Problem {
     let ends = actor
         .client
         .partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted)
@@ -174,12 +165,12 @@ async fn unstable(actor: &Actor, partitions: BTreeSet<TopicPartition>) -> Lack {
         .partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted)
         .await?;
 
-    for ((at, end), stable) in ends.into_iter().zip(stable.into_values()) {
+    for ((tp, end), stable) in ends.into_iter().zip(stable.into_values()) {
         let end = end?.offset;
         let stable = stable?.offset;
         if stable < end {
             return Ok(Some(format!(
-                "the last stable offset of {at} is {stable}, below its high watermark {end}"
+                "the last stable offset of {tp} is {stable}, below its high watermark {end}"
             )));
         }
     }
@@ -188,7 +179,7 @@ async fn unstable(actor: &Actor, partitions: BTreeSet<TopicPartition>) -> Lack {
 }
 
 /// A record of `input` whose offset the group has not committed.
-async fn unprocessed(actor: &Actor, input: &[CommittedRead]) -> Lack {
+async fn unprocessed(actor: &Actor, input: &[CommittedRead]) -> Problem {
     let committed = actor
         .client
         .committed_offsets(&[GROUP])
@@ -197,15 +188,22 @@ async fn unprocessed(actor: &Actor, input: &[CommittedRead]) -> Lack {
         .transpose()?
         .unwrap_or_default();
 
-    let mut last = input
-        .iter()
-        .filter_map(|read| Some((read.tp, read.records.last()?.0)));
-    let left = last.find(|(tp, offset)| {
-        committed
-            .get(&named(*tp))
-            .is_none_or(|next| next.offset <= *offset)
-    });
-    Ok(left.map(|(tp, offset)| format!("the record at {tp}@{offset} is not processed")))
+    for read in input {
+        let Some(last) = read.records.last() else {
+            continue;
+        };
+
+        let tp = read.tp;
+        let offset = last.0;
+        let next = committed.get(&named(tp));
+        if next.is_none_or(|next| next.offset <= offset) {
+            return Ok(Some(format!(
+                "the record at {tp}@{offset} is not processed"
+            )));
+        }
+    }
+
+    Ok(None)
 }
 
 async fn read_all(
@@ -253,13 +251,11 @@ async fn stuck_partition(actor: &Actor) -> Result<(), String> {
     created.map_err(|_| format!("the topic of {STUCK} cannot be created"))?;
 
     for (id, tp) in NEIGHBORS.into_iter().zip([STUCK, OUTPUT]) {
-        let left = || async move {
-            Ok(leave_open(actor, id, tp)
-                .await
-                .err()
-                .map(|error| error.to_string()))
+        let try_to_open = || async move {
+            let result = leave_open(actor, id, tp).await;
+            Ok(result.err().map(|error| error.to_string()))
         };
-        wait(actor, TIMEOUT, left).await?;
+        wait(actor, TIMEOUT, try_to_open).await?;
     }
 
     let node = cluster
@@ -270,6 +266,7 @@ async fn stuck_partition(actor: &Actor) -> Result<(), String> {
 
     let ended = wait(actor, TIMEOUT, || unstable(actor, [named(OUTPUT)].into())).await;
     ended.map_err(|what| format!("while another transaction waits for a partition, {what}"))?;
+
     let first = actor.client.describe_transaction(NEIGHBORS[0]).await;
     if first.is_ok_and(|first| first.state == TransactionState::PrepareAbort) {
         actor.did("transactions: ended beside a stuck one");
@@ -300,10 +297,9 @@ async fn leave_open(
         let mut producer =
             TransactionalProducer::init(&own.client, config(id, LAST_TIMEOUT)).await?;
         let mut transaction = producer.begin().await?;
-        transaction
-            .send(ProducerRecord::new(tp.topic(), "aborted").partition(tp.index()))
-            .await?
-            .await?;
+        let record = ProducerRecord::new(tp.topic(), "aborted").partition(tp.index());
+        let delivery = transaction.send(record).await?;
+        delivery.await?;
         Ok(())
     };
 

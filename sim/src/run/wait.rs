@@ -33,9 +33,9 @@ pub(super) async fn until(
     Ok(())
 }
 
-/// The result of `read`, for at most [`TIMEOUT`]. `again`: retry after errors.
+/// The result of `read`, for at most [`TIMEOUT`]. With `retry` it is called again after errors.
 pub(super) async fn in_time<T>(
-    again: bool,
+    retry: bool,
     runtime: &Runtime,
     what: &str,
     read: impl AsyncFn() -> Result<T, ClientError>,
@@ -43,7 +43,7 @@ pub(super) async fn in_time<T>(
     let read = async {
         loop {
             match read().await {
-                Err(_) if again => runtime.sleep(POLL_INTERVAL).await,
+                Err(_) if retry => runtime.sleep(POLL_INTERVAL).await,
                 read => return read,
             }
         }
@@ -56,6 +56,7 @@ pub(super) async fn in_time<T>(
     }
 }
 
+/// A new client for a final check, and the runtime of its machine.
 pub(super) fn last_client(context: &RunContext) -> (Runtime, Client) {
     let runtime = context
         .cluster

@@ -33,49 +33,59 @@ fn failed(error: &impl std::fmt::Display) -> String {
     format!("failed: {error}")
 }
 
+/// Runs `call` on the machine of the client `name`.
+async fn run_on<T: Send + 'static>(
+    cluster: &mut ScenarioCluster,
+    name: &str,
+    call: impl Future<Output = T> + Send + 'static,
+) -> T {
+    let node = cluster.client_node(name);
+    node.run(|_| call).await.expect("clients never go down")
+}
+
 pub(super) async fn create_topic(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = client_name(command);
     let client = cluster.client(&name);
     let partitions = command.get("partitions", 1);
     let mut topic = NewTopic::new(command.word(0), partitions, 1);
-    let is_config = |(key, _): &(&String, &String)| key.contains('.');
     topic.configs = command
         .keys
         .iter()
-        .filter(is_config)
+        .filter(|(key, _)| key.contains('.'))
         .map(|(key, value)| (key.clone(), value.clone()))
         .collect();
 
-    let made = cluster
-        .client_node(&name)
-        .run(|_| async move { client.create_topics(&[topic]).await })
-        .await;
+    let call = async move { client.create_topics(&[topic]).await };
+    let results = match run_on(cluster, &name, call).await {
+        Ok(results) => results,
+        Err(error) => return Ok(failed(&error)),
+    };
+    let Some(created) = results.into_iter().next() else {
+        return Ok("no answer".to_owned());
+    };
+    if let Err(error) = created.result {
+        return Ok(failed(&error));
+    }
 
-    let made = made.expect("clients never go down");
-    Ok(
-        match made.map(|made| made.into_iter().next().map(|made| made.result)) {
-            Ok(Some(Ok(_))) => format!(
-                "{} has {partitions} partition{}",
-                command.word(0),
-                if partitions == 1 { "" } else { "s" }
-            ),
-            Ok(Some(Err(error))) | Err(error) => failed(&error),
-            Ok(None) => "no answer".to_owned(),
-        },
-    )
+    let plural = if partitions == 1 { "" } else { "s" };
+    Ok(format!(
+        "{} has {partitions} partition{plural}",
+        command.word(0)
+    ))
 }
 
 pub(super) async fn delete_records(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = client_name(command);
     let client = cluster.client(&name);
-    let at = partition(command.word(0)).expect("checked when it was read");
+    let tp = partition(command.word(0)).expect("checked when it was read");
+
     let part = DeleteRecordsPartition {
-        partition_index: at.partition.get(),
+        partition_index: tp.partition.get(),
         offset: command.get("before", 0),
         ..Default::default()
     };
     let topic = DeleteRecordsTopic {
-        name: Str::from(&at.topic),
+        name: Str::from(&tp.topic),
         partitions: vec![part],
         ..Default::default()
     };
@@ -84,26 +94,21 @@ pub(super) async fn delete_records(cluster: &mut ScenarioCluster, command: &Comm
         timeout_ms: 5_000,
         ..Default::default()
     };
-    let call = async move {
-        Ok::<_, milena_client::ClientError>(client.any_connection().await?.call(&request).await?)
-    };
-    let reply = cluster
-        .client_node(&name)
-        .run(|_| call)
-        .await
-        .expect("clients never go down");
 
-    Ok(match reply {
-        Err(error) => failed(&error),
-        Ok(reply) => match reply
-            .topics
-            .first()
-            .and_then(|topic| topic.partitions.first())
-        {
-            None => "no answer".to_owned(),
-            Some(part) if part.error_code != 0 => failed(&code_name(part.error_code)),
-            Some(part) => format!("{} begins at {}", command.word(0), part.low_watermark),
-        },
+    let call = async move {
+        let connection = client.any_connection().await?;
+        Ok::<_, milena_client::ClientError>(connection.call(&request).await?)
+    };
+    let response = match run_on(cluster, &name, call).await {
+        Ok(response) => response,
+        Err(error) => return Ok(failed(&error)),
+    };
+
+    let topic = response.topics.first();
+    Ok(match topic.and_then(|topic| topic.partitions.first()) {
+        None => "no answer".to_owned(),
+        Some(part) if part.error_code != 0 => failed(&code_name(part.error_code)),
+        Some(part) => format!("{} begins at {}", command.word(0), part.low_watermark),
     })
 }
 
@@ -119,46 +124,39 @@ pub(super) async fn describe(cluster: &mut ScenarioCluster, command: &Command) -
         .words
         .first()
         .and_then(|topic| TopicName::new(topic).ok());
-    let ask = async move {
+    let call = async move {
         match wanted {
             Some(topic) => client.describe_topics(&[topic]).await,
             None => client.list_topics().await,
         }
     };
-
-    let cluster = match cluster
-        .client_node(&name)
-        .run(|_| ask)
-        .await
-        .expect("clients never go down")
-    {
-        Ok(cluster) => cluster,
+    let metadata = match run_on(cluster, &name, call).await {
+        Ok(metadata) => metadata,
         Err(error) => return Ok(failed(&error)),
     };
 
-    let brokers = cluster
-        .brokers
-        .iter()
-        .map(|(id, at)| format!("broker {id} at {at}"));
-
-    let topics = cluster.topics.iter().flat_map(|(name, topic)| {
-        topic.partitions.iter().map(move |(index, part)| {
-            let ids = |ids: &[milena_types::NodeId]| {
-                ids.iter()
-                    .map(ToString::to_string)
-                    .collect::<Vec<_>>()
-                    .join(",")
-            };
+    let mut lines = Vec::new();
+    for (id, address) in &metadata.brokers {
+        lines.push(format!("broker {id} at {address}"));
+    }
+    for (name, topic) in &metadata.topics {
+        for (index, part) in &topic.partitions {
             let leader = part.leader;
             let epoch = part.leader_epoch;
-            format!(
+            lines.push(format!(
                 "{name}-{index}: leader {leader} in epoch {epoch}, replicas {}, in sync {}",
                 ids(&part.replicas),
                 ids(&part.isr)
-            )
-        })
-    });
-    Ok(brokers.chain(topics).collect::<Vec<_>>().join("\n"))
+            ));
+        }
+    }
+    Ok(lines.join("\n"))
+}
+
+/// Node ids with commas between them.
+fn ids(ids: &[milena_types::NodeId]) -> String {
+    let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
+    ids.join(",")
 }
 
 fn settings(command: &Command) -> ProducerConfig {
@@ -169,15 +167,15 @@ fn settings(command: &Command) -> ProducerConfig {
     };
 
     let idempotent = acks == Acks::All && command.get("idempotent", "yes".to_owned()) == "yes";
+    let timeout = command.span("timeout", Duration::from_secs(30));
     ProducerConfig {
         acks,
         idempotent,
         max_in_flight: if idempotent { 5 } else { 1 },
         // several values of one command go into one batch
         linger: Duration::from_millis(5),
-        delivery_timeout: command.span("timeout", Duration::from_secs(30)),
-        request_timeout: Duration::from_secs(2)
-            .min(command.span("timeout", Duration::from_secs(30))),
+        delivery_timeout: timeout,
+        request_timeout: timeout.min(Duration::from_secs(2)),
         ..ProducerConfig::default()
     }
 }
@@ -193,34 +191,34 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
     let config = settings(command);
 
     // the name contains the settings, so that each command gets a producer with its own
-    let default = format!(
-        "{}{}",
-        command.get("acks", "all".to_owned()),
-        if config.idempotent { "" } else { "-plain" }
-    );
-    let producer = cluster.producer(&name, &command.get("producer", default), config);
-    let at = partition(command.word(0)).expect("checked when it was read");
+    let acks = command.get("acks", "all".to_owned());
+    let suffix = if config.idempotent { "" } else { "-plain" };
+    let producer_name = command.get("producer", format!("{acks}{suffix}"));
+    let producer = cluster.producer(&name, &producer_name, config);
+
+    let tp = partition(command.word(0)).expect("checked when it was read");
     let node = cluster.client_node(&name);
     let key = command.keys.get("key").map(|key| key.clone().into_bytes());
     let padding = ".".repeat(command.get("pad", 0).min(PAD_MAX));
 
     let mut records = Vec::new();
+    let mut waiting = Vec::new();
     for value in values {
         let label = cluster.next_record();
-        let outcome = Pending::default();
-        let mut record =
-            ProducerRecord::new(at.topic.clone(), format!("{value}{padding}").into_bytes());
-        record = record.partition(at.partition);
-        record = key
-            .iter()
-            .fold(record, |record, key| record.key(key.clone()));
-        records.push((label, record, outcome));
-    }
+        let value = format!("{value}{padding}").into_bytes();
+        let mut record = ProducerRecord::new(tp.topic.clone(), value).partition(tp.partition);
+        if let Some(key) = &key {
+            record = record.key(key.clone());
+        }
 
-    let mut waiting: Vec<Pending> = records
-        .iter()
-        .map(|(_, _, outcome)| outcome.clone())
-        .collect();
+        let outcome = Pending::default();
+        waiting.push(outcome.clone());
+        records.push(Outgoing {
+            label,
+            record,
+            outcome,
+        });
+    }
 
     let runtime = node.runtime().expect("clients never go down");
     let sending = send_all(
@@ -228,10 +226,11 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
         runtime.clone(),
         cluster.event_log(),
         node.clone(),
-        at,
+        tp,
         records,
     );
     drop(runtime.spawn(Lane::Data, "produce", sending));
+
     if let Some(given) = given {
         cluster.pending.insert(given.clone(), waiting.remove(0));
         return Ok("under way".to_owned());
@@ -240,21 +239,35 @@ pub(super) async fn produce(cluster: &mut ScenarioCluster, command: &Command) ->
     outcomes(cluster, command.word(0), &waiting).await
 }
 
+/// A record to send.
+struct Outgoing {
+    /// Its name in the events of the run.
+    label: String,
+    record: ProducerRecord,
+    outcome: Pending,
+}
+
 /// Sends records in order and notes the result of each when it is known.
 async fn send_all(
     producer: Producer,
     runtime: Runtime,
     event_log: EventLog,
     node: Node,
-    at: TopicPartition,
-    records: Vec<(String, ProducerRecord, Pending)>,
+    tp: TopicPartition,
+    records: Vec<Outgoing>,
 ) {
-    for (label, record, outcome) in records {
-        event_log.note(&node, &format!("send {label} to {at}"));
+    for Outgoing {
+        label,
+        record,
+        outcome,
+    } in records
+    {
+        event_log.note(&node, &format!("send {label} to {tp}"));
         let taken = producer.send(record).await;
+
         let event_log = event_log.clone();
         let node = node.clone();
-        let at = at.clone();
+        let tp = tp.clone();
         drop(runtime.spawn(Lane::Data, "delivery", async move {
             let ended = match taken {
                 Ok(delivery) => delivery.await,
@@ -266,7 +279,7 @@ async fn send_all(
                     offset: Some(offset),
                     ..
                 }) => {
-                    format!("acknowledged {label} at {at}@{offset}")
+                    format!("acknowledged {label} at {tp}@{offset}")
                 }
                 Ok(_) => format!("acknowledged {label}"),
                 Err(error) => format!("failed {label}: {error}"),
@@ -278,19 +291,21 @@ async fn send_all(
 }
 
 /// The results of records, one line each.
-async fn outcomes(cluster: &ScenarioCluster, at: &str, waiting: &[Pending]) -> Output {
-    let ended = |one: &Pending| one.lock().is_ok_and(|outcome| outcome.is_some());
-    cluster.until(TIMEOUT, || waiting.iter().all(ended)).await;
-    let said = waiting.iter().map(|one| {
-        reported(
-            at,
-            one.lock().expect("no holder of this lock panics").as_ref(),
-        )
-    });
-    Ok(said.collect::<Vec<_>>().join("\n"))
+async fn outcomes(cluster: &ScenarioCluster, target: &str, waiting: &[Pending]) -> Output {
+    let has_ended = |pending: &Pending| pending.lock().is_ok_and(|outcome| outcome.is_some());
+    cluster
+        .until(TIMEOUT, || waiting.iter().all(has_ended))
+        .await;
+
+    let mut lines = Vec::new();
+    for pending in waiting {
+        let outcome = pending.lock().expect("no holder of this lock panics");
+        lines.push(outcome_line(target, outcome.as_ref()));
+    }
+    Ok(lines.join("\n"))
 }
 
-fn reported(at: &str, outcome: Option<&Result<Delivered, ProduceError>>) -> String {
+fn outcome_line(target: &str, outcome: Option<&Result<Delivered, ProduceError>>) -> String {
     match outcome {
         None => "still under way".to_owned(),
         Some(Ok(Delivered {
@@ -300,35 +315,36 @@ fn reported(at: &str, outcome: Option<&Result<Delivered, ProduceError>>) -> Stri
         })) => {
             format!("acknowledged at {partition}@{offset}")
         }
-        Some(Ok(_)) => format!("sent to {at}; there was no reply"),
+        Some(Ok(_)) => format!("sent to {target}; there was no reply"),
         Some(Err(error)) => failed(error),
     }
 }
 
 pub(super) async fn wait(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let mut said = Vec::new();
+    let mut lines = Vec::new();
     for name in &command.words {
-        let Some(one) = cluster.pending.remove(name) else {
+        let Some(pending) = cluster.pending.remove(name) else {
             return Err(Failed(format!("no record was sent with as={name}")));
         };
-        said.push(outcomes(cluster, "", &[one]).await?);
+        lines.push(outcomes(cluster, "", &[pending]).await?);
     }
-    Ok(said.join("\n"))
+    Ok(lines.join("\n"))
 }
 
 pub(super) async fn fetch(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = client_name(command);
     let client = cluster.client(&name);
-    let at = partition(command.word(0)).expect("checked when it was read");
+    let tp = partition(command.word(0)).expect("checked when it was read");
     let from = Offset(command.get("from", 0));
     let options = FetchOptions {
         max_wait: command.span("wait", Duration::ZERO),
         isolation: Isolation::ReadUncommitted,
         ..FetchOptions::default()
     };
+
     let node = cluster.client_node(&name);
-    let topic = at.topic.clone();
-    let index = at.partition;
+    let topic = tp.topic.clone();
+    let index = tp.partition;
     let fetched = node
         .run(|_| async move { client.fetch(&topic, index, from, &options).await })
         .await;
@@ -336,28 +352,26 @@ pub(super) async fn fetch(cluster: &mut ScenarioCluster, command: &Command) -> O
         Ok(fetched) => fetched,
         Err(error) => return Ok(failed(&error)),
     };
+
     let count = fetched.records.len();
     let next = fetched.next_offset;
     let mark = fetched.high_watermark.offset();
     cluster.note(
         &node,
-        &format!("fetched {at}@{from}: {count} to {next}, hw {mark}"),
+        &format!("fetched {tp}@{from}: {count} to {next}, hw {mark}"),
     );
-
-    let part = |bytes: &Option<bytes::Bytes>| {
-        bytes
-            .as_ref()
-            .map(|bytes| String::from_utf8_lossy(bytes).into_owned())
-    };
 
     let mut lines: Vec<String> = Vec::new();
     for record in &fetched.records {
-        let key = part(&record.key).map_or(String::new(), |key| format!("{key}: "));
-        lines.push(format!(
-            "{}  {key}{}",
-            record.offset,
-            part(&record.value).map_or_else(|| "(null)".to_owned(), |value| short(&value))
-        ));
+        let key = match &record.key {
+            Some(key) => format!("{}: ", String::from_utf8_lossy(key)),
+            None => String::new(),
+        };
+        let value = match &record.value {
+            Some(value) => short(&String::from_utf8_lossy(value)),
+            None => "(null)".to_owned(),
+        };
+        lines.push(format!("{}  {key}{value}", record.offset));
     }
 
     lines.push(format!("high watermark {mark}"));
@@ -366,31 +380,26 @@ pub(super) async fn fetch(cluster: &mut ScenarioCluster, command: &Command) -> O
 
 pub(super) async fn offsets(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = client_name(command);
-    let at = partition(command.word(0)).expect("checked when it was read");
+    let tp = partition(command.word(0)).expect("checked when it was read");
 
-    let mut said = Vec::new();
+    let mut parts = Vec::new();
     for (word, spec) in [
         ("earliest", OffsetSpec::Earliest),
         ("latest", OffsetSpec::Latest),
     ] {
         let client = Arc::new(cluster.client(&name));
-        let at = at.clone();
-        let ask = async move {
+        let tp = tp.clone();
+        let call = async move {
             client
-                .list_offsets(&at.topic, at.partition, spec, Isolation::ReadUncommitted)
+                .list_offsets(&tp.topic, tp.partition, spec, Isolation::ReadUncommitted)
                 .await
         };
 
-        match cluster
-            .client_node(&name)
-            .run(|_| ask)
-            .await
-            .expect("clients never go down")
-        {
-            Ok(found) => said.push(format!("{word} {}", found.offset)),
+        match run_on(cluster, &name, call).await {
+            Ok(found) => parts.push(format!("{word} {}", found.offset)),
             Err(error) => return Ok(failed(&error)),
         }
     }
 
-    Ok(said.join(", "))
+    Ok(parts.join(", "))
 }
