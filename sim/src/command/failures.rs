@@ -153,7 +153,8 @@ mod tests {
     /// change of the world changes the snapshots.
     fn report(seed: u64, failure: Option<Failure>) -> Report {
         let text = format!(
-            "milena-plan form=2\nworld seed={seed}\ntopic\nproducer records=3\nfault at_us=900 kind=power down_us=5000"
+            "milena-plan form=2\nworld seed={seed}\ntopic\nproducer records=3\n\
+             fault at_us=900 kind=power down_us=5000"
         );
         let plan: Plan = text.parse().unwrap();
         let empty = milena_world::run(seed, AT, |_| async {});

@@ -29,9 +29,11 @@ Examples:
   cargo sim museum --ranges 3           measure each in three more ranges; the next call continues
   cargo sim museum --explore 300        how rare each bug is, in other ranges of 300 seeds
   cargo sim museum --families           which fault families are needed to find each bug
-  cargo sim museum --check              all patches apply, and three bugs are found: those in recently changed crates first
+  cargo sim museum --check              all patches apply, and three bugs are found: those in \
+recently changed crates first
   cargo sim museum --check --at-most 0  all patches apply
-  cargo sim museum kafka-13194 --replay --html run.html    show its failure, as `cargo sim replay` does
+  cargo sim museum kafka-13194 --replay --html run.html    show its failure, as `cargo sim \
+replay` does
   cargo sim museum --table              write docs/simulate/museum.md")]
 pub(super) struct Museum {
     /// The bugs by name; all if none is given.

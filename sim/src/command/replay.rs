@@ -18,7 +18,8 @@ use crate::view::{
 
 const EXAMPLES: &str = "\
 Examples:
-  cargo sim replay --seed 42                                 client operations, faults, progress of partitions
+  cargo sim replay --seed 42                                 client operations, faults, progress \
+of partitions
   cargo sim replay --seed 42 --kind wire --node n1 --topic t0-1
   cargo sim replay --seed 42 --kind all --since 3.2s --until 3.3s
   cargo sim replay --seed 42 --why 104233                    what led to this event

@@ -24,7 +24,8 @@ A scenario is a text file whose name ends in .txt:
 
   produce quotes-0 \"to be\" client=c1
 
-The output of a command follows below ----, up to an empty line. Write the commands, and --rewrite adds the output.
+The output of a command follows below ----, up to an empty line. Write the commands, and \
+--rewrite adds the output.
 The lines of `expect` are never rewritten. Client machines exist once they are named: cut c1 n1.
 
 Examples:

@@ -16,7 +16,8 @@ use crate::shrink::{Limits, Shrunk, shrink as shrink_plan};
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
-  cargo sim shrink target/sim/failures/panic-42.plan            writes panic-42.shrunk.plan beside it
+  cargo sim shrink target/sim/failures/panic-42.plan            writes panic-42.shrunk.plan \
+beside it
   cargo sim shrink x.plan --to scenarios/found/what-it-was.plan --runs 500")]
 pub(super) struct Shrink {
     /// A plan that fails.

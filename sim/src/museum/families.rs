@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn a_set_lists_known_families_once() {
         let read =
-            |text: &[&str]| sets(&text.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>());
+            |text: &[&str]| sets(&text.iter().map(|set| (*set).to_owned()).collect::<Vec<_>>());
         assert_eq!(
             read(&["kill", "slow-disk stop"]).unwrap(),
             [vec!["kill"], vec!["slow-disk", "stop"]]

@@ -11,8 +11,10 @@ pub const PAGE: &str = "docs/simulate/museum.md";
 const HEAD: &str = "\
 # Planted bugs
 
-Known bugs, most of them from Kafka and similar systems, each as a small patch under `scenarios/museum`. They show that the
-simulator finds such bugs: `cargo sim museum NAME` plants one in a copy of the sources and runs seeds until its check fails.
+Known bugs, most of them from Kafka and similar systems, each as a small patch under \
+`scenarios/museum`. They show that the
+simulator finds such bugs: `cargo sim museum NAME` plants one in a copy of the sources and runs \
+seeds until its check fails.
 The unit tests of the changed crates pass with each of them.
 
 ";
@@ -20,11 +22,14 @@ The unit tests of the changed crates pass with each of them.
 const TAIL: &str = "
 Some known bugs are not planted:
 
-- Unit tests find KAFKA-7128, KAFKA-7786, KAFKA-12460, KAFKA-13173, KAFKA-17754 and Redpanda issue 17675.
-- Both unit tests and the simulator find KIP-841, KAFKA-15489, KAFKA-16530, a vote that is answered before it is on disk, voters that
+- Unit tests find KAFKA-7128, KAFKA-7786, KAFKA-12460, KAFKA-13173, KAFKA-17754 and Redpanda \
+issue 17675.
+- Both unit tests and the simulator find KIP-841, KAFKA-15489, KAFKA-16530, a vote that is \
+answered before it is on disk, voters that
   outlive the truncation of their record, and an AlterPartition with an older partition epoch.
 - KAFKA-15100 cannot occur, because one task drives the metadata quorum.
-- Without the fence of KIP-320 the next fetch repairs the difference, and a broker that registers again leaves the ISR before it
+- Without the fence of KIP-320 the next fetch repairs the difference, and a broker that registers \
+again leaves the ISR before it
   fetches, so KIP-903 and KAFKA-15495 have no effect.
 ";
 

@@ -76,7 +76,7 @@ pub struct DamagedNodes {
 
 impl DamagedNodes {
     /// Adds a loss of `node`.
-    pub fn counter(&mut self, node: usize, data_loss: DataLoss) {
+    pub fn add_loss(&mut self, node: usize, data_loss: DataLoss) {
         let nodes = match data_loss {
             DataLoss::Nothing => return,
             DataLoss::Unclean => &mut self.unclean,
@@ -142,7 +142,7 @@ impl Plan {
     fn damaged_nodes(&self) -> DamagedNodes {
         let mut damaged_nodes = DamagedNodes::default();
         for fault in &self.faults {
-            damaged_nodes.counter(usize::from(fault.node()), fault.data_loss());
+            damaged_nodes.add_loss(usize::from(fault.node()), fault.data_loss());
         }
 
         let last = match self.last {
@@ -151,7 +151,7 @@ impl Plan {
             Last::Nothing | Last::Stop => DataLoss::Nothing,
         };
         for node in 0..self.nodes {
-            damaged_nodes.counter(usize::from(node), last);
+            damaged_nodes.add_loss(usize::from(node), last);
         }
 
         damaged_nodes
@@ -205,7 +205,7 @@ mod tests {
         let mut damaged_nodes = DamagedNodes::default();
         losses
             .iter()
-            .for_each(|(node, data_loss)| damaged_nodes.counter(*node, *data_loss));
+            .for_each(|(node, data_loss)| damaged_nodes.add_loss(*node, *data_loss));
         damaged_nodes
     }
 

@@ -315,13 +315,18 @@ mod tests {
             let text = plan.to_string();
             let read = text.parse::<Plan>().map_err(|error| error.to_string());
             prop_assert_eq!(read, Ok(plan.clone()), "{}", text);
-            let broke = Broke { rule: "panic".into(), fingerprint: format!("{fingerprint:08x}"), ..Broke::default() };
+            let fingerprint = format!("{fingerprint:08x}");
+            let broke = Broke { rule: "panic".into(), fingerprint, ..Broke::default() };
             let kept = SavedPlan { plan, broke: Some(broke) };
-            prop_assert_eq!(kept.to_string().parse::<SavedPlan>().map_err(|error| error.to_string()), Ok(kept));
+            let read = kept.to_string().parse::<SavedPlan>().map_err(|error| error.to_string());
+            prop_assert_eq!(read, Ok(kept));
         }
 
         #[test]
-        fn reading_never_panics(text in "(milena-plan form=[12]\n)?((world|fault|topic|reader|broke)( [a-z_]{1,9}=[a-z0-9]{0,4}){0,4}\n){0,4}") {
+        fn reading_never_panics(
+            text in "(milena-plan form=[12]\n)?\
+                ((world|fault|topic|reader|broke)( [a-z_]{1,9}=[a-z0-9]{0,4}){0,4}\n){0,4}"
+        ) {
             let _ = text.parse::<Plan>();
         }
     }
@@ -452,7 +457,8 @@ mod tests {
 
     #[test]
     fn default_values_are_left_out() {
-        let text = "milena-plan form=2\nworld seed=7\ntopic\nproducer records=3\nfault at_us=5 kind=kill down_us=9\n";
+        let text = "milena-plan form=2\nworld seed=7\ntopic\nproducer records=3\n\
+                    fault at_us=5 kind=kill down_us=9\n";
         assert_eq!(text.parse::<Plan>().unwrap().to_string(), text);
     }
 }

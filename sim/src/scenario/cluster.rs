@@ -10,8 +10,8 @@ use milena_client::{
     Client, ClientConfig, Delivered, HostPort, ProduceError, Producer, ProducerConfig,
 };
 use milena_config::{ServerConfig, parse_properties};
-use milena_runtime::select;
 use milena_runtime::sync::Notify;
+use milena_runtime::{Runtime, select};
 use milena_types::{PartitionIndex, TopicName, TopicPartition};
 use milena_world::{DiskControl, Node, World, digest, start};
 
@@ -119,6 +119,10 @@ impl ScenarioCluster {
     /// The client `name`.
     pub fn client(&mut self, name: &str) -> Client {
         let node = self.client_node(name);
+        if let Some(client) = self.clients.get(name) {
+            return client.clone();
+        }
+
         let bootstrap = self
             .servers
             .keys()
@@ -127,37 +131,28 @@ impl ScenarioCluster {
                 port: PORT,
             })
             .collect();
-
-        let make = || {
-            let config = ClientConfig {
-                client_id: name.to_owned(),
-                request_timeout: Duration::from_secs(5),
-                connect_timeout: Duration::from_secs(2),
-                api_timeout: Duration::from_secs(20),
-                allow_auto_create_topics: false,
-                ..ClientConfig::default()
-            };
-
-            Client::new(
-                &node.runtime().expect("clients never go down"),
-                bootstrap,
-                config,
-            )
+        let config = ClientConfig {
+            client_id: name.to_owned(),
+            request_timeout: Duration::from_secs(5),
+            connect_timeout: Duration::from_secs(2),
+            api_timeout: Duration::from_secs(20),
+            allow_auto_create_topics: false,
+            ..ClientConfig::default()
         };
+        let runtime = node.runtime().expect("clients never go down");
+        let client = Client::new(&runtime, bootstrap, config);
 
-        self.clients
-            .entry(name.to_owned())
-            .or_insert_with(make)
-            .clone()
+        self.clients.insert(name.to_owned(), client.clone());
+        client
     }
 
     /// The producer `name` of client `client`. It keeps the settings of its first use.
     pub fn producer(&mut self, client: &str, name: &str, config: ProducerConfig) -> Producer {
-        let made = self.client(client);
         let key = (client.to_owned(), name.to_owned());
+        let client = self.client(client);
         self.producers
             .entry(key)
-            .or_insert_with(|| Producer::new(&made, config))
+            .or_insert_with(|| Producer::new(&client, config))
             .clone()
     }
 
@@ -194,6 +189,7 @@ impl ScenarioCluster {
         let settings = parse_properties(&properties, "the scenario")
             .map_err(|error| Failed(error.to_string()))?;
         let (config, _) = ServerConfig::new(settings).map_err(|error| Failed(error.to_string()))?;
+
         let node = self.world.node(name);
         let server = Server {
             node: node.clone(),
@@ -203,41 +199,9 @@ impl ScenarioCluster {
         self.servers.insert(name.to_owned(), server.clone());
 
         let world = self.world.clone();
-        let name = name.to_owned();
         node.boot(start(move |runtime| {
-            let server = server.clone();
-            let config = config.clone();
-            let world = world.clone();
-            let name = name.clone();
-            async move {
-                let node = match milena_node::Node::start(&runtime, config).await {
-                    Ok(node) => node,
-                    Err(error) => return server.lock().ended = Some(error.to_string()),
-                };
-                let stop = Arc::new(Notify::new());
-                server.lock().broker = node.broker().map(Arc::downgrade);
-                server.lock().stop = Some(stop.clone());
-                world.note("serves", &name);
-
-                let reason = select! {
-                    reason = node.failed() => Some(reason),
-                    () = stop.notified() => None,
-                };
-                server.lock().broker = None;
-
-                let ended = match reason {
-                    Some(reason) => reason,
-                    None => node
-                        .stop()
-                        .await
-                        .err()
-                        .unwrap_or_else(|| "stopped".to_owned()),
-                };
-                world.note("ended", &ended);
-                server.lock().ended = Some(ended);
-            }
+            server.clone().run(world.clone(), runtime, config.clone())
         }));
-
         Ok(())
     }
 }
@@ -255,14 +219,47 @@ impl EventLog {
 }
 
 impl Server {
+    /// The process of the node: starts it, and serves until it fails or is told to stop.
+    async fn run(self, world: World, runtime: Runtime, config: ServerConfig) {
+        let node = match milena_node::Node::start(&runtime, config).await {
+            Ok(node) => node,
+            Err(error) => {
+                self.lock().ended = Some(error.to_string());
+                return;
+            }
+        };
+
+        let stop = Arc::new(Notify::new());
+        self.lock().broker = node.broker().map(Arc::downgrade);
+        self.lock().stop = Some(stop.clone());
+        world.note("serves", self.node.name());
+
+        let reason = select! {
+            reason = node.failed() => Some(reason),
+            () = stop.notified() => None,
+        };
+        self.lock().broker = None;
+
+        let ended = match reason {
+            Some(reason) => reason,
+            None => match node.stop().await {
+                Ok(()) => "stopped".to_owned(),
+                Err(problem) => problem,
+            },
+        };
+        world.note("ended", &ended);
+        self.lock().ended = Some(ended);
+    }
+
     /// The disk of each of its log directories, in order.
     pub fn disks(&self) -> Vec<DiskControl> {
-        let said = self
+        let log_dirs = self
             .properties
             .lines()
             .rev()
             .find_map(|line| line.strip_prefix("log.dirs="));
-        said.unwrap_or(DATA)
+        log_dirs
+            .unwrap_or(DATA)
             .split(',')
             .map(|path| self.node.disk(path))
             .collect()
@@ -292,10 +289,10 @@ impl Server {
 /// Parses a partition such as `quotes-0`.
 pub(super) fn partition(text: &str) -> Option<TopicPartition> {
     let (topic, number) = text.rsplit_once('-')?;
-    let topic = TopicName::new(topic).ok()?;
+    let index = number.parse().ok().filter(|index| *index >= 0)?;
     Some(TopicPartition {
-        topic,
-        partition: PartitionIndex(number.parse().ok().filter(|number| *number >= 0)?),
+        topic: TopicName::new(topic).ok()?,
+        partition: PartitionIndex(index),
     })
 }
 
@@ -305,7 +302,7 @@ const SHOWN_MAX: usize = 90;
 /// A value for the output: long ones are cut, with their length.
 pub(super) fn short(value: &str) -> String {
     match value.char_indices().nth(SHOWN_MAX) {
-        Some((at, _)) => format!("{}… ({} bytes)", &value[..at], value.len()),
+        Some((end, _)) => format!("{}… ({} bytes)", &value[..end], value.len()),
         None => value.to_owned(),
     }
 }

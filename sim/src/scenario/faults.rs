@@ -4,15 +4,13 @@ use std::time::Duration;
 
 use milena_world::{DiskEffect, DiskFault, DiskOp, DiskProfile, Node, Ratio, When};
 
-use super::cluster::{Output, ScenarioCluster};
+use super::cluster::{Failed, Output, ScenarioCluster};
 use super::words::Command;
 
 const NOTHING: Output = Ok(String::new());
 
-fn ends(
-    cluster: &ScenarioCluster,
-    command: &Command,
-) -> Result<(Node, Node), super::cluster::Failed> {
+/// The client and the node that `command` names.
+fn ends(cluster: &ScenarioCluster, command: &Command) -> Result<(Node, Node), Failed> {
     let node = cluster.server(command.word(1))?.node.clone();
     Ok((cluster.client_node(command.word(0)), node))
 }
@@ -20,18 +18,14 @@ fn ends(
 pub(super) async fn cut(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let (client, node) = ends(cluster, command)?;
     let way: String = command.get("way", "both".to_owned());
+
+    let world = &cluster.world;
     if way != "out" {
-        cluster
-            .world
-            .link(&client, &node, |link| link.blocked = true);
+        world.link(&client, &node, |link| link.blocked = true);
     }
-
     if way != "in" {
-        cluster
-            .world
-            .link(&node, &client, |link| link.blocked = true);
+        world.link(&node, &client, |link| link.blocked = true);
     }
-
     NOTHING
 }
 
@@ -42,32 +36,24 @@ pub(super) async fn heal(cluster: &mut ScenarioCluster, _: &Command) -> Output {
 
 pub(super) async fn clog(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let (client, node) = ends(cluster, command)?;
-    let until = cluster.world.now() + command.span("for", Duration::from_secs(1));
-    cluster
-        .world
-        .link(&client, &node, |link| link.clogged_until = until);
-    cluster
-        .world
-        .link(&node, &client, |link| link.clogged_until = until);
+    let world = &cluster.world;
+    let until = world.now() + command.span("for", Duration::from_secs(1));
+    world.link(&client, &node, |link| link.clogged_until = until);
+    world.link(&node, &client, |link| link.clogged_until = until);
     NOTHING
 }
 
 pub(super) async fn reset(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let (client, node) = ends(cluster, command)?;
     let count = cluster.world.reset_connections(&client, &node);
-    Ok(format!(
-        "{count} connection{} reset",
-        if count == 1 { "" } else { "s" }
-    ))
+    let plural = if count == 1 { "" } else { "s" };
+    Ok(format!("{count} connection{plural} reset"))
 }
 
 pub(super) async fn slow_fsync(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let by = command.span("by", Duration::from_millis(100));
-    cluster.disk_of_command(command)?.inject(DiskFault::rate(
-        DiskOp::Sync,
-        DiskEffect::Slow(by),
-        Ratio::ONE,
-    ));
+    let fault = DiskFault::rate(DiskOp::Sync, DiskEffect::Slow(by), Ratio::ONE);
+    cluster.disk_of_command(command)?.inject(fault);
     NOTHING
 }
 
@@ -90,13 +76,12 @@ pub(super) async fn eio(cluster: &mut ScenarioCluster, command: &Command) -> Out
         _ => DiskOp::Sync,
     };
 
-    let times = command.get("times", 1);
-    let under = command.get("under", String::new());
-    cluster.disk_of_command(command)?.inject(DiskFault {
-        under,
-        when: When::Next(times),
+    let fault = DiskFault {
+        under: command.get("under", String::new()),
+        when: When::Next(command.get("times", 1)),
         ..DiskFault::once(op, DiskEffect::Eio)
-    });
+    };
+    cluster.disk_of_command(command)?.inject(fault);
     NOTHING
 }
 
@@ -117,9 +102,7 @@ pub(super) async fn mend_disk(cluster: &mut ScenarioCluster, command: &Command) 
 pub(super) async fn jump_clock(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let by = i64::try_from(command.span("by", Duration::ZERO).as_millis()).unwrap_or(i64::MAX);
     let back = command.get("back", String::new()) == "yes";
-    cluster
-        .server(command.word(0))?
-        .node
-        .jump_wall(if back { -by } else { by });
+    let node = &cluster.server(command.word(0))?.node;
+    node.jump_wall(if back { -by } else { by });
     NOTHING
 }

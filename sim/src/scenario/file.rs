@@ -36,15 +36,14 @@ impl Scenario {
     /// Parses a scenario.
     pub fn read(text: &str) -> Result<Scenario, SyntaxError> {
         let mut blocks = Vec::new();
-        let mut between = vec![Vec::new()];
+        let mut between = Vec::new();
+        let mut prose = Vec::new();
         let mut seed = None;
+
         let mut lines = (1..).zip(text.lines()).peekable();
         while let Some((number, line)) = lines.next() {
             if line.trim().is_empty() || line.starts_with('#') {
-                between
-                    .last_mut()
-                    .expect("never empty")
-                    .push(line.to_owned());
+                prose.push(line.to_owned());
                 continue;
             }
 
@@ -65,8 +64,8 @@ impl Scenario {
 
             let mut expected = Vec::new();
             if lines.next_if(|(_, line)| line.trim() == RULE).is_some() {
-                while let Some((_, said)) = lines.next_if(|(_, line)| !line.trim().is_empty()) {
-                    expected.push(said);
+                while let Some((_, output)) = lines.next_if(|(_, line)| !line.trim().is_empty()) {
+                    expected.push(output);
                 }
             }
 
@@ -75,8 +74,9 @@ impl Scenario {
                 command,
                 expected: expected.join("\n"),
             });
-            between.push(Vec::new());
+            between.push(std::mem::take(&mut prose));
         }
+        between.push(prose);
 
         Ok(Scenario {
             seed,
@@ -93,7 +93,7 @@ impl Scenario {
     }
 
     /// The text with new output of the commands.
-    pub fn rewritten(&self, said: &[String]) -> String {
+    pub fn rewritten(&self, outputs: &[String]) -> String {
         let mut text = String::new();
         for (number, lines) in self.between.iter().enumerate() {
             for line in lines {
@@ -105,25 +105,22 @@ impl Scenario {
                 continue;
             };
 
-            let reported = said.get(number).unwrap_or(&block.expected);
+            // Writing to a string cannot fail.
+            let _ = writeln!(text, "{}", block.command);
+            let output = outputs.get(number).unwrap_or(&block.expected);
+            if output.is_empty() {
+                continue;
+            }
+            let _ = writeln!(text, "{RULE}\n{output}");
 
-            // the output of a command ends at an empty line
+            // The output of a command ends at an empty line.
             let is_apart = match self.between[number + 1].first() {
                 Some(line) => line.trim().is_empty(),
                 None => number + 1 == self.blocks.len(),
             };
-            let gap = if is_apart || reported.is_empty() {
-                ""
-            } else {
-                "\n"
-            };
-
-            // a string takes whatever is written
-            let _ = if reported.is_empty() {
-                writeln!(text, "{}", block.command)
-            } else {
-                writeln!(text, "{}\n{RULE}\n{reported}{gap}", block.command)
-            };
+            if !is_apart {
+                text.push('\n');
+            }
         }
 
         text
@@ -131,27 +128,26 @@ impl Scenario {
 }
 
 /// The difference between expected and actual output, line by line.
-pub(super) fn difference(expected: &str, said: &str) -> String {
+pub(super) fn difference(expected: &str, actual: &str) -> String {
     let before: Vec<&str> = expected.lines().collect();
-    let after: Vec<&str> = said.lines().collect();
+    let after: Vec<&str> = actual.lines().collect();
     let same = before
         .iter()
         .zip(&after)
         .take_while(|(left, right)| left == right)
         .count();
-    let rest = |lines: &[&str], mark: char| {
-        lines[same..]
-            .iter()
-            .map(|line| format!("  {mark} {line}\n"))
-            .collect::<String>()
-    };
-    let context: String = before[..same]
-        .iter()
-        .map(|line| format!("    {line}\n"))
-        .collect();
-    format!("{context}{}{}", rest(&before, '-'), rest(&after, '+'))
-        .trim_end()
-        .to_owned()
+
+    let mut text = String::new();
+    for (mark, lines) in [
+        (' ', &before[..same]),
+        ('-', &before[same..]),
+        ('+', &after[same..]),
+    ] {
+        for line in lines {
+            text.push_str(&format!("  {mark} {line}\n"));
+        }
+    }
+    text.trim_end().to_owned()
 }
 
 /// A scenario as a chapter of a document, with prose as text and commands with their output as
@@ -160,14 +156,7 @@ pub fn docs(path: &Path, scenario: &Scenario) -> String {
     let mut text = String::new();
     let mut code = String::new();
     for (number, lines) in scenario.between.iter().enumerate() {
-        let prose: Vec<&str> = lines
-            .iter()
-            .map(|line| {
-                line.strip_prefix('#')
-                    .map_or("", |line| line.strip_prefix(' ').unwrap_or(line))
-            })
-            .collect();
-
+        let prose: Vec<&str> = lines.iter().map(|line| prose_of(line)).collect();
         if prose.iter().any(|line| !line.is_empty()) {
             close(&mut text, &mut code);
             text.push_str(prose.join("\n").trim());
@@ -180,7 +169,7 @@ pub fn docs(path: &Path, scenario: &Scenario) -> String {
             continue;
         };
 
-        // as above
+        // Writing to a string cannot fail.
         let _ = writeln!(code, "> {}", block.command);
         for line in block.expected.lines() {
             let _ = writeln!(code, "{line}");
@@ -192,9 +181,15 @@ pub fn docs(path: &Path, scenario: &Scenario) -> String {
     text
 }
 
+/// The text of a line after its `#`; empty for any other line.
+fn prose_of(line: &str) -> &str {
+    let text = line.strip_prefix('#').unwrap_or_default();
+    text.strip_prefix(' ').unwrap_or(text)
+}
+
+/// Moves the commands in `code` to `text` as one block.
 fn close(text: &mut String, code: &mut String) {
     if !code.trim().is_empty() {
-        // as above
         let _ = write!(text, "```text\n{}\n```\n\n", code.trim_end());
     }
     code.clear();
@@ -256,7 +251,8 @@ mod tests {
         let text = docs(Path::new("a.txt"), &Scenario::read(TEXT).unwrap());
         assert_eq!(
             text,
-            "Prose.\n\n```text\n> start n1\nn1 serves\n```\n\nMore.\n\n```text\n> tick 5ms\n\n> tick 1s\nlate\n```\n\n*Run it: `cargo sim scenario a.txt`*\n"
+            "Prose.\n\n```text\n> start n1\nn1 serves\n```\n\nMore.\n\n\
+             ```text\n> tick 5ms\n\n> tick 1s\nlate\n```\n\n*Run it: `cargo sim scenario a.txt`*\n"
         );
     }
 }

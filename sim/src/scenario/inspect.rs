@@ -1,5 +1,7 @@
 //! Commands that show files and partitions, and check expectations.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use milena_batch::{Batch, BatchHeader, Limits};
 use milena_log::names::{SegmentFile, base_of};
@@ -11,12 +13,12 @@ use super::trail;
 use super::words::Command;
 
 pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Output {
-    let at = || partition(command.word(1)).expect("checked when it was read");
+    let tp = || partition(command.word(1)).expect("checked when it was read");
     match command.word(0) {
-        "log" => log(cluster, &at()),
-        "files" => files(cluster, &at()),
-        "high-watermark" => high_watermark(cluster, &at()).await,
-        "producers" => producers(cluster, &at()),
+        "log" => log(cluster, &tp()),
+        "files" => files(cluster, &tp()),
+        "high-watermark" => high_watermark(cluster, &tp()).await,
+        "producers" => producers(cluster, &tp()),
         "metadata" => {
             let describe = Command {
                 words: Vec::new(),
@@ -28,16 +30,16 @@ pub(super) async fn show(cluster: &mut ScenarioCluster, command: &Command) -> Ou
     }
 }
 
-/// The first node's disk with the log of `at`, or its first disk if there is none.
-fn disk_of(cluster: &ScenarioCluster, at: &TopicPartition) -> Result<DiskControl, Failed> {
+/// The first node's disk with the log of `tp`, or its first disk if there is none.
+fn disk_of(cluster: &ScenarioCluster, tp: &TopicPartition) -> Result<DiskControl, Failed> {
     let server = cluster.first()?;
-    let prefix = format!("{at}/");
-    let holds = |disk: &DiskControl| disk.files().iter().any(|path| path.starts_with(&prefix));
-    server
-        .disks()
-        .into_iter()
-        .find(holds)
-        .map_or_else(|| cluster.disk(&server.node.name()), Ok)
+    let prefix = format!("{tp}/");
+    for disk in server.disks() {
+        if disk.files().iter().any(|path| path.starts_with(&prefix)) {
+            return Ok(disk);
+        }
+    }
+    cluster.disk(&server.node.name())
 }
 
 /// A batch of a log, and whether it is durable.
@@ -47,10 +49,10 @@ struct StoredBatch {
     durable: bool,
 }
 
-fn batches(cluster: &ScenarioCluster, at: &TopicPartition) -> Result<Vec<StoredBatch>, Failed> {
-    let disk = disk_of(cluster, at)?;
-    let mut seen = Vec::new();
-    let prefix = format!("{at}/");
+fn batches(cluster: &ScenarioCluster, tp: &TopicPartition) -> Result<Vec<StoredBatch>, Failed> {
+    let disk = disk_of(cluster, tp)?;
+    let mut batches = Vec::new();
+    let prefix = format!("{tp}/");
 
     for path in disk.files() {
         let Some(name) = path.strip_prefix(&prefix) else {
@@ -69,18 +71,16 @@ fn batches(cluster: &ScenarioCluster, at: &TopicPartition) -> Result<Vec<StoredB
                 break;
             };
 
-            let values = values(bytes.slice(position..end));
-            let is_durable = durable.get(position..end) == Some(complete);
-            seen.push(StoredBatch {
+            batches.push(StoredBatch {
                 header,
-                values,
-                durable: is_durable,
+                values: values(bytes.slice(position..end)),
+                durable: durable.get(position..end) == Some(complete),
             });
             position = end;
         }
     }
 
-    Ok(seen)
+    Ok(batches)
 }
 
 fn values(bytes: Bytes) -> Vec<String> {
@@ -91,15 +91,14 @@ fn values(bytes: Bytes) -> Vec<String> {
         return Vec::new();
     };
 
-    let value = |value: Option<Bytes>| {
-        value.map_or("(null)".to_owned(), |value| {
-            String::from_utf8_lossy(&value).into_owned()
-        })
-    };
-    records
-        .flatten()
-        .map(|record| value(record.value))
-        .collect()
+    let mut values = Vec::new();
+    for record in records.flatten() {
+        values.push(match record.value {
+            Some(value) => String::from_utf8_lossy(&value).into_owned(),
+            None => "(null)".to_owned(),
+        });
+    }
+    values
 }
 
 fn span(header: &BatchHeader) -> String {
@@ -112,38 +111,33 @@ fn span(header: &BatchHeader) -> String {
     }
 }
 
-fn log(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
-    let line = |seen: &StoredBatch| {
-        let header = &seen.header;
-        let producer = match header.producer_id.get() {
-            id if id < 0 => String::new(),
-            id => {
-                format!(
-                    ", producer {id} epoch {} sequence {}",
-                    header.producer_epoch, header.base_sequence
-                )
-            }
-        };
-
-        let durable = if seen.durable {
-            "durable"
-        } else {
-            "not synced yet"
-        };
-
-        let epoch = header.partition_leader_epoch;
-        let bytes = header.total_len();
-        format!(
-            "{}, epoch {epoch}{producer}, {bytes} bytes, {durable}: {}",
-            span(header),
-            seen.values
-                .iter()
-                .map(|value| short(value))
-                .collect::<Vec<_>>()
-                .join(" | ")
-        )
+fn batch_line(batch: &StoredBatch) -> String {
+    let header = &batch.header;
+    let producer = match header.producer_id.get() {
+        id if id < 0 => String::new(),
+        id => {
+            format!(
+                ", producer {id} epoch {} sequence {}",
+                header.producer_epoch, header.base_sequence
+            )
+        }
     };
-    let lines: Vec<String> = batches(cluster, at)?.iter().map(line).collect();
+    let durable = if batch.durable {
+        "durable"
+    } else {
+        "not synced yet"
+    };
+
+    let offsets = span(header);
+    let epoch = header.partition_leader_epoch;
+    let bytes = header.total_len();
+    let values: Vec<String> = batch.values.iter().map(|value| short(value)).collect();
+    let values = values.join(" | ");
+    format!("{offsets}, epoch {epoch}{producer}, {bytes} bytes, {durable}: {values}")
+}
+
+fn log(cluster: &ScenarioCluster, tp: &TopicPartition) -> Output {
+    let lines: Vec<String> = batches(cluster, tp)?.iter().map(batch_line).collect();
     Ok(if lines.is_empty() {
         "empty".to_owned()
     } else {
@@ -151,13 +145,18 @@ fn log(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
     })
 }
 
-fn files(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
-    let disk = disk_of(cluster, at)?;
-    let dir = at.to_string();
+fn files(cluster: &ScenarioCluster, tp: &TopicPartition) -> Output {
+    let disk = disk_of(cluster, tp)?;
+    let dir = tp.to_string();
     let durable_names = disk.durable_names(&dir);
     let prefix = format!("{dir}/");
-    let line = |path: &String| {
-        let name = path.strip_prefix(&prefix)?;
+
+    let mut lines = Vec::new();
+    for path in &disk.files() {
+        let Some(name) = path.strip_prefix(&prefix) else {
+            continue;
+        };
+
         let len = disk.contents(path).unwrap_or_default().len();
         let durable = disk.durable(path).unwrap_or_default().len();
         let named = if durable_names.iter().any(|durable| durable == name) {
@@ -165,81 +164,79 @@ fn files(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
         } else {
             ", its name is not durable"
         };
-        Some(format!(
+        lines.push(format!(
             "{name:<32} {len:>8} bytes, {durable} on the platter{named}"
         ))
-    };
-
-    Ok(disk
-        .files()
-        .iter()
-        .filter_map(line)
-        .collect::<Vec<_>>()
-        .join("\n"))
+    }
+    Ok(lines.join("\n"))
 }
 
-/// Log start, log end, high watermark and leader epoch according to the broker.
-async fn inside(
+/// A partition according to the broker.
+struct PartitionState {
+    log_start: Offset,
+    log_end: Offset,
+    high_watermark: Offset,
+    leader_epoch: LeaderEpoch,
+}
+
+/// The error is a text for the output of the command.
+async fn partition_state(
     cluster: &ScenarioCluster,
-    at: &TopicPartition,
-) -> Result<(Offset, Offset, Offset, LeaderEpoch), String> {
+    tp: &TopicPartition,
+) -> Result<PartitionState, String> {
     let server = cluster.first().map_err(|Failed(what)| what)?;
     let broker = server.broker().ok_or("the node does not serve")?;
     let snapshot = broker.snapshot().await;
-    let found = snapshot.by_name(at.topic.as_str(), at.partition.get());
+    let found = snapshot.by_name(tp.topic.as_str(), tp.partition.get());
     let (partition, _) = found.map_err(|code| code.name().to_owned())?;
     let readable = partition
         .readable(LeaderEpoch(-1))
         .await
         .map_err(|code| code.name().to_owned())?;
-    let view = &readable.view;
-    Ok((
-        view.log_start_offset.offset(),
-        view.log_end_offset.offset(),
-        readable.high_watermark.offset(),
-        readable.leader_epoch,
-    ))
+
+    Ok(PartitionState {
+        log_start: readable.view.log_start_offset.offset(),
+        log_end: readable.view.log_end_offset.offset(),
+        high_watermark: readable.high_watermark.offset(),
+        leader_epoch: readable.leader_epoch,
+    })
 }
 
-async fn high_watermark(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
-    let (start, end, mark, epoch) = match inside(cluster, at).await {
-        Ok(found) => found,
+async fn high_watermark(cluster: &ScenarioCluster, tp: &TopicPartition) -> Output {
+    let state = match partition_state(cluster, tp).await {
+        Ok(state) => state,
         Err(why) => return Ok(why),
     };
-    let seen = batches(cluster, at)?;
-    let durable = seen
-        .iter()
-        .take_while(|seen| seen.durable)
-        .last()
-        .map_or(start, |last| last.header.next_offset());
+
+    let batches = batches(cluster, tp)?;
+    let last_durable = batches.iter().take_while(|batch| batch.durable).last();
+    let durable = last_durable.map_or(state.log_start, |last| last.header.next_offset());
     Ok(format!(
-        "log start {start}, high watermark {mark}, durable below {durable}, log end {end}, epoch {epoch}"
+        "log start {}, high watermark {}, durable below {durable}, log end {}, epoch {}",
+        state.log_start, state.high_watermark, state.log_end, state.leader_epoch
     ))
 }
 
-fn producers(cluster: &ScenarioCluster, at: &TopicPartition) -> Output {
-    let mut lines: Vec<String> = Vec::new();
-    let mut known: std::collections::BTreeMap<(i64, i16), (i32, i32, Offset, i64)> =
-        std::collections::BTreeMap::new();
-    for seen in batches(cluster, at)?
-        .iter()
-        .filter(|seen| seen.header.producer_id.get() >= 0)
-    {
-        let header = &seen.header;
-        let first = header.base_sequence.get();
-        let last = header.base_sequence.get() + header.last_offset_delta;
-        let key = (header.producer_id.get(), header.producer_epoch.get());
-        let end = header.next_offset().get() - 1;
-        let entry = known
-            .entry(key)
-            .or_insert((first, last, header.base_offset, end));
-        entry.1 = last;
-        entry.3 = end;
+fn producers(cluster: &ScenarioCluster, tp: &TopicPartition) -> Output {
+    // The first and the last batch of each producer id and epoch.
+    let batches = batches(cluster, tp)?;
+    let mut known = BTreeMap::new();
+    for StoredBatch { header, .. } in &batches {
+        if header.producer_id.get() >= 0 {
+            let key = (header.producer_id.get(), header.producer_epoch.get());
+            let (_, last) = known.entry(key).or_insert((header, header));
+            *last = header;
+        }
     }
 
-    for ((id, epoch), (first, last, from, to)) in known {
+    let mut lines = Vec::new();
+    for ((id, epoch), (first, last)) in known {
         lines.push(format!(
-            "producer {id} epoch {epoch}: sequences {first} to {last}, offsets {from} to {to}"
+            "producer {id} epoch {epoch}: sequences {} to {}, offsets {} to {}",
+            first.base_sequence.get(),
+            last.base_sequence.get() + last.last_offset_delta,
+            first.base_offset,
+            last.next_offset().get() - 1
         ));
     }
 
@@ -255,38 +252,34 @@ pub(super) async fn expect(cluster: &mut ScenarioCluster, command: &Command) -> 
     match command.word(0) {
         "serves" | "down" => {
             let serves = cluster.server(name)?.serves();
-            let good = serves == (command.word(0) == "serves");
-            if good {
-                Ok(String::new())
-            } else {
-                Err(Failed(format!(
-                    "{name} {}",
-                    if serves { "serves" } else { "does not serve" }
-                )))
+            if serves != (command.word(0) == "serves") {
+                let state = if serves { "serves" } else { "does not serve" };
+                return Err(Failed(format!("{name} {state}")));
             }
         }
         "records" => {
-            let at = partition(name).expect("checked when it was read");
-            let found: Vec<String> = batches(cluster, &at)?
+            let tp = partition(name).expect("checked when it was read");
+            let found: Vec<String> = batches(cluster, &tp)?
                 .into_iter()
-                .flat_map(|seen| seen.values)
+                .flat_map(|batch| batch.values)
                 .collect();
-
-            if found == command.words[2..] {
-                Ok(String::new())
-            } else {
-                Err(Failed(format!("its log has {}", found.join(" | "))))
+            if found != command.words[2..] {
+                return Err(Failed(format!("its log has {}", found.join(" | "))));
             }
         }
         what => {
-            let at = partition(name).expect("checked when it was read");
-            let (start, _, mark, _) = inside(cluster, &at).await.map_err(Failed)?;
-            let found = if what == "log-start" { start } else { mark };
-            if found.to_string() == command.word(2) {
-                Ok(String::new())
+            let tp = partition(name).expect("checked when it was read");
+            let state = partition_state(cluster, &tp).await.map_err(Failed)?;
+            let found = if what == "log-start" {
+                state.log_start
             } else {
-                Err(Failed(format!("the {} is {found}", what.replace('-', " "))))
+                state.high_watermark
+            };
+            if found.to_string() != command.word(2) {
+                return Err(Failed(format!("the {} is {found}", what.replace('-', " "))));
             }
         }
     }
+
+    Ok(String::new())
 }

@@ -14,6 +14,7 @@ mod verbs;
 mod words;
 
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use milena_world::{Options, Ratio, RunResult, run_with};
@@ -52,29 +53,39 @@ pub fn play(scenario: &Scenario) -> Played {
     };
 
     let commands = scenario.commands();
-    let reported = std::sync::Arc::new(std::sync::Mutex::new((Vec::new(), Vec::new())));
-    let report = reported.clone();
+
+    // The outputs are kept outside the run, which may end before the last command.
+    let outputs = Arc::new(Mutex::new(Vec::new()));
+    let outputs_of_run = outputs.clone();
     let result = run_with(options, move |world| async move {
         let _kept = crate::logs::keep_logs(&world, tracing::Level::TRACE);
         let mut cluster = cluster::ScenarioCluster::new(&world);
-        for (index, command) in commands.into_iter().enumerate() {
+        for command in commands {
             world.note("scenario", command.to_string());
-            let said = verbs::act(&mut cluster, &command).await;
-            let mut reported = report.lock().expect("no holder of this lock panics");
-            match said {
-                Ok(text) => reported.0.push(text),
-                Err(cluster::Failed(what)) => {
-                    reported.0.push(String::new());
-                    reported.1.push((index, what));
-                }
-            }
+            let output = verbs::act(&mut cluster, &command).await;
+            outputs_of_run
+                .lock()
+                .expect("no holder of this lock panics")
+                .push(output);
         }
     });
 
-    let (said, broken) = reported
+    let outputs = outputs
         .lock()
         .expect("no holder of this lock panics")
         .clone();
+    let mut said = Vec::new();
+    let mut broken = Vec::new();
+    for (index, output) in outputs.into_iter().enumerate() {
+        match output {
+            Ok(text) => said.push(text),
+            Err(cluster::Failed(what)) => {
+                said.push(String::new());
+                broken.push((index, what));
+            }
+        }
+    }
+
     Played {
         said,
         broken,
@@ -85,37 +96,30 @@ pub fn play(scenario: &Scenario) -> Played {
 
 /// The differences between the output and the expected output in the file.
 pub fn differences(path: &Path, scenario: &Scenario, played: &Played) -> Vec<String> {
-    let at = |line: usize| format!("{}:{line}", path.display());
     let mut found = Vec::new();
     for (number, block) in scenario.blocks.iter().enumerate() {
+        let command = format!("{}:{}: `{}`", path.display(), block.line, block.command);
         if let Some((_, what)) = played.broken.iter().find(|(index, _)| *index == number) {
-            found.push(format!("{}: `{}`: {what}", at(block.line), block.command));
+            found.push(format!("{command}: {what}"));
             continue;
         }
 
-        match played.said.get(number) {
-            None => {
-                let why = played.failure.as_deref().unwrap_or("the run ended");
-                found.push(format!(
-                    "{}: `{}` was not run: {why}",
-                    at(block.line),
-                    block.command
-                ));
-                break;
-            }
-            Some(said) if *said != block.expected => {
-                found.push(format!(
-                    "{}: `{}` has another output (--rewrite updates the file)\n{}",
-                    at(block.line),
-                    block.command,
-                    file::difference(&block.expected, said)
-                ));
-            }
-            Some(_) => {}
+        let Some(output) = played.said.get(number) else {
+            let why = played.failure.as_deref().unwrap_or("the run ended");
+            found.push(format!("{command} was not run: {why}"));
+            break;
+        };
+        if *output != block.expected {
+            let difference = file::difference(&block.expected, output);
+            found.push(format!(
+                "{command} has another output (--rewrite updates the file)\n{difference}"
+            ));
         }
     }
 
-    if let (Some(failure), true) = (&played.failure, found.is_empty()) {
+    if let Some(failure) = &played.failure
+        && found.is_empty()
+    {
         found.push(format!("{}: the run failed: {failure}", path.display()));
     }
 

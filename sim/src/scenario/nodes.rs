@@ -4,7 +4,7 @@ use milena_world::{DiskStats, Loss};
 
 use super::cluster::{Failed, Output, ScenarioCluster, TIMEOUT};
 use super::words::{Command, span};
-use crate::plan::{DATA, PORT};
+use crate::plan::{CONTROLLER_PORT, DATA, PORT};
 
 pub(super) async fn start(cluster: &mut ScenarioCluster, command: &Command) -> Output {
     let name = command.word(0);
@@ -21,18 +21,12 @@ pub(super) async fn start(cluster: &mut ScenarioCluster, command: &Command) -> O
         ));
     }
 
-    let mut properties = format!(
+    let properties = format!(
         "process.roles=broker,controller\nnode.id=1\nlog.dirs={DATA}\n\
-         listeners=PLAINTEXT://{name}:{PORT},CONTROLLER://{name}:9093\nadvertised.listeners=PLAINTEXT://{name}:{PORT}\n"
+         listeners=PLAINTEXT://{name}:{PORT},CONTROLLER://{name}:{CONTROLLER_PORT}\n\
+         advertised.listeners=PLAINTEXT://{name}:{PORT}\n"
     );
-    properties.extend(
-        command
-            .keys
-            .iter()
-            .map(|(key, value)| format!("{key}={value}\n")),
-    );
-    cluster.boot(name, properties)?;
-    serves(cluster, name).await
+    boot(cluster, command, properties).await
 }
 
 pub(super) async fn restart(cluster: &mut ScenarioCluster, command: &Command) -> Output {
@@ -44,13 +38,16 @@ pub(super) async fn restart(cluster: &mut ScenarioCluster, command: &Command) ->
         )));
     }
 
-    let mut properties = server.properties.clone();
-    properties.extend(
-        command
-            .keys
-            .iter()
-            .map(|(key, value)| format!("{key}={value}\n")),
-    );
+    boot(cluster, command, server.properties.clone()).await
+}
+
+/// Starts the node of `command` with `properties`, followed by those of the command.
+async fn boot(cluster: &mut ScenarioCluster, command: &Command, mut properties: String) -> Output {
+    for (key, value) in &command.keys {
+        properties.push_str(&format!("{key}={value}\n"));
+    }
+
+    let name = command.word(0);
     cluster.boot(name, properties)?;
     serves(cluster, name).await
 }
@@ -74,8 +71,9 @@ pub(super) async fn stop(cluster: &mut ScenarioCluster, command: &Command) -> Ou
     let name = command.word(0);
     let server = cluster.server(name)?.clone();
     let stop = server.lock().stop.clone();
-    let Some(stop) = stop.filter(|_| server.serves()) else {
-        return Err(Failed(format!("{name} does not serve")));
+    let stop = match stop {
+        Some(stop) if server.serves() => stop,
+        _ => return Err(Failed(format!("{name} does not serve"))),
     };
 
     stop.notify_one();
@@ -104,15 +102,21 @@ pub(super) async fn crash(cluster: &mut ScenarioCluster, command: &Command) -> O
 
     let disks = server.disks();
     let stats = || {
-        disks.iter().fold(DiskStats::default(), |mut sum, disk| {
+        let mut sum = DiskStats::default();
+        for disk in &disks {
             sum.add(&disk.stats());
-            sum
-        })
+        }
+        sum
     };
+
     let before = stats();
-    disks.iter().for_each(|disk| disk.set_loss(Some(loss)));
+    for disk in &disks {
+        disk.set_loss(Some(loss));
+    }
     server.node.power_loss();
-    disks.iter().for_each(|disk| disk.set_loss(None));
+    for disk in &disks {
+        disk.set_loss(None);
+    }
 
     let after = stats();
     Ok(format!(
@@ -147,13 +151,15 @@ pub(super) async fn stabilise(cluster: &mut ScenarioCluster, _: &Command) -> Out
     let servers: Vec<_> = cluster.servers.values().cloned().collect();
     let pending: Vec<_> = cluster.pending.values().cloned().collect();
     let is_stable = || {
-        servers
+        let nodes_serve = servers
             .iter()
-            .all(|server| !server.node.is_up() || server.serves())
-            && pending
-                .iter()
-                .all(|one| one.lock().is_ok_and(|outcome| outcome.is_some()))
+            .all(|server| !server.node.is_up() || server.serves());
+        let records_ended = pending
+            .iter()
+            .all(|record| record.lock().is_ok_and(|outcome| outcome.is_some()));
+        nodes_serve && records_ended
     };
+
     if cluster.until(TIMEOUT, is_stable).await {
         return Ok("stable".to_owned());
     }

@@ -25,40 +25,37 @@ const FILES: &[(&str, &str)] = &[
 ];
 
 pub(super) fn trail(cluster: &ScenarioCluster, record: &str) -> Output {
-    let (at, offset) = record.split_once('@').expect("checked when it was read");
-    let view = View::of(&cluster.world.events_so_far());
+    let (partition, offset) = record.split_once('@').expect("checked when it was read");
     let offset: i64 = offset.parse().expect("checked when it was read");
-    let is_it = |index: &usize| {
-        let moment = &view.moments[*index];
+
+    let view = View::of(&cluster.world.events_so_far());
+    let acknowledged = view.moments.iter().rposition(|moment| {
         moment.kind == "acknowledged"
-            && moment.subject == at
+            && moment.subject == partition
             && moment.offsets == Some((offset, offset))
-    };
-    let found = (0..view.moments.len()).rfind(is_it);
-    let Some(found) = found else {
+    });
+    let Some(acknowledged) = acknowledged else {
         return Err(Failed(format!("{record} was not acknowledged")));
     };
 
-    let chain = view.why(found);
-    let reported = chain
-        .iter()
-        .rev()
-        .map(|index| &view.moments[*index])
-        .filter(|moment| moment.layer != Layer::Log);
+    let mut lines = Vec::new();
+    for index in view.why(acknowledged).into_iter().rev() {
+        let moment = &view.moments[index];
+        if moment.layer == Layer::Log {
+            continue;
+        }
 
-    let line = |moment: &crate::view::Moment| {
         let file = FILES
             .iter()
             .find(|(kind, _)| *kind == moment.kind)
             .map_or("", |(_, file)| file);
-        format!(
+        let line = format!(
             "{:<3} {:<13} {file:<34} {}",
             moment.node, moment.kind, moment.detail
-        )
-        .trim_end()
-        .to_owned()
-    };
-    Ok(reported.map(line).collect::<Vec<_>>().join("\n"))
+        );
+        lines.push(line.trim_end().to_owned());
+    }
+    Ok(lines.join("\n"))
 }
 
 #[cfg(test)]

@@ -40,6 +40,7 @@ struct Verb {
     act: for<'a> fn(&'a mut ScenarioCluster, &'a Command) -> Acting<'a>,
 }
 
+/// The command `world`, which also has the defaults for all other commands.
 const BASE: Verb = Verb {
     name: "world",
     takes: "seed=N",
@@ -163,7 +164,8 @@ const VERBS: &[Verb] = &[
     },
     Verb {
         name: "produce",
-        takes: "PARTITION VALUE… [key=K] [acks=all|1|0] [idempotent=no] [producer=P] [client=C] [timeout=30s] [pad=N] [as=NAME]",
+        takes: "PARTITION VALUE… [key=K] [acks=all|1|0] [idempotent=no] [producer=P] [client=C] \
+                [timeout=30s] [pad=N] [as=NAME]",
         what: "send records and wait for their results; with `as`, wait later by `await`",
         words: &[Form::Partition, Form::Any],
         least: 2,
@@ -366,16 +368,15 @@ fn find(name: &str) -> Option<&'static Verb> {
 
 /// Runs a command that was checked.
 pub(super) fn act<'a>(cluster: &'a mut ScenarioCluster, command: &'a Command) -> Acting<'a> {
-    (find(&command.verb)
-        .expect("commands are checked when they are read")
-        .act)(cluster, command)
+    let verb = find(&command.verb).expect("commands are checked when they are read");
+    (verb.act)(cluster, command)
 }
 
 /// The help text of all commands.
 pub fn usage() -> String {
     let mut text = String::new();
     for verb in VERBS {
-        // a string takes whatever is written
+        // Writing to a string cannot fail.
         let _ = writeln!(text, "  {} {}\n      {}", verb.name, verb.takes, verb.what);
     }
     text
@@ -384,20 +385,11 @@ pub fn usage() -> String {
 /// Rejects a command that does not match the table.
 pub(super) fn check(command: &Command) -> Result<(), SyntaxError> {
     let Some(verb) = find(&command.verb) else {
-        let hint = nearest(&command.verb, VERBS.iter().map(|verb| verb.name));
-        let hint = hint.map_or_else(
-            || {
-                format!(
-                    "there are {}",
-                    VERBS
-                        .iter()
-                        .map(|verb| verb.name)
-                        .collect::<Vec<_>>()
-                        .join(", ")
-                )
-            },
-            |name| format!("did you mean `{name}`?"),
-        );
+        let names: Vec<&str> = VERBS.iter().map(|verb| verb.name).collect();
+        let hint = match nearest(&command.verb, names.iter().copied()) {
+            Some(name) => format!("did you mean `{name}`?"),
+            None => format!("there are {}", names.join(", ")),
+        };
         return Err(command.wrong("unknown command", Some(hint)));
     };
 
@@ -419,18 +411,19 @@ pub(super) fn check(command: &Command) -> Result<(), SyntaxError> {
 
     for (index, word) in command.words.iter().enumerate() {
         let form = verb.words[index.min(verb.words.len() - 1)];
-        fits(form, word).map_err(|expected| {
-            command.wrong(format!("expected {expected}, found `{word}`"), written())
-        })?;
+        if let Err(expected) = check_form(form, word) {
+            let what = format!("expected {expected}, found `{word}`");
+            return Err(command.wrong(what, written()));
+        }
     }
 
     // arguments in brackets are optional
-    for demanded in verb
+    let required = verb
         .takes
         .split(' ')
-        .filter(|taken| !taken.starts_with('['))
-    {
-        if let Some((key, _)) = demanded.split_once('=')
+        .filter(|argument| !argument.starts_with('['));
+    for argument in required {
+        if let Some((key, _)) = argument.split_once('=')
             && !command.keys.contains_key(key)
         {
             return Err(command.wrong(format!("`{key}=` is missing"), written()));
@@ -450,19 +443,17 @@ pub(super) fn check(command: &Command) -> Result<(), SyntaxError> {
             return Err(command.wrong(format!("`{}` takes no `{key}=`", verb.name), hint));
         };
 
-        fits(*form, value).map_err(|expected| {
-            command.wrong(
-                format!("expected {expected} after `{key}=`, found `{value}`"),
-                written(),
-            )
-        })?;
+        if let Err(expected) = check_form(*form, value) {
+            let what = format!("expected {expected} after `{key}=`, found `{value}`");
+            return Err(command.wrong(what, written()));
+        }
     }
 
-    second(command)
+    check_second_word(command)
 }
 
 /// Checks the second word, whose form depends on the first.
-fn second(command: &Command) -> Result<(), SyntaxError> {
+fn check_second_word(command: &Command) -> Result<(), SyntaxError> {
     let form = match (command.verb.as_str(), command.word(0)) {
         ("show", "metadata") => return Ok(()),
         ("show", "trail") => Form::Record,
@@ -470,17 +461,18 @@ fn second(command: &Command) -> Result<(), SyntaxError> {
         _ => return Ok(()),
     };
     let word = command.word(1);
-    fits(form, word)
+    check_form(form, word)
         .map_err(|expected| command.wrong(format!("expected {expected}, found `{word}`"), None))
 }
 
-fn fits(form: Form, word: &str) -> Result<(), String> {
+/// The error says what is expected instead of `word`.
+fn check_form(form: Form, word: &str) -> Result<(), String> {
     let good = match form {
         Form::Any => true,
         Form::Partition => partition(word).is_some(),
-        Form::Record => word
-            .split_once('@')
-            .is_some_and(|(at, offset)| partition(at).is_some() && offset.parse::<u64>().is_ok()),
+        Form::Record => word.split_once('@').is_some_and(|(name, offset)| {
+            partition(name).is_some() && offset.parse::<u64>().is_ok()
+        }),
         Form::Number => word.parse::<u64>().is_ok(),
         Form::UpTo(most) => word.parse::<u64>().is_ok_and(|number| number <= most),
         Form::Span => span(word).is_some(),

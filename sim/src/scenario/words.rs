@@ -20,9 +20,10 @@ pub struct SyntaxError {
 impl fmt::Display for SyntaxError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.line, self.what)?;
-        self.hint
-            .as_ref()
-            .map_or(Ok(()), |hint| write!(f, "; {hint}"))
+        if let Some(hint) = &self.hint {
+            write!(f, "; {hint}")?;
+        }
+        Ok(())
     }
 }
 
@@ -50,24 +51,25 @@ impl fmt::Display for Command {
 impl Command {
     /// Parses a line.
     pub fn read(line: usize, text: &str) -> Result<Command, SyntaxError> {
-        let mut parts = split(text)
-            .map_err(|what| SyntaxError {
-                line,
-                what,
-                hint: None,
-            })?
-            .into_iter();
+        let parts = split(text).map_err(|what| SyntaxError {
+            line,
+            what,
+            hint: None,
+        })?;
+        let mut parts = parts.into_iter();
         let (verb, _) = parts.next().unwrap_or_default();
 
         let mut words = Vec::new();
         let mut keys = BTreeMap::new();
         for (part, quoted_from) in parts {
-            match part
-                .split_once('=')
-                .filter(|(key, _)| is_key(key) && quoted_from > key.len())
+            // An `=` inside quotes belongs to the word.
+            if let Some((key, value)) = part.split_once('=')
+                && is_key(key)
+                && quoted_from > key.len()
             {
-                Some((key, value)) => drop(keys.insert(key.to_owned(), value.to_owned())),
-                None => words.push(part),
+                keys.insert(key.to_owned(), value.to_owned());
+            } else {
+                words.push(part);
             }
         }
 
@@ -125,6 +127,7 @@ fn split(text: &str) -> Result<Vec<(String, usize)>, String> {
     let mut begun = false;
     let mut quoted = false;
     let mut quoted_from = usize::MAX;
+
     for c in text.chars() {
         match c {
             '"' => {
@@ -133,11 +136,10 @@ fn split(text: &str) -> Result<Vec<(String, usize)>, String> {
                 begun = true;
             }
             c if c.is_whitespace() && !quoted => {
-                if std::mem::take(&mut begun) {
-                    parts.push((
-                        std::mem::take(&mut part),
-                        std::mem::replace(&mut quoted_from, usize::MAX),
-                    ));
+                if begun {
+                    parts.push((std::mem::take(&mut part), quoted_from));
+                    begun = false;
+                    quoted_from = usize::MAX;
                 }
             }
             c => {
@@ -151,26 +153,30 @@ fn split(text: &str) -> Result<Vec<(String, usize)>, String> {
         return Err("a quote is not closed".to_owned());
     }
 
-    parts.extend(begun.then_some((part, quoted_from)));
+    if begun {
+        parts.push((part, quoted_from));
+    }
     Ok(parts)
 }
 
 /// `5s`, `20ms`, `3m`, `1h`.
 pub fn span(text: &str) -> Option<Duration> {
-    let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
-    let (number, ms) = units
-        .iter()
-        .find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, *ms)))?;
-    Some(Duration::from_millis(
-        number.parse::<u64>().ok()?.checked_mul(ms)?,
-    ))
+    // Milliseconds come before seconds, because they also end in `s`.
+    for (unit, unit_ms) in [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)] {
+        if let Some(number) = text.strip_suffix(unit) {
+            let number: u64 = number.parse().ok()?;
+            return number.checked_mul(unit_ms).map(Duration::from_millis);
+        }
+    }
+    None
 }
 
 /// The one of `known` that is similar to `word`.
 pub fn nearest<'a>(word: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let scored = known.map(|candidate| (strsim::levenshtein(word, candidate), candidate));
-    let (far, candidate) = scored.min()?;
-    (far <= 2.max(word.len() / 3)).then_some(candidate)
+    let (distance, candidate) = scored.min()?;
+    let distance_max = (word.len() / 3).max(2);
+    (distance <= distance_max).then_some(candidate)
 }
 
 #[cfg(test)]

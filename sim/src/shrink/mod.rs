@@ -92,7 +92,7 @@ pub fn shrink(
     plan: &Plan,
     like: Option<&Broken>,
     limits: &Limits,
-    mut reported: impl FnMut(&Step<'_>),
+    mut on_step: impl FnMut(&Step<'_>),
 ) -> io::Result<Option<Shrunk>> {
     let begun = Instant::now();
     let request = limits.request(plan);
@@ -113,7 +113,7 @@ pub fn shrink(
     for _ in 0..ROUNDS_MAX {
         let before = search.best.clone();
         for (name, step) in steps::STEPS {
-            reported(&Step {
+            on_step(&Step {
                 name,
                 plan: &search.best,
                 runs: search.runs,
@@ -127,13 +127,10 @@ pub fn shrink(
         }
     }
 
-    let Search {
-        best, report, runs, ..
-    } = search;
     Ok(Some(Shrunk {
-        plan: best,
-        report,
-        runs,
+        plan: search.best,
+        report: search.report,
+        runs: search.runs,
         elapsed: begun.elapsed(),
         finished,
     }))
@@ -155,7 +152,7 @@ mod tests {
             && plan
                 .producers
                 .iter()
-                .any(|one| one.records > 1 && one.mode != Mode::NoAcks)
+                .any(|producer| producer.records > 1 && producer.mode != Mode::NoAcks)
             && plan.seed != 9
     }
 

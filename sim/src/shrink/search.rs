@@ -66,7 +66,7 @@ impl<'a> Search<'a> {
         seeds: u64,
     ) -> io::Result<Option<usize>> {
         let mut tries: Vec<(usize, Plan)> = Vec::new();
-        let mut new = BTreeSet::new();
+        let mut seen = BTreeSet::new();
         for (index, candidate) in candidates.iter().enumerate() {
             for seed in std::iter::once(self.best.seed).chain(1..seeds) {
                 let Some(plan) = candidate.plan(seed).filter(|plan| *plan != self.best) else {
@@ -74,15 +74,14 @@ impl<'a> Search<'a> {
                 };
 
                 let text = plan.to_string();
-                if !self.rejected.contains(&text) && new.insert(text) {
+                if !self.rejected.contains(&text) && seen.insert(text) {
                     tries.push((index, plan));
                 }
             }
         }
 
-        let left =
-            usize::try_from(self.limits.runs.saturating_sub(self.runs)).unwrap_or(usize::MAX);
-        tries.truncate(left);
+        let runs_left = self.limits.runs.saturating_sub(self.runs);
+        tries.truncate(usize::try_from(runs_left).unwrap_or(usize::MAX));
         let requests: Vec<Request> = tries
             .iter()
             .map(|(_, plan)| self.limits.request(plan))
@@ -90,10 +89,14 @@ impl<'a> Search<'a> {
         let found = self
             .runner
             .first(requests, &|report| report.is_like(&self.broken))?;
+
+        // Runs after the one that was found do not count, since their number depends on the
+        // workers.
         let rejected = found.as_ref().map_or(tries.len(), |(number, _)| *number);
         self.runs += (rejected + usize::from(found.is_some())) as u64;
-        self.rejected
-            .extend(tries[..rejected].iter().map(|(_, plan)| plan.to_string()));
+        for (_, plan) in &tries[..rejected] {
+            self.rejected.insert(plan.to_string());
+        }
 
         let Some((number, report)) = found else {
             return Ok(None);
@@ -117,15 +120,17 @@ impl<'a> Search<'a> {
         let mut left = items;
         let mut dropped = Vec::new();
         let mut size = left.len();
+
         while size > 0 {
             let mut from = 0;
             while from < left.len() {
                 let starts: Vec<usize> = (from..left.len()).step_by(size).collect();
-                let candidate = |start: &usize| {
+                let mut candidates = Vec::new();
+                for start in &starts {
                     let end = (start + size).min(left.len());
-                    without(&base, &[&dropped[..], &left[*start..end]].concat())
-                };
-                let candidates: Vec<Sheet> = starts.iter().map(candidate).collect();
+                    let removed = [&dropped[..], &left[*start..end]].concat();
+                    candidates.push(without(&base, &removed));
+                }
                 let Some(found) = self.attempt(&candidates, seeds)? else {
                     break;
                 };

@@ -14,8 +14,9 @@ pub(super) struct Line {
 }
 
 impl Line {
-    fn number(&self, key: &str) -> u64 {
-        self.args.find(key).ok().flatten().unwrap_or(0)
+    /// The argument `key`; 0 if it is missing.
+    pub(super) fn number(&self, key: &str) -> u64 {
+        self.args.get(key).unwrap_or(0)
     }
 }
 
@@ -25,14 +26,15 @@ pub(super) struct Sheet(pub(super) Vec<Line>);
 
 impl Sheet {
     pub(super) fn of(plan: &Plan) -> Sheet {
-        let line = |line: &str| {
+        let mut lines = Vec::new();
+        for line in plan.to_string().lines() {
             let (word, args) = read_line(line).expect("a printed plan can be read");
-            Line {
+            lines.push(Line {
                 word: word.to_owned(),
                 args,
-            }
-        };
-        Sheet(plan.to_string().lines().map(line).collect())
+            });
+        }
+        Sheet(lines)
     }
 
     /// The plan of these lines with `seed`, if they are valid.
@@ -47,8 +49,9 @@ impl Sheet {
 
     /// The indices of lines that begin with one of `words`.
     pub(super) fn lines_of(&self, words: &[&str]) -> Vec<usize> {
-        let is_one = |index: &usize| words.contains(&self.0[*index].word.as_str());
-        (0..self.0.len()).filter(is_one).collect()
+        (0..self.0.len())
+            .filter(|index| words.contains(&self.0[*index].word.as_str()))
+            .collect()
     }
 
     pub(super) fn without_lines(&self, dropped: &[usize]) -> Sheet {
@@ -79,25 +82,25 @@ impl Sheet {
 
     /// Removes topic `topic` with its producers and consumers.
     pub(super) fn without_topic(&self, topic: u64) -> Sheet {
-        let mut seen = 0;
+        let topic_line = self.lines_of(&["topic"]).get(topic as usize).copied();
+
         let mut lines = Vec::new();
-        for line in &self.0 {
-            let mut line = line.clone();
-            match line.word.as_str() {
-                "topic" => {
-                    seen += 1;
-                    if seen - 1 == topic {
-                        continue;
-                    }
-                }
-                "producer" | "reader" => match line.number("topic") {
-                    own if own == topic => continue,
-                    own if own > topic => line.args = line.args.with("topic", own - 1),
-                    _ => {}
-                },
-                _ => {}
+        for (index, line) in self.0.iter().enumerate() {
+            if Some(index) == topic_line {
+                continue;
             }
 
+            // The topics after it move down by one.
+            let mut line = line.clone();
+            if line.word == "producer" || line.word == "reader" {
+                let used = line.number("topic");
+                if used == topic {
+                    continue;
+                }
+                if used > topic {
+                    line.args = line.args.with("topic", used - 1);
+                }
+            }
             lines.push(line);
         }
 
@@ -110,12 +113,8 @@ impl Sheet {
         for line in &mut sheet.0 {
             let mut args = std::mem::take(&mut line.args).without("clients");
             match line.word.as_str() {
-                "fault" | "act"
-                    if args
-                        .find::<u64>("client")
-                        .is_ok_and(|client| client.is_some()) =>
-                {
-                    args = args.with("client", 0);
+                "fault" | "act" if args.get::<u64>("client").is_ok() => {
+                    args = args.with("client", 0)
                 }
                 "producer" | "reader" => args = args.without("client"),
                 _ => {}

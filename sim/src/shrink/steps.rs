@@ -48,51 +48,37 @@ const AMOUNTS: [&str; 12] = [
 fn after(search: &mut Search<'_>) -> io::Result<()> {
     let sheet = search.sheet();
     let at_us = search.fails_at_us();
-    let at = |index: &usize| {
-        sheet.0[*index]
-            .args
-            .find::<u64>("at_us")
-            .ok()
-            .flatten()
-            .unwrap_or(0)
-    };
-
     let later: Vec<usize> = sheet
         .lines_of(&["fault", "act"])
         .into_iter()
-        .filter(|index| at(index) > at_us)
+        .filter(|index| sheet.0[*index].number("at_us") > at_us)
         .collect();
     let fewer = sheet.without_lines(&later);
 
     let mut candidates = Vec::new();
     if at_us / 1_000 < search.best.safety_ms {
-        let world = fewer.lines_of(&["world"]);
         let until_ms = i64::try_from(at_us / 1_000 + 1).unwrap_or(i64::MAX);
-        candidates.extend(
-            world
-                .iter()
-                .map(|index| fewer.with_value(*index, "safety_ms", until_ms)),
-        );
+        for index in fewer.lines_of(&["world"]) {
+            candidates.push(fewer.with_value(index, "safety_ms", until_ms));
+        }
     }
 
-    candidates.push(fewer.clone());
+    candidates.push(fewer);
     search.attempt(&candidates, SEEDS).map(drop)
 }
 
-fn kind_of(line: &Line) -> String {
-    line.args.find("kind").ok().flatten().unwrap_or_default()
+/// The name of the family of the fault in `line`.
+fn family(line: &Line) -> Option<&'static str> {
+    let name: String = line.args.get("kind").unwrap_or_default();
+    FAMILIES
+        .iter()
+        .find(|family| family.kinds.iter().any(|kind| kind.name == name))
+        .map(|family| family.name)
 }
 
+/// Removes all faults of a family at once.
 fn families(search: &mut Search<'_>) -> io::Result<()> {
     let sheet = search.sheet();
-    let family = |line: &Line| {
-        let kind = kind_of(line);
-        FAMILIES
-            .iter()
-            .find(|family| family.kinds.iter().any(|own| own.name == kind))
-            .map(|family| family.name)
-    };
-
     let present: BTreeSet<&str> = sheet
         .lines_of(&["fault"])
         .iter()
@@ -100,20 +86,16 @@ fn families(search: &mut Search<'_>) -> io::Result<()> {
         .collect();
 
     search.minimise(present.into_iter().collect(), SEEDS, |sheet, dropped| {
-        let is_dropped = |line: &Line| {
-            line.word == "fault" && family(line).is_some_and(|own| dropped.contains(&own))
-        };
-        Sheet(
-            sheet
-                .0
-                .iter()
-                .filter(|line| !is_dropped(line))
-                .cloned()
-                .collect(),
-        )
+        let mut sheet = sheet.clone();
+        sheet.0.retain(|line| {
+            let is_dropped = family(line).is_some_and(|name| dropped.contains(&name));
+            line.word != "fault" || !is_dropped
+        });
+        sheet
     })
 }
 
+/// Removes as many lines as possible that begin with one of `words`.
 fn lines(search: &mut Search<'_>, words: &[&str]) -> io::Result<()> {
     search.minimise(search.sheet().lines_of(words), SEEDS, Sheet::without_lines)
 }
@@ -147,14 +129,15 @@ fn shape(search: &mut Search<'_>) -> io::Result<()> {
 
     let one_client = search.sheet().on_one_client();
     search.attempt(&[one_client], SEEDS)?;
-    let sheet = search.sheet();
-    let plain = |index: &usize| (*index, vec!["made".to_owned(), "partitions".to_owned()]);
-    let topics = sheet.lines_of(&["topic"]).iter().map(plain).collect();
-    search.minimise(topics, SEEDS, |sheet, dropped: &[(usize, Vec<String>)]| {
-        let keys = dropped
-            .iter()
-            .flat_map(|(index, keys)| keys.iter().map(|key| (*index, key.clone())));
-        sheet.without_keys(&keys.collect::<Vec<_>>())
+
+    let topics = search.sheet().lines_of(&["topic"]);
+    search.minimise(topics, SEEDS, |sheet, dropped| {
+        let mut keys = Vec::new();
+        for index in dropped {
+            keys.push((*index, "made".to_owned()));
+            keys.push((*index, "partitions".to_owned()));
+        }
+        sheet.without_keys(&keys)
     })
 }
 
@@ -163,11 +146,11 @@ fn settings(search: &mut Search<'_>) -> io::Result<()> {
     let sheet = search.sheet();
     let mut keys: Vec<(usize, String)> = Vec::new();
     for index in sheet.lines_of(&["world", "knobs", "topic", "producer", "reader"]) {
-        let all = sheet.0[index].args.iter().map(|(key, _)| key);
-        keys.extend(
-            all.filter(|key| !["seed", "records"].contains(key))
-                .map(|key| (index, key.to_owned())),
-        );
+        for (key, _) in sheet.0[index].args.iter() {
+            if key != "seed" && key != "records" {
+                keys.push((index, key.to_owned()));
+            }
+        }
     }
 
     search.minimise(keys, SEEDS, Sheet::without_keys)
@@ -179,30 +162,26 @@ fn numbers(sheet: &Sheet) -> Vec<(usize, String, i64)> {
     for index in sheet.lines_of(&[
         "world", "knobs", "topic", "producer", "reader", "act", "fault",
     ]) {
-        for (key, value) in sheet.0[index].args.iter().filter(|(key, _)| *key != "seed") {
-            numbers.extend(
-                value
-                    .parse()
-                    .ok()
-                    .map(|number| (index, key.to_owned(), number)),
-            );
+        let line = &sheet.0[index];
+        for (key, value) in line.args.iter() {
+            if key != "seed"
+                && let Ok(number) = value.parse()
+            {
+                numbers.push((index, key.to_owned(), number));
+            }
         }
 
         // a missing number of records is not small
-        if sheet.0[index].word == "producer"
-            && sheet.0[index].args.find::<u64>("records") == Ok(None)
-        {
-            numbers.push((
-                index,
-                "records".to_owned(),
-                crate::plan::Producer::default().records as i64,
-            ));
+        if line.word == "producer" && line.args.find::<u64>("records") == Ok(None) {
+            let default = crate::plan::Producer::default().records as i64;
+            numbers.push((index, "records".to_owned(), default));
         }
     }
 
     numbers
 }
 
+/// Makes each amount as small as possible.
 fn small(search: &mut Search<'_>) -> io::Result<()> {
     let amounts = numbers(&search.sheet())
         .into_iter()
@@ -234,6 +213,7 @@ fn small(search: &mut Search<'_>) -> io::Result<()> {
     Ok(())
 }
 
+/// Rounds each number to as few digits as possible.
 fn round(search: &mut Search<'_>) -> io::Result<()> {
     for (index, key, number) in numbers(&search.sheet()) {
         let sheet = search.sheet();

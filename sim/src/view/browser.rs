@@ -28,24 +28,19 @@ pub fn dump(browser: &Path, file: &Path, fragment: &str) -> io::Result<String> {
 /// Writes a picture of the page as PNG.
 pub fn picture(browser: &Path, file: &Path, fragment: &str, out: &Path) -> io::Result<()> {
     let screenshot = format!("--screenshot={}", out.display());
-    let output = run(
-        browser,
-        file,
-        fragment,
-        &[
-            &screenshot,
-            "--hide-scrollbars",
-            "--force-device-scale-factor=1",
-        ],
-    )?;
-
+    let options = [
+        screenshot.as_str(),
+        "--hide-scrollbars",
+        "--force-device-scale-factor=1",
+    ];
+    let output = run(browser, file, fragment, &options)?;
     if out.is_file() {
         return Ok(());
     }
 
-    let reported = String::from_utf8_lossy(&output.stderr).into_owned();
+    let stderr = String::from_utf8_lossy(&output.stderr);
     Err(io::Error::other(format!(
-        "{} wrote no picture: {reported}",
+        "{} wrote no picture: {stderr}",
         browser.display()
     )))
 }

@@ -31,23 +31,20 @@ impl View {
     pub fn why(&self, index: usize) -> Vec<usize> {
         let mut chain = Vec::new();
         let mut focus = Focus::default();
-        let mut at = Some(index);
-        while let Some(index) = at
+        let mut next = Some(index);
+        while let Some(index) = next
             && chain.len() < CHAIN_MAX
             && focus.origin.is_none_or(|origin| index > origin)
         {
             let moment = &self.moments[index];
             let is_first = chain.is_empty();
-            if !is_first
-                && is_outcome(moment)
-                && chain.iter().any(|reported| !self.is_story(*reported))
-            {
+            if !is_first && is_outcome(moment) && !chain.iter().all(|link| self.is_story(*link)) {
                 // earlier replies to the client are no cause, since it sends its next request in
                 // any case
                 break;
             }
 
-            if is_first || is_told(moment) {
+            if is_first || is_visible(moment) {
                 focus.learn(moment);
                 chain.push(index);
             }
@@ -56,14 +53,18 @@ impl View {
                 break;
             }
 
-            at = self.before(index, &focus);
+            next = self.before(index, &focus);
             assert!(
-                at.is_none_or(|before| before < index),
+                next.is_none_or(|before| before < index),
                 "a cause comes before its effect"
             );
         }
 
-        chain.extend(focus.origin.filter(|origin| chain.last() != Some(origin)));
+        if let Some(origin) = focus.origin
+            && chain.last() != Some(&origin)
+        {
+            chain.push(origin);
+        }
         chain
     }
 
@@ -74,48 +75,39 @@ impl View {
     /// The cause of `index` that matters for `focus`.
     fn before(&self, index: usize, focus: &Focus<'_>) -> Option<usize> {
         let (first, rest) = self.moments[index].causes.split_first()?;
-        let about = |cause: &&usize| {
+        let is_about_partition = |cause: &&usize| {
             !focus.partition.is_empty() && self.moments[**cause].subject == focus.partition
         };
-        let holds = |cause: &&usize| {
-            let offsets = self.moments[**cause].offsets;
-            about(cause)
-                && focus
-                    .offset
-                    .zip(offsets)
-                    .is_some_and(|(at, (low, high))| low <= at && at <= high)
+        let covers_offset = |cause: &&usize| match (focus.offset, self.moments[**cause].offsets) {
+            (Some(offset), Some((low, high))) => (low..=high).contains(&offset),
+            _ => false,
         };
 
-        let cause = *rest
-            .iter()
-            .find(holds)
-            .or(rest.iter().rfind(about))
-            .or(rest.last())
-            .unwrap_or(first);
-        Some(self.last_review(cause, index))
+        // The more exactly a cause concerns the focus, the better.
+        let of_offset = rest.iter().filter(is_about_partition).find(covers_offset);
+        let of_partition = rest.iter().rfind(is_about_partition);
+        let cause = of_offset.or(of_partition).or(rest.last()).unwrap_or(first);
+        Some(self.last_review(*cause, index))
     }
 
     /// A waiting request is woken by the first review of a partition, but sees the state of the
     /// last review before it runs. Returns that one if `cause` is a review.
     fn last_review(&self, cause: usize, effect: usize) -> usize {
         let woke = &self.moments[cause];
-        let later = |moment: &Moment| {
-            moment.kind == "review" && moment.node == woke.node && moment.subject == woke.subject
-        };
-
-        match woke.kind.as_str() {
-            "review" => self.moments[cause..effect]
-                .iter()
-                .rposition(later)
-                .map_or(cause, |at| cause + at),
-            _ => cause,
+        if woke.kind != "review" {
+            return cause;
         }
+
+        let last = self.moments[cause..effect].iter().rposition(|moment| {
+            moment.kind == "review" && moment.node == woke.node && moment.subject == woke.subject
+        });
+        cause + last.unwrap_or(0)
     }
 }
 
 /// Whether a client got a result.
 fn is_outcome(moment: &Moment) -> bool {
-    let reported = [
+    let outcomes = [
         "acknowledged",
         "failed",
         "fetched",
@@ -127,7 +119,7 @@ fn is_outcome(moment: &Moment) -> bool {
         "damaged",
         "read",
     ];
-    moment.layer == Layer::Story && reported.contains(&moment.kind.as_str())
+    moment.layer == Layer::Story && outcomes.contains(&moment.kind.as_str())
 }
 
 /// Whether it is the start of a chain: a client operation or a fault.
@@ -136,6 +128,7 @@ fn begins_a_chain(moment: &Moment) -> bool {
         && ["send", "fault", "heal", "scenario"].contains(&moment.kind.as_str())
 }
 
-pub(super) fn is_told(moment: &Moment) -> bool {
+/// Whether readers see it. Tasks, timers and random numbers are left out.
+pub(super) fn is_visible(moment: &Moment) -> bool {
     moment.layer != Layer::Engine
 }

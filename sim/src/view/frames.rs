@@ -16,6 +16,11 @@ use summary::Names;
 /// A connection and its writer: 0 is the end that connected, 1 the one that listened.
 type Pipe = (u64, usize);
 
+/// The writer of requests in a [`Pipe`].
+const CLIENT: usize = 0;
+/// The writer of replies.
+const SERVER: usize = 1;
+
 /// The bytes of a pipe, and the events that sent and received them.
 #[derive(Default)]
 struct Stream {
@@ -36,7 +41,7 @@ struct Frame {
 
 /// The requests and replies of an event.
 #[derive(Default)]
-struct Told {
+struct EventFrames {
     texts: Vec<String>,
     subject: String,
     /// Where the frame was sent, for a receive.
@@ -47,31 +52,39 @@ struct Told {
 /// Requests and replies by the events that sent and received them.
 #[derive(Default)]
 pub(super) struct Frames {
-    reported: BTreeMap<usize, Told>,
+    by_event: BTreeMap<usize, EventFrames>,
 }
 
 impl Frames {
     /// Decodes all connections of a run.
     pub(super) fn of(events: &[Event]) -> Frames {
         let streams = streams(events);
-        let mut asked: BTreeMap<(u64, i32), (ApiKey, i16)> = BTreeMap::new();
-        let mut names = Names::default();
 
+        // The API and version of each request, by connection and correlation id. A reply cannot be
+        // decoded without them.
+        let mut requests: BTreeMap<(u64, i32), (ApiKey, i16)> = BTreeMap::new();
         for ((conn, side), stream) in &streams {
+            if *side != CLIENT {
+                continue;
+            }
             for (_, _, mut frame) in cut(stream) {
-                if *side == 0
-                    && let Ok(header) = frame::decode_request_header(&mut frame)
+                if let Ok(header) = frame::decode_request_header(&mut frame)
                     && let Some(key) = ApiKey::from_wire(header.api_key)
                 {
-                    asked.insert((*conn, header.correlation_id), (key, header.api_version));
+                    requests.insert((*conn, header.correlation_id), (key, header.api_version));
                 }
             }
         }
 
+        // Requests may name topics by id only, and replies tell their names.
+        let mut names = Names::default();
         for ((conn, side), stream) in &streams {
-            for (_, _, frame) in cut(stream).into_iter().filter(|_| *side == 1) {
-                if let Some((key, version)) =
-                    correlation(&frame).and_then(|id| asked.get(&(*conn, id)))
+            if *side != SERVER {
+                continue;
+            }
+            for (_, _, frame) in cut(stream) {
+                if let Some(id) = correlation(&frame)
+                    && let Some((key, version)) = requests.get(&(*conn, id))
                 {
                     names.learn(*key, *version, frame);
                 }
@@ -82,57 +95,56 @@ impl Frames {
         for ((conn, side), stream) in &streams {
             for (start, end, frame) in cut(stream) {
                 let (text, subject) = match side {
-                    0 => names.request(frame),
-                    _ => names.reply(frame, |id| asked.get(&(*conn, id)).copied()),
+                    &CLIENT => names.request(frame),
+                    _ => names.reply(frame, |id| requests.get(&(*conn, id)).copied()),
                 };
-
-                frames.add(
-                    stream,
-                    &Frame {
-                        start,
-                        end,
-                        text,
-                        subject,
-                    },
-                    *side == 1,
-                );
+                let frame = Frame {
+                    start,
+                    end,
+                    text,
+                    subject,
+                };
+                frames.add(stream, &frame, *side == SERVER);
             }
         }
 
         frames
     }
 
+    /// Adds `frame` to the event that sent its first byte, and to the one that received its last.
     fn add(&mut self, stream: &Stream, frame: &Frame, is_reply: bool) {
-        let after = stream.sent.partition_point(|(at, _)| *at <= frame.start);
+        let after = stream
+            .sent
+            .partition_point(|(start, _)| *start <= frame.start);
         let Some((_, sender)) = after.checked_sub(1).map(|index| stream.sent[index]) else {
             return;
         };
+        self.add_to_event(sender, frame, None, is_reply);
 
-        self.tell_of(sender, frame, None, is_reply);
         let index = stream.received.partition_point(|(end, _)| *end < frame.end);
         if let Some((_, receiver)) = stream.received.get(index) {
-            self.tell_of(*receiver, frame, Some(sender), is_reply);
+            self.add_to_event(*receiver, frame, Some(sender), is_reply);
         }
     }
 
-    fn tell_of(&mut self, event: usize, frame: &Frame, from: Option<usize>, is_reply: bool) {
-        let reported = self.reported.entry(event).or_default();
-        reported.texts.push(frame.text.clone());
-        reported.is_reply = is_reply;
-        reported.from = reported.from.or(from);
-        if reported.subject.is_empty() {
-            reported.subject.clone_from(&frame.subject);
+    fn add_to_event(&mut self, event: usize, frame: &Frame, from: Option<usize>, is_reply: bool) {
+        let frames = self.by_event.entry(event).or_default();
+        frames.texts.push(frame.text.clone());
+        frames.is_reply = is_reply;
+        frames.from = frames.from.or(from);
+        if frames.subject.is_empty() {
+            frames.subject.clone_from(&frame.subject);
         }
     }
 
     /// Describes event `index`, a send or a receive.
     pub(super) fn report(&self, index: usize, moment: &mut Moment) {
-        let Some(reported) = self.reported.get(&index) else {
+        let Some(frames) = self.by_event.get(&index) else {
             return;
         };
 
         moment.layer = Layer::Wire;
-        moment.kind = match (reported.from, reported.is_reply) {
+        moment.kind = match (frames.from, frames.is_reply) {
             (None, false) => "request",
             (None, true) => "reply",
             (Some(_), false) => "request-in",
@@ -140,12 +152,11 @@ impl Frames {
         }
         .to_owned();
 
-        moment.subject.clone_from(&reported.subject);
-        moment.detail = reported.texts.join("; ");
+        moment.subject.clone_from(&frames.subject);
+        moment.detail = frames.texts.join("; ");
 
-        if let Some(from) = reported.from {
-            moment.causes.insert(0, from);
-            moment.causes.truncate(1);
+        if let Some(from) = frames.from {
+            moment.causes = vec![from];
         }
     }
 }
@@ -154,10 +165,9 @@ impl Frames {
 fn pipe_of(event: &Event) -> Option<(Pipe, usize)> {
     let mut words = event.detail.split(' ');
     let (conn, side) = words.next()?.split_once('.')?;
-    Some((
-        (conn.parse().ok()?, side.parse().ok()?),
-        words.next()?.parse().ok()?,
-    ))
+    let pipe = (conn.parse().ok()?, side.parse().ok()?);
+    let len = words.next()?.parse().ok()?;
+    Some((pipe, len))
 }
 
 fn streams(events: &[Event]) -> BTreeMap<Pipe, Stream> {
@@ -176,7 +186,9 @@ fn streams(events: &[Event]) -> BTreeMap<Pipe, Stream> {
                 let Some(((conn, side), len)) = pipe_of(event) else {
                     continue;
                 };
-                let stream = streams.entry((conn, 1 - side.min(1))).or_default();
+                // What one end receives, the other has written.
+                let writer = if side == CLIENT { SERVER } else { CLIENT };
+                let stream = streams.entry((conn, writer)).or_default();
                 let before = stream.received.last().map_or(0, |(end, _)| *end);
                 stream.received.push((before + len, index));
             }
@@ -190,17 +202,17 @@ fn streams(events: &[Event]) -> BTreeMap<Pipe, Stream> {
 /// The frames of a stream with their positions. The last one may be incomplete.
 fn cut(stream: &Stream) -> Vec<(usize, usize, Bytes)> {
     let bytes = Bytes::copy_from_slice(&stream.bytes);
-    let mut at = 0;
+    let mut start = 0;
     let mut frames = Vec::new();
-    while let Some(length) = bytes.get(at..at + frame::LENGTH_BYTES) {
+    while let Some(length) = bytes.get(start..start + frame::LENGTH_BYTES) {
         let length = u32::from_be_bytes(length.try_into().expect("four bytes")) as usize;
-        let begin = at + frame::LENGTH_BYTES;
-        let end = begin.saturating_add(length);
-        frames.push((at, end, bytes.slice(begin..end.min(bytes.len()))));
+        let body = start + frame::LENGTH_BYTES;
+        let end = body.saturating_add(length);
+        frames.push((start, end, bytes.slice(body..end.min(bytes.len()))));
         if end >= bytes.len() {
             break;
         }
-        at = end;
+        start = end;
     }
 
     frames

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use milena_world::RunResult;
 use serde_json::{Value, json};
 
-use super::cause::is_told;
+use super::cause::is_visible;
 use super::{Layer, View};
 use crate::observation::Stall;
 
@@ -95,13 +95,15 @@ impl Words {
 }
 
 fn data(view: &View, about: &About) -> Value {
-    let reported: Vec<usize> = (0..view.moments.len())
-        .filter(|at| is_told(&view.moments[*at]))
+    let visible: Vec<usize> = (0..view.moments.len())
+        .filter(|index| is_visible(&view.moments[*index]))
         .collect();
-    let kept = reported[reported.len().saturating_sub(MOMENTS_MAX)..].to_vec();
-    let nearest = nearest_told(view, &kept);
+    let left_out = visible.len().saturating_sub(MOMENTS_MAX);
+    let kept = &visible[left_out..];
+
+    let nearest = nearest_shown(view, kept);
     let mut columns = Columns::default();
-    for index in &kept {
+    for index in kept {
         columns.push(view, *index, &nearest);
     }
 
@@ -114,31 +116,49 @@ fn data(view: &View, about: &About) -> Value {
 
     json!({
         "about": {
-            "title": about.title, "plan": about.plan, "commit": about.commit, "broken": about.broken,
-            "hash": format!("{:016x}", about.hash), "events": about.events, "simulated": simulated_us,
-            "left_out": reported.len() - kept.len(), "stall": stall,
+            "title": about.title,
+            "plan": about.plan,
+            "commit": about.commit,
+            "broken": about.broken,
+            "hash": format!("{:016x}", about.hash),
+            "events": about.events,
+            "simulated": simulated_us,
+            "left_out": left_out,
+            "stall": stall,
         },
-        "nodes": columns.nodes.in_order(), "kinds": columns.kinds.in_order(), "subjects": columns.subjects.in_order(),
+        "nodes": columns.nodes.in_order(),
+        "kinds": columns.kinds.in_order(),
+        "subjects": columns.subjects.in_order(),
         "layers": Layer::ALL.map(|layer| layer.to_string()),
-        "t": columns.times, "s": columns.steps, "n": columns.node, "k": columns.kind, "l": columns.layer,
-        "u": columns.subject, "d": columns.details, "c": columns.causes, "o": columns.offsets, "g": columns.origins,
+        "t": columns.times,
+        "s": columns.steps,
+        "n": columns.node,
+        "k": columns.kind,
+        "l": columns.layer,
+        "u": columns.subject,
+        "d": columns.details,
+        "c": columns.causes,
+        "o": columns.offsets,
+        "g": columns.origins,
     })
 }
 
 /// For each moment the index of the shown moment that it is, or that led to it; `None` if there is
 /// none.
-fn nearest_told(view: &View, kept: &[usize]) -> Vec<Option<usize>> {
+fn nearest_shown(view: &View, kept: &[usize]) -> Vec<Option<usize>> {
     let mut nearest: Vec<Option<usize>> = Vec::with_capacity(view.moments.len());
     let mut numbers = (0..).zip(kept).peekable();
     for (index, moment) in view.moments.iter().enumerate() {
-        let own = numbers
-            .next_if(|(_, kept)| **kept == index)
-            .map(|(number, _)| number);
-        nearest.push(own.or_else(|| moment.causes.first().and_then(|cause| nearest[*cause])));
+        let shown = match numbers.next_if(|(_, kept)| **kept == index) {
+            Some((number, _)) => Some(number),
+            None => moment.causes.first().and_then(|cause| nearest[*cause]),
+        };
+        nearest.push(shown);
     }
     nearest
 }
 
+/// The shown moments as one array for each field.
 #[derive(Default)]
 struct Columns {
     nodes: Words,
@@ -167,24 +187,13 @@ impl Columns {
         self.subject.push(self.subjects.number(&moment.subject));
         self.details.push(moment.detail.clone());
 
-        self.causes.push(
-            moment
-                .causes
-                .iter()
-                .filter_map(|cause| nearest[*cause])
-                .collect(),
-        );
-
-        self.offsets.push(
-            moment
-                .offsets
-                .map_or(json!(0), |(low, high)| json!([low, high])),
-        );
-        self.origins.push(
-            moment
-                .origin
-                .and_then(|origin| nearest[origin])
-                .map_or(-1, |origin| origin as i64),
-        );
+        let causes = moment.causes.iter().filter_map(|cause| nearest[*cause]);
+        self.causes.push(causes.collect());
+        self.offsets.push(match moment.offsets {
+            Some((low, high)) => json!([low, high]),
+            None => json!(0),
+        });
+        let origin = moment.origin.and_then(|origin| nearest[origin]);
+        self.origins.push(origin.map_or(-1, |origin| origin as i64));
     }
 }

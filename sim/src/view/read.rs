@@ -26,11 +26,11 @@ pub(super) fn read(events: &[Event]) -> Vec<Moment> {
         match event.kind {
             "op" => operation(&mut moment, index, &mut sends),
             "send" | "recv" => frames.report(index, &mut moment),
-            "disk" => begun(&mut moment, event, &mut written),
-            "disk-done" => done(&mut moment, event, index, &moments, &mut written),
-            "trace" => replica::reported(&mut moment, event, &moments),
+            "disk" => disk_begun(&mut moment, event, &mut written),
+            "disk-done" => disk_done(&mut moment, event, index, &moments, &mut written),
+            "trace" => replica::describe(&mut moment, event, &moments),
             "recv-error" | "recv-end" | "fin" | "reset" => connection(&mut moment),
-            "fault" | "disk-fault" | "disk-rot" | "disk-plant" => named(&mut moment),
+            "fault" => fault(&mut moment),
             _ => {}
         }
 
@@ -55,11 +55,7 @@ fn plain(event: &Event) -> Moment {
         subject,
         detail: event.detail.clone(),
         layer: layer_of(event.kind),
-        causes: event
-            .cause
-            .map(|cause| cause as usize)
-            .into_iter()
-            .collect(),
+        causes: Vec::from_iter(event.cause.map(|cause| cause as usize)),
         offsets: None,
         origin: None,
     }
@@ -82,17 +78,17 @@ fn operation(moment: &mut Moment, index: usize, sends: &mut BTreeMap<String, usi
 
     let record = rest.split([' ', ':']).next().unwrap_or_default().to_owned();
     match kind.as_str() {
-        "send" => drop(sends.insert(record, index)),
+        "send" => {
+            sends.insert(record, index);
+        }
         "acknowledged" | "failed" => moment.origin = sends.get(&record).copied(),
         _ => {}
     }
 
-    let offset = rest
-        .split_once('@')
-        .map(|(_, rest)| rest.split([' ', ':', ',']).next().unwrap_or_default());
-    moment.offsets = offset
-        .and_then(|offset| offset.parse().ok())
-        .map(|offset| (offset, offset));
+    if let Some((_, after)) = rest.split_once('@') {
+        let offset = after.split([' ', ':', ',']).next().unwrap_or_default();
+        moment.offsets = offset.parse().ok().map(|offset| (offset, offset));
+    }
     moment.kind = kind;
     moment.detail = rest;
 }
@@ -105,12 +101,9 @@ fn connection(moment: &mut Moment) {
         .and_then(|end| end.split('.').next())
         .unwrap_or_default();
 
+    let reset = (std::io::ErrorKind::ConnectionReset as u64).to_string();
     let how = match (moment.kind.as_str(), words.next()) {
-        ("recv-error", Some(kind))
-            if kind == (std::io::ErrorKind::ConnectionReset as u64).to_string() =>
-        {
-            "connection reset"
-        }
+        ("recv-error", Some(kind)) if kind == reset => "connection reset",
         ("recv-error", _) => "nothing was acknowledged for too long",
         ("recv-end", _) => "the peer sends no more",
         _ => "",
@@ -120,11 +113,9 @@ fn connection(moment: &mut Moment) {
     moment.detail = how.to_owned();
 }
 
-/// The first word of the detail is the kind.
-fn named(moment: &mut Moment) {
-    if moment.kind == "fault"
-        && let Some((kind, rest)) = moment.detail.split_once(' ')
-    {
+/// The first word of the detail is the kind of fault, which becomes the subject.
+fn fault(moment: &mut Moment) {
+    if let Some((kind, rest)) = moment.detail.split_once(' ') {
         moment.subject = kind.to_owned();
         moment.detail = rest.to_owned();
     }
@@ -133,9 +124,7 @@ fn named(moment: &mut Moment) {
 /// The first word in `text` that has the form of a partition: a topic name and a number.
 pub(super) fn partition_in(text: &str) -> Option<&str> {
     let is_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    let words = text.split(|c: char| !is_name(c));
-    words
-        .into_iter()
+    text.split(|c: char| !is_name(c))
         .map(|word| word.trim_end_matches(['.', '-']))
         .find(|word| is_partition(word))
 }
@@ -163,7 +152,8 @@ fn of_path(moment: &mut Moment, path: &str) -> String {
     }
 }
 
-fn begun(moment: &mut Moment, event: &Event, written: &mut Files) {
+/// The start of a disk operation. A sync takes the writes of its files as its causes.
+fn disk_begun(moment: &mut Moment, event: &Event, written: &mut Files) {
     let mut words = event.detail.split(' ');
     let op = words.next().unwrap_or_default();
     let path = words.next().unwrap_or_default();
@@ -174,9 +164,9 @@ fn begun(moment: &mut Moment, event: &Event, written: &mut Files) {
     match (op, &event.data) {
         ("Write", Data::Bytes(bytes)) => {
             moment.kind = "write".to_owned();
-            let reported;
-            (reported, moment.offsets) = batches(path, bytes);
-            moment.detail = format!("{file} at {number}, {} bytes{reported}", bytes.len());
+            let (records, offsets) = batches(path, bytes);
+            moment.offsets = offsets;
+            moment.detail = format!("{file} at {number}, {} bytes{records}", bytes.len());
         }
         ("Sync", Data::Files(files)) => {
             moment.kind = "sync".to_owned();
@@ -222,17 +212,29 @@ fn subject_of(files: &[String]) -> String {
 
     match dirs[..] {
         [] => String::new(),
-        [one] => one.to_owned(),
+        [only] => only.to_owned(),
         _ => format!("{} logs", dirs.len()),
     }
 }
 
-fn done(moment: &mut Moment, event: &Event, index: usize, before: &[Moment], written: &mut Files) {
-    let begin = event.cause.and_then(|cause| before.get(cause as usize));
-    let failed = event.detail.split_once(" failed: ").map(|(_, error)| error);
-    let Some(begin) = begin else { return };
-    let failed = failed
-        .or_else(|| (begin.kind == "sync" && !all_synced(event)).then_some("a file is not synced"));
+/// The end of a disk operation, which is described like its start.
+fn disk_done(
+    moment: &mut Moment,
+    event: &Event,
+    index: usize,
+    before: &[Moment],
+    written: &mut Files,
+) {
+    let Some(begin) = event.cause.and_then(|cause| before.get(cause as usize)) else {
+        return;
+    };
+
+    let failed = match event.detail.split_once(" failed: ") {
+        Some((_, error)) => Some(error),
+        None if begin.kind == "sync" && !all_synced(event) => Some("a file is not synced"),
+        None => None,
+    };
+
     moment.subject = begin.subject.clone();
     moment.layer = begin.layer;
     moment.offsets = begin.offsets;
@@ -280,7 +282,7 @@ fn batches(path: &str, bytes: &[u8]) -> (String, Option<(i64, i64)>) {
     while let Ok(header) = BatchHeader::parse(rest) {
         first.get_or_insert(header.base_offset.get());
         last = header.next_offset().get() - 1;
-        count = count + 1;
+        count += 1;
         rest = rest.get(header.total_len()..).unwrap_or_default();
     }
 

@@ -9,7 +9,8 @@ use super::layer::Layer;
 /// The module that logs them.
 const MODULE: &str = "milena_broker::partition";
 
-pub(super) fn reported(moment: &mut Moment, event: &Event, before: &[Moment]) {
+/// Turns `moment` into an event of the core, if `event` is the log line of one.
+pub(super) fn describe(moment: &mut Moment, event: &Event, before: &[Moment]) {
     if event.data != Data::Logged(MODULE.to_owned()) {
         return;
     }
@@ -17,34 +18,7 @@ pub(super) fn reported(moment: &mut Moment, event: &Event, before: &[Moment]) {
         return;
     };
 
-    let number = |name: &str| number_in(&event.detail, name);
-    let of_epoch =
-        || number("leader_epoch:").map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
-    let found = if event.detail.contains("event=Appended") {
-        number("log_end:").map(|end| ("appended", Layer::Replica, format!("log end {end}")))
-    } else if event.detail.contains("event=Durable") {
-        number("log_end:").map(|end| ("durable", Layer::Replica, format!("below {end}")))
-    } else if event.detail.contains("event=BecomeLeader") {
-        number("leader_epoch:").map(|epoch| ("leads", Layer::Story, format!("epoch {epoch}")))
-    } else if event.detail.contains("event=Follow") {
-        Some((
-            "stops-leading",
-            Layer::Story,
-            of_epoch().trim_start_matches(", ").to_owned(),
-        ))
-    } else if event.detail.contains("action=AdvanceHighWatermark") {
-        number("high_watermark:")
-            .map(|mark| ("watermark", Layer::Story, format!("{mark}{}", of_epoch())))
-    } else if event.detail.contains("action=ReviewWaiters") {
-        Some((
-            "review",
-            Layer::Replica,
-            "waiting requests are checked again".to_owned(),
-        ))
-    } else {
-        None
-    };
-    let Some((kind, layer, detail)) = found else {
+    let Some((kind, layer, detail)) = parse(&event.detail) else {
         return;
     };
 
@@ -59,6 +33,36 @@ pub(super) fn reported(moment: &mut Moment, event: &Event, before: &[Moment]) {
         && cause.subject != moment.subject
     {
         moment.causes.clone_from(&cause.causes);
+    }
+}
+
+/// The kind, layer and detail of the moment for a log line.
+fn parse(line: &str) -> Option<(&'static str, Layer, String)> {
+    let epoch = number_in(line, "leader_epoch:");
+
+    if line.contains("event=Appended") {
+        let end = number_in(line, "log_end:")?;
+        Some(("appended", Layer::Replica, format!("log end {end}")))
+    } else if line.contains("event=Durable") {
+        let end = number_in(line, "log_end:")?;
+        Some(("durable", Layer::Replica, format!("below {end}")))
+    } else if line.contains("event=BecomeLeader") {
+        Some(("leads", Layer::Story, format!("epoch {}", epoch?)))
+    } else if line.contains("event=Follow") {
+        let detail = epoch.map_or_else(String::new, |epoch| format!("epoch {epoch}"));
+        Some(("stops-leading", Layer::Story, detail))
+    } else if line.contains("action=AdvanceHighWatermark") {
+        let watermark = number_in(line, "high_watermark:")?;
+        let detail = match epoch {
+            Some(epoch) => format!("{watermark}, epoch {epoch}"),
+            None => watermark.to_string(),
+        };
+        Some(("watermark", Layer::Story, detail))
+    } else if line.contains("action=ReviewWaiters") {
+        let detail = "waiting requests are checked again".to_owned();
+        Some(("review", Layer::Replica, detail))
+    } else {
+        None
     }
 }
 
@@ -82,7 +86,7 @@ fn number_in(text: &str, name: &str) -> Option<i64> {
     let digits = &rest[from..];
     let to = digits[1..]
         .find(|c: char| !c.is_ascii_digit())
-        .map_or(digits.len(), |at| at + 1);
+        .map_or(digits.len(), |end| end + 1);
     digits[..to].parse().ok()
 }
 
@@ -92,7 +96,8 @@ mod tests {
 
     #[test]
     fn numbers_are_found_inside_newtypes() {
-        let text = "replica partition=t0-1 action=AdvanceHighWatermark { leader_epoch: LeaderEpoch(3), high_watermark: HighWatermark(Offset(17)) }";
+        let text = "replica partition=t0-1 action=AdvanceHighWatermark \
+                    { leader_epoch: LeaderEpoch(3), high_watermark: HighWatermark(Offset(17)) }";
         assert_eq!(field(text, " partition="), Some("t0-1"));
         assert_eq!(number_in(text, "high_watermark:"), Some(17));
         assert_eq!(number_in(text, "leader_epoch:"), Some(3));

@@ -4,8 +4,10 @@ use std::io::{self, BufRead, Write};
 
 use super::{Filter, View, line};
 
-const HELP: &str = "n next, p previous (Enter repeats), NUMBER go to that step, w why (the chain of causes), \
-                    /TEXT search on, a all around, q quit";
+const HELP: &str = "n next, p previous (Enter repeats), NUMBER go to that step, \
+                    w why (the chain of causes), /TEXT search on, a all around, q quit";
+/// How many moments `a` shows on each side.
+const AROUND: usize = 8;
 
 /// Reads commands from `input` and shows the moments of `view` that match `filter`, until `q` or
 /// the end of input.
@@ -16,16 +18,16 @@ pub fn step(
     out: &mut impl Write,
 ) -> io::Result<()> {
     let shown: Vec<usize> = (0..view.moments.len())
-        .filter(|at| filter.takes(&view.moments[*at]))
+        .filter(|index| filter.takes(&view.moments[*index]))
         .collect();
     if shown.is_empty() {
         return writeln!(out, "no event matches");
     }
 
     writeln!(out, "{HELP}\n{}", super::LINE_HEADER)?;
-    let mut at = 0_usize;
+    let mut current = 0_usize;
     let mut forward = true;
-    writeln!(out, "{}", line(&view.moments[shown[at]]))?;
+    writeln!(out, "{}", line(&view.moments[shown[current]]))?;
 
     for command in input.lines() {
         let command = command?;
@@ -33,33 +35,34 @@ pub fn step(
             "q" => break,
             "n" => {
                 forward = true;
-                at = go(at, true, shown.len());
+                current = go(current, true, shown.len());
             }
             "p" => {
                 forward = false;
-                at = go(at, false, shown.len());
+                current = go(current, false, shown.len());
             }
-            "" => at = go(at, forward, shown.len()),
+            "" => current = go(current, forward, shown.len()),
             "w" => {
-                why(view, shown[at], out)?;
+                why(view, shown[current], out)?;
                 continue;
             }
             "a" => {
-                around(view, shown[at], out)?;
+                around(view, shown[current], out)?;
                 continue;
             }
             text if text.starts_with('/') => {
-                let found = shown[at + 1..]
+                let wanted = &text[1..];
+                let found = shown[current + 1..]
                     .iter()
-                    .position(|index| line(&view.moments[*index]).contains(&text[1..]));
+                    .position(|index| line(&view.moments[*index]).contains(wanted));
                 match found {
-                    Some(further) => at += further + 1,
-                    None => writeln!(out, "no further `{}`", &text[1..])?,
+                    Some(further) => current += further + 1,
+                    None => writeln!(out, "no further `{wanted}`")?,
                 }
             }
             number => match number.parse::<u64>() {
                 Ok(step) => {
-                    at = shown
+                    current = shown
                         .partition_point(|index| view.moments[*index].step < step)
                         .min(shown.len() - 1);
                 }
@@ -70,17 +73,17 @@ pub fn step(
             },
         }
 
-        writeln!(out, "{}", line(&view.moments[shown[at]]))?;
+        writeln!(out, "{}", line(&view.moments[shown[current]]))?;
     }
 
     Ok(())
 }
 
-fn go(at: usize, forward: bool, count: usize) -> usize {
+fn go(current: usize, forward: bool, count: usize) -> usize {
     if forward {
-        (at + 1).min(count - 1)
+        (current + 1).min(count - 1)
     } else {
-        at.saturating_sub(1)
+        current.saturating_sub(1)
     }
 }
 
@@ -93,7 +96,8 @@ fn why(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {
 
 /// Shows all moments next to it, including tasks and timers.
 fn around(view: &View, index: usize, out: &mut impl Write) -> io::Result<()> {
-    for near in index.saturating_sub(8)..(index + 9).min(view.moments.len()) {
+    let end = (index + AROUND + 1).min(view.moments.len());
+    for near in index.saturating_sub(AROUND)..end {
         let mark = if near == index { '>' } else { ' ' };
         writeln!(out, "{mark} {}", line(&view.moments[near]))?;
     }

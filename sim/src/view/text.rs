@@ -54,41 +54,38 @@ impl Filter {
             && self.until_ns.is_none_or(|until| moment.at_ns <= until)
             && self.until_step.is_none_or(|until| moment.step <= until);
         let on_node = self.nodes.is_empty() || self.nodes.iter().any(|node| **node == *moment.node);
-        let about = |wanted: &String| {
-            moment.subject.starts_with(wanted.as_str()) || moment.detail.contains(wanted.as_str())
-        };
-        in_time
-            && on_node
-            && self.takes_kind(moment)
-            && self.topic.as_ref().is_none_or(about)
-            && self
-                .grep
-                .as_ref()
-                .is_none_or(|text| line(moment).contains(text.as_str()))
+        let is_about_topic = self
+            .topic
+            .as_deref()
+            .is_none_or(|topic| moment.subject.starts_with(topic) || moment.detail.contains(topic));
+        if !(in_time && on_node && is_about_topic && self.takes_kind(moment)) {
+            return false;
+        }
+
+        self.grep
+            .as_deref()
+            .is_none_or(|text| line(moment).contains(text))
     }
 
     /// The nodes and kinds that `view` does not have, and what it has instead.
     pub fn misses(&self, view: &View) -> Vec<(String, String)> {
-        let there =
-            |of: fn(&Moment) -> &str| -> BTreeSet<&str> { view.moments.iter().map(of).collect() };
-        let nodes = there(|moment| &moment.node);
-        let kinds = there(|moment| &moment.kind);
+        let nodes: BTreeSet<&str> = view.moments.iter().map(|moment| &*moment.node).collect();
+        let kinds: BTreeSet<&str> = view.moments.iter().map(|moment| &*moment.kind).collect();
         let listed = |all: &BTreeSet<&str>| all.iter().copied().collect::<Vec<_>>().join(", ");
-        let node = |name: &&String| !nodes.contains(name.as_str());
-        let kind = |name: &&String| {
-            *name != "all" && Layer::from_str(name).is_err() && !kinds.contains(name.as_str())
-        };
-        let nodes_missed = self
-            .nodes
-            .iter()
-            .filter(node)
-            .map(|name| (format!("node `{name}`"), listed(&nodes)));
-        let kinds_missed = self
-            .kinds
-            .iter()
-            .filter(kind)
-            .map(|name| (format!("kind `{name}`"), listed(&kinds)));
-        nodes_missed.chain(kinds_missed).collect()
+
+        let mut misses = Vec::new();
+        for name in &self.nodes {
+            if !nodes.contains(name.as_str()) {
+                misses.push((format!("node `{name}`"), listed(&nodes)));
+            }
+        }
+        for name in &self.kinds {
+            let is_layer = name == "all" || Layer::from_str(name).is_ok();
+            if !is_layer && !kinds.contains(name.as_str()) {
+                misses.push((format!("kind `{name}`"), listed(&kinds)));
+            }
+        }
+        misses
     }
 
     fn takes_kind(&self, moment: &Moment) -> bool {
@@ -113,6 +110,8 @@ pub struct LogLevels {
 }
 
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
+/// The index of `warn` in [`LEVELS`].
+const LEVEL_DEFAULT: usize = 2;
 
 impl LogLevels {
     fn takes(&self, moment: &Moment) -> bool {
@@ -125,7 +124,7 @@ impl LogLevels {
             .get(&*moment.node)
             .or(self.everywhere.as_ref())
             .copied()
-            .unwrap_or(2);
+            .unwrap_or(LEVEL_DEFAULT);
         level > 0 && level <= shown
     }
 }
@@ -137,14 +136,21 @@ impl FromStr for LogLevels {
     fn from_str(text: &str) -> Result<LogLevels, String> {
         let mut levels = LogLevels::default();
         for part in text.split(',') {
-            let (node, word) = part
-                .split_once('=')
-                .map_or((None, part), |(node, word)| (Some(node), word));
-            let level = LEVELS.iter().position(|level| *level == word);
-            let level = level
-                .ok_or_else(|| format!("`{word}` is not a level; use {}", LEVELS.join(", ")))?;
+            let (node, word) = match part.split_once('=') {
+                Some((node, word)) => (Some(node), word),
+                None => (None, part),
+            };
+            let Some(level) = LEVELS.iter().position(|level| *level == word) else {
+                return Err(format!(
+                    "`{word}` is not a level; use {}",
+                    LEVELS.join(", ")
+                ));
+            };
+
             match node {
-                Some(node) => drop(levels.by_node.insert(node.to_owned(), level)),
+                Some(node) => {
+                    levels.by_node.insert(node.to_owned(), level);
+                }
                 None => levels.everywhere = Some(level),
             }
         }

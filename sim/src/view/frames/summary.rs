@@ -34,17 +34,13 @@ struct Words {
 impl Words {
     /// Adds something about a partition. The first partition becomes the subject.
     fn about(&mut self, partition: &str, what: impl std::fmt::Display) {
-        let own = self.subject.is_empty();
-        if own {
+        if self.subject.is_empty() {
             partition.clone_into(&mut self.subject);
-        }
-
-        // a string takes whatever is written
-        let _ = if own {
-            write!(self.text, " {what}")
+            self.add(what);
         } else {
-            write!(self.text, ", {partition} {what}")
-        };
+            // Writing to a string cannot fail.
+            let _ = write!(self.text, ", {partition} {what}");
+        }
     }
 
     fn add(&mut self, what: impl std::fmt::Display) {
@@ -66,8 +62,9 @@ impl Names {
                 };
 
                 for topic in reply.topics {
-                    self.0
-                        .extend(topic.name.map(|name| (topic.topic_id, name.to_string())));
+                    if let Some(name) = topic.name {
+                        self.0.insert(topic.topic_id, name.to_string());
+                    }
                 }
             }
             ApiKey::CreateTopics => {
@@ -75,12 +72,9 @@ impl Names {
                     return;
                 };
 
-                self.0.extend(
-                    reply
-                        .topics
-                        .into_iter()
-                        .map(|topic| (topic.topic_id, topic.name.to_string())),
-                );
+                for topic in reply.topics {
+                    self.0.insert(topic.topic_id, topic.name.to_string());
+                }
             }
             _ => {}
         }
@@ -110,10 +104,8 @@ impl Names {
         let _ = self.describe_request(key, header.api_version, frame, &mut words);
         let version = header.api_version;
         let number = header.correlation_id;
-        (
-            format!("{key} v{version} #{number}{}", words.text),
-            words.subject,
-        )
+        let text = format!("{key} v{version} #{number}{}", words.text);
+        (text, words.subject)
     }
 
     fn describe_request(
@@ -170,17 +162,17 @@ impl Names {
         Some(())
     }
 
-    /// Describes a reply, and returns its partition. `asked` has the requests by correlation id.
+    /// Describes a reply, and returns its partition. `request` finds a request by correlation id.
     pub(super) fn reply(
         &self,
         mut frame: Bytes,
-        asked: impl Fn(i32) -> Option<(ApiKey, i16)>,
+        request: impl Fn(i32) -> Option<(ApiKey, i16)>,
     ) -> (String, String) {
         let Some(number) = correlation(&frame) else {
             return ("an incomplete reply".to_owned(), String::new());
         };
 
-        let Some((key, version)) = asked(number) else {
+        let Some((key, version)) = request(number) else {
             return (
                 format!("a reply to #{number}, which was never sent"),
                 String::new(),
@@ -189,14 +181,12 @@ impl Names {
 
         let mut words = Words::default();
         if frame::decode_response_header(&mut frame, key, version).is_ok() {
-            // as above
+            // A reply that cannot be decoded only has its name.
             let _ = self.describe_reply(key, version, frame, &mut words);
         }
 
-        (
-            format!("{key} v{version} #{number}{}", words.text),
-            words.subject,
-        )
+        let text = format!("{key} v{version} #{number}{}", words.text);
+        (text, words.subject)
     }
 
     fn describe_reply(
@@ -212,13 +202,8 @@ impl Names {
                 for topic in reply.responses {
                     for part in topic.partition_responses {
                         let partition = self.partition(&topic.name, topic.topic_id, part.index);
-                        words.about(
-                            &partition,
-                            outcome(
-                                part.error_code,
-                                format_args!("base offset {}", part.base_offset),
-                            ),
-                        );
+                        let result = format!("base offset {}", part.base_offset);
+                        words.about(&partition, outcome(part.error_code, result));
                     }
                 }
             }
@@ -229,10 +214,9 @@ impl Names {
                         let partition =
                             self.partition(&topic.topic, topic.topic_id, part.partition_index);
                         let bytes = part.records.map_or(0, |records| records.len());
-                        let reported =
-                            format_args!("high watermark {}, {bytes} bytes", part.high_watermark)
-                                .to_string();
-                        words.about(&partition, outcome(part.error_code, reported));
+                        let result =
+                            format!("high watermark {}, {bytes} bytes", part.high_watermark);
+                        words.about(&partition, outcome(part.error_code, result));
                     }
                 }
             }
@@ -248,20 +232,17 @@ impl Names {
             }
             ApiKey::InitProducerId => {
                 let reply: InitProducerIdResponse = decode_prefix(&mut body, version).ok()?;
-                let reported = format!(
+                let result = format!(
                     "producer {} epoch {}",
                     reply.producer_id, reply.producer_epoch
                 );
-                words.add(outcome(reply.error_code, reported));
+                words.add(outcome(reply.error_code, result));
             }
             ApiKey::CreateTopics => {
                 let reply: CreateTopicsResponse = decode_prefix(&mut body, version).ok()?;
                 for topic in reply.topics {
-                    words.add(format_args!(
-                        "{}: {}",
-                        topic.name,
-                        outcome(topic.error_code, "made")
-                    ));
+                    let result = outcome(topic.error_code, "made");
+                    words.add(format_args!("{}: {result}", topic.name));
                 }
             }
             _ => {}
@@ -271,6 +252,7 @@ impl Names {
     }
 }
 
+/// The name of the error `code`, or `good` if there is no error.
 fn outcome(code: i16, good: impl std::fmt::Display) -> String {
     match code {
         0 => good.to_string(),
@@ -279,12 +261,13 @@ fn outcome(code: i16, good: impl std::fmt::Display) -> String {
     }
 }
 
+/// What a ListOffsets request with this timestamp asks for.
 fn spec(timestamp: i64) -> String {
     match timestamp {
         -1 => "latest".to_owned(),
         -2 => "earliest".to_owned(),
         -3 => "of the largest timestamp".to_owned(),
-        at => format!("at {at}"),
+        timestamp => format!("at {timestamp}"),
     }
 }
 

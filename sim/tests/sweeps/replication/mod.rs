@@ -281,7 +281,7 @@ impl Cluster {
                 .cloned();
             let acknowledged = acknowledged.unwrap_or_default();
             assert!(
-                read.is_sorted_by(|one, next| one < next),
+                read.is_sorted_by(|offset, next| offset < next),
                 "I1: partition {partition}: {read:?}"
             );
 
