@@ -37,7 +37,7 @@ impl Plan {
     pub(crate) fn offsets_expire(&self) -> bool {
         self.knobs
             .iter()
-            .any(|knobs| knobs.get::<u64>(RETENTION).is_ok())
+            .any(|knobs| matches!(knobs.find::<u64>(RETENTION), Ok(Some(_))))
     }
 
     /// The number of partitions of the topic of group coordinators; 0 without groups.
@@ -47,7 +47,7 @@ impl Plan {
         }
 
         let first = self.knobs.first();
-        let configured = first.and_then(|knobs| knobs.get(PARTITIONS).ok());
+        let configured = first.and_then(|knobs| knobs.find(PARTITIONS).ok().flatten());
         configured.unwrap_or(PARTITIONS_DEFAULT)
     }
 

@@ -318,7 +318,8 @@ impl Default for Reader {
 impl Topic {
     /// Whether records are synced before they are acknowledged: `flush.messages` is 1, the default.
     pub fn is_durable(&self) -> bool {
-        self.config.get("flush.messages").unwrap_or(1) == 1
+        let configured = self.config.find("flush.messages").ok().flatten();
+        configured.unwrap_or(1) == 1
     }
 
     /// Whether retention may delete records during the run.

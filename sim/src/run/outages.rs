@@ -283,11 +283,10 @@ impl Watch {
         }
 
         let all: Vec<usize> = (0..now.nodes.len()).collect();
-        let core = core(&all, broken);
-        let has_all_voters = now.fewest_voters() == all.len();
-        let Some(core) = core else {
+        let Some(core) = core(&all, broken) else {
             return Some(Scope::All);
         };
+        let has_all_voters = now.fewest_voters() == all.len();
         if !is_whole && !has_all_voters {
             return Some(Scope::All);
         }
