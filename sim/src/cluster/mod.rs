@@ -523,10 +523,11 @@ impl Cluster {
         }
 
         // A single node has drawn its own cluster id, which its first disk tells.
+        let properties = self.disk_at(0).contents(META_PROPERTIES)?;
         if !has_new_disk {
             return None;
         }
-        let properties = self.disk_at(0).contents(META_PROPERTIES)?;
+
         let properties = String::from_utf8_lossy(&properties);
         properties
             .lines()
