@@ -24,7 +24,8 @@ A scenario is a text file whose name ends in .txt:
 
   produce quotes-0 \"to be\" client=c1
 
-The output of a command follows below ----, up to an empty line. Write the commands, and --rewrite adds the output.
+The output of a command follows below ----, up to an empty line. Write the commands, and \
+--rewrite adds the output.
 The lines of `expect` are never rewritten. Client machines exist once they are named: cut c1 n1.
 
 Examples:
@@ -91,12 +92,8 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
 
         let played = scenario::play(&read);
         if let Some(out) = &play.html {
-            super::replay::write_page(
-                &page_of(&file, text.clone(), &played),
-                out,
-                play.picture.as_deref(),
-                &play.look,
-            )?;
+            let page = page_of(&file, text.clone(), &played);
+            super::replay::write_page(&page, out, play.picture.as_deref(), &play.look)?;
         }
 
         if play.rewrite && played.failure.is_none() {
@@ -114,9 +111,9 @@ pub(super) fn play(play: &Play) -> Result<bool, Problem> {
             read
         };
         let differences = scenario::differences(&file, &now, &played);
-        differences
-            .iter()
-            .for_each(|difference| say!("{difference}"));
+        for difference in &differences {
+            say!("{difference}");
+        }
         if differences.is_empty() {
             say!("{}: {} commands", file.display(), now.blocks.len());
         }

@@ -11,8 +11,10 @@ pub const PAGE: &str = "docs/simulate/museum.md";
 const HEAD: &str = "\
 # Planted bugs
 
-Known bugs, most of them from Kafka and similar systems, each as a small patch under `scenarios/museum`. They show that the
-simulator finds such bugs: `cargo sim museum NAME` plants one in a copy of the sources and runs seeds until its check fails.
+Known bugs, most of them from Kafka and similar systems, each as a small patch under \
+`scenarios/museum`. They show that the
+simulator finds such bugs: `cargo sim museum NAME` plants one in a copy of the sources and runs \
+seeds until its check fails.
 The unit tests of the changed crates pass with each of them.
 
 ";
@@ -20,11 +22,14 @@ The unit tests of the changed crates pass with each of them.
 const TAIL: &str = "
 Some known bugs are not planted:
 
-- Unit tests find KAFKA-7128, KAFKA-7786, KAFKA-12460, KAFKA-13173, KAFKA-17754 and Redpanda issue 17675.
-- Both unit tests and the simulator find KIP-841, KAFKA-15489, KAFKA-16530, a vote that is answered before it is on disk, voters that
+- Unit tests find KAFKA-7128, KAFKA-7786, KAFKA-12460, KAFKA-13173, KAFKA-17754 and Redpanda \
+issue 17675.
+- Both unit tests and the simulator find KIP-841, KAFKA-15489, KAFKA-16530, a vote that is \
+answered before it is on disk, voters that
   outlive the truncation of their record, and an AlterPartition with an older partition epoch.
 - KAFKA-15100 cannot occur, because one task drives the metadata quorum.
-- Without the fence of KIP-320 the next fetch repairs the difference, and a broker that registers again leaves the ISR before it
+- Without the fence of KIP-320 the next fetch repairs the difference, and a broker that registers \
+again leaves the ISR before it
   fetches, so KIP-903 and KAFKA-15495 have no effect.
 ";
 
@@ -35,8 +40,10 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
     // writing to a string cannot fail
     let _ = write!(
         page,
-        "*Seeds* is the median number of seeds until the check fails, over {RANGES} ranges of seeds, or as many as the brackets say; *nodes* is the size of the cluster.\n\n\
-         | name | what it brings back | source | check | seeds | nodes |\n| --- | --- | --- | --- | ---: | ---: |\n"
+        "*Seeds* is the median number of seeds until the check fails, over {RANGES} ranges of \
+         seeds, or as many as the brackets say; *nodes* is the size of the cluster.\n\n\
+         | name | what it brings back | source | check | seeds | nodes |\n\
+         | --- | --- | --- | --- | ---: | ---: |\n"
     );
 
     for bug in bugs {
@@ -57,7 +64,8 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
         };
         let _ = writeln!(
             page,
-            "| [{id}](../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} | {median} | {nodes} |"
+            "| [{id}](../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} \
+             | {median} | {nodes} |"
         );
     }
 
