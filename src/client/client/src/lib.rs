@@ -34,6 +34,9 @@
 //! [`TransactionalProducer`] writes to several partitions atomically, and processes records exactly
 //! once.
 //!
+//! [`ProducerProperties`] and [`ConsumerProperties`] read the settings from Kafka's property names,
+//! such as `linger.ms`.
+//!
 //! For TLS and SASL, collect Kafka's keys in [`SecuritySettings`], load them, and pass the result
 //! to [`Client::with_security`]. They need the cargo feature `security`, which is on by default.
 //! With `default-features = false`, the client speaks plaintext only and compiles no TLS, HTTP or
@@ -62,6 +65,7 @@ mod fetch;
 mod groups;
 mod metadata;
 mod producer;
+mod properties;
 #[cfg(feature = "registry-client")]
 pub mod registry;
 #[doc(hidden)]
@@ -95,6 +99,7 @@ pub use groups::{GroupFilter, GroupListing, GroupState, GroupType, MemberRef, Un
 pub use metadata::{Cluster, PartitionInfo, TopicInfo};
 pub use producer::partitioner::{murmur2, partition_of_key};
 pub use producer::{Delivered, Delivery, Payload, Producer, ProducerRecord};
+pub use properties::{ClientProperties, ConsumerProperties, ProducerProperties, PropertyError};
 pub use streams::{
     FetchedBatches, InternalTopic, StreamsAssignment, StreamsGroupDescription, StreamsGroupMember,
     StreamsMember, StreamsMemberConfig, StreamsStatus, StreamsTopology, Subtopology, TaskId, Tasks,
@@ -106,6 +111,7 @@ pub use transaction::{
 };
 
 pub use milena_batch::{Compression, Header, Record};
+pub use milena_runtime::Runtime;
 pub use milena_security::acl::{
     AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType,
 };
