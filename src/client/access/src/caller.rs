@@ -16,7 +16,7 @@ use crate::{Grants, Need};
 
 /// How often the permissions of a request without an end are asked for again.
 pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// It does not tell which part was wrong.
+/// The message does not tell which part of the credentials was wrong.
 const UNAUTHORIZED: &str =
     "Unauthorized: the user name and password, or the token, are missing or wrong";
 
@@ -52,7 +52,7 @@ pub(crate) struct Audit {
     pub limit: DenialLimit,
 }
 
-/// One request.
+/// One authenticated request.
 pub(crate) struct Visit {
     pub audit: Arc<Audit>,
     pub principal: Principal,
@@ -65,10 +65,8 @@ pub(crate) struct Visit {
 
 impl Visit {
     pub fn deny(&self, reason: fmt::Arguments<'_>) {
-        self.log(
-            Outcome::Denied(&self.audit.limit, self.audit.runtime.clock.now()),
-            reason,
-        );
+        let now = self.audit.runtime.clock.now();
+        self.log(Outcome::Denied(&self.audit.limit, now), reason);
     }
 
     fn log(&self, outcome: Outcome<'_>, what: fmt::Arguments<'_>) {
@@ -135,10 +133,10 @@ impl Caller {
     /// Fails unless all of `needs` are granted.
     pub async fn require(&self, needs: &[Need]) -> Result<(), Denial> {
         let grants = self.grants(needs).await?;
-        needs
-            .iter()
-            .find(|need| !grants.allows(need))
-            .map_or(Ok(()), |need| Err(self.forbid(need)))
+        match needs.iter().find(|need| !grants.allows(need)) {
+            Some(missing) => Err(self.forbid(missing)),
+            None => Ok(()),
+        }
     }
 
     /// Writes to the audit log that the request is refused because it `needs` something, and
@@ -161,7 +159,9 @@ impl Caller {
     /// Returns when one of `needs`, or the login, is no longer valid. An outage of the brokers
     /// revokes nothing.
     pub async fn until_revoked(&self, needs: &[Need]) -> Denial {
-        while let Some(visit) = self.0.as_ref().filter(|_| self.is_limited()) {
+        while let Some(visit) = &self.0
+            && self.is_limited()
+        {
             visit.audit.runtime.sleep(RECHECK_INTERVAL).await;
             match self.require(needs).await {
                 Ok(()) | Err(Denial::Unavailable(_)) => {}

@@ -1,5 +1,6 @@
 //! How a service reaches its cluster, and what follows from that for its HTTP listeners.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use milena_client::{Client, ClientConfig, HostPort, Security, SecuritySettings};
@@ -45,10 +46,9 @@ pub struct UserListener {
 /// A cluster without TLS and logins.
 impl From<Vec<HostPort>> for ClusterLogin {
     fn from(bootstrap: Vec<HostPort>) -> ClusterLogin {
-        let security = Security::default();
         ClusterLogin {
             bootstrap,
-            security,
+            security: Security::default(),
             is_protected: false,
             users: None,
             services: Vec::new(),
@@ -130,34 +130,37 @@ impl ClusterLogin {
         };
 
         if !uses_brokers && http.users.is_empty() {
-            if let Some(at) = open_address(http, self.is_protected, addresses) {
+            if let Some(address) = open_address(http, self.is_protected, addresses) {
                 tracing::warn!(
-                    "{service} at {at} is open to every client that can reach it: set milena.http.users"
+                    "{service} at {address} is open to every client that can reach it: set \
+                     milena.http.users"
                 );
             }
             return Ok(Protection { tls, gate: None });
         }
 
-        let listener = self
-            .users
-            .clone()
-            .filter(|_| uses_brokers)
-            .map(|users| with_mechanisms(users, http));
+        let mut logins = None;
+        if uses_brokers && let Some(listener) = &self.users {
+            let listener = with_mechanisms(listener.clone(), http)?;
+            logins = Some(Arc::new(Logins::new(
+                runtime,
+                service,
+                listener,
+                http.login_cache,
+            )));
+        }
 
-        let logins = listener
-            .transpose()?
-            .map(|users| Arc::new(Logins::new(runtime, service, users, http.login_cache)));
         if logins.is_none() && http.users.is_empty() {
             tracing::warn!(
-                "{service} refuses every HTTP request, because no SASL listener can check its users: set \
-                 milena.http.users, or milena.http.authentication=none"
+                "{service} refuses every HTTP request, because no SASL listener can check its \
+                 users: set milena.http.users, or milena.http.authentication=none"
             );
-        } else if let Some(at) = addresses
-            .iter()
-            .find(|at| logins.is_some() && tls.is_none() && !is_loopback(at))
+        } else if logins.is_some()
+            && tls.is_none()
+            && let Some(address) = first_remote(addresses)
         {
             tracing::warn!(
-                "{service} at {at} receives the passwords of Kafka users without TLS: set \
+                "{service} at {address} receives the passwords of Kafka users without TLS: set \
                  milena.http.ssl.keystore.location"
             );
         }
@@ -187,43 +190,45 @@ pub fn open_address<'a>(
     is_protected: bool,
     addresses: &'a [Endpoint],
 ) -> Option<&'a Endpoint> {
-    let authenticates = !http.users.is_empty()
-        || (is_protected && http.authentication != HttpAuthentication::None)
-        || http
-            .tls
-            .as_ref()
-            .is_some_and(|tls| tls.client_auth == ClientAuth::Required);
-    addresses
-        .iter()
-        .find(|at| !authenticates && !is_loopback(at))
+    let uses_brokers = is_protected && http.authentication != HttpAuthentication::None;
+    let requires_certificate = http
+        .tls
+        .as_ref()
+        .is_some_and(|tls| tls.client_auth == ClientAuth::Required);
+    if !http.users.is_empty() || uses_brokers || requires_certificate {
+        return None;
+    }
+
+    first_remote(addresses)
 }
 
+/// Replaces the mechanisms of `users` with `milena.http.sasl.mechanisms`, if that is set.
 fn with_mechanisms(mut users: UserListener, http: &HttpConfig) -> Result<UserListener, String> {
-    let parse = |name: &String| {
-        let mechanism = Mechanism::from_name(&name.to_ascii_uppercase())
-            .filter(|it| *it != Mechanism::OAuthBearer);
-        mechanism.ok_or_else(|| {
-            format!(
-                "milena.http.sasl.mechanisms: `{name}` is not PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"
-            )
-        })
-    };
+    if http.sasl_mechanisms.is_empty() {
+        return Ok(users);
+    }
 
-    if !http.sasl_mechanisms.is_empty() {
-        users.mechanisms = http
-            .sasl_mechanisms
-            .iter()
-            .map(parse)
-            .collect::<Result<_, _>>()?;
+    users.mechanisms.clear();
+    for name in &http.sasl_mechanisms {
+        match Mechanism::from_name(&name.to_ascii_uppercase()) {
+            None | Some(Mechanism::OAuthBearer) => {
+                return Err(format!(
+                    "milena.http.sasl.mechanisms: `{name}` is not PLAIN, SCRAM-SHA-256 or \
+                     SCRAM-SHA-512"
+                ));
+            }
+            Some(mechanism) => users.mechanisms.push(mechanism),
+        }
     }
 
     Ok(users)
 }
 
-fn is_loopback(at: &Endpoint) -> bool {
-    at.host == "localhost"
-        || at
-            .host
-            .parse::<std::net::IpAddr>()
-            .is_ok_and(|address| address.is_loopback())
+/// The first of `addresses` that other machines can reach.
+fn first_remote(addresses: &[Endpoint]) -> Option<&Endpoint> {
+    addresses.iter().find(|address| !is_loopback(&address.host))
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }

@@ -111,9 +111,11 @@ impl Creators {
     /// What to store with work that `caller` starts, to whom the brokers have just granted `needs`.
     /// `None` if ACLs do not apply to it. Fails if a later loss of `needs` could not be seen.
     pub async fn of(&self, caller: &Caller, needs: &[Need]) -> Result<Option<Creator>, Denial> {
-        let Some(principal) = caller.principal().filter(|_| caller.is_limited()) else {
-            return Ok(None);
+        let principal = match caller.principal() {
+            Some(principal) if caller.is_limited() => principal,
+            _ => return Ok(None),
         };
+
         let snapshot = self.snapshot(Duration::ZERO).await?;
         let has_scram = snapshot
             .scram_users
@@ -131,11 +133,13 @@ impl Creators {
         if self.is_super_user(caller, principal, acls).await? {
             return Ok(Some(creator(Basis::SuperUser)));
         }
+
         for basis in [Basis::Acls, Basis::OpenTopics] {
             if self.verdict(&snapshot, &creator(basis), needs).is_ok() {
                 return Ok(Some(creator(basis)));
             }
         }
+
         Err(caller.forbid(
             "ACLs under this name, by which the permissions of lasting work are checked later",
         ))
@@ -193,19 +197,18 @@ impl Creators {
         };
         let settings = match self.client.settings(Configured::Broker(broker)).await {
             Ok(settings) => settings,
-            Err(error) if error.code().is_some_and(|code| !code.is_retriable()) => return Ok(true),
+            Err(error) if is_refusal(&error) => return Ok(true),
             Err(error) => return Err(unavailable(&error)),
         };
 
-        match settings
-            .iter()
-            .find(|setting| setting.name == "allow.everyone.if.no.acl.found")
-        {
+        let key = "allow.everyone.if.no.acl.found";
+        match settings.iter().find(|setting| setting.name == key) {
             Some(setting) => Ok(setting.value.as_deref() != Some("false")),
             None => Ok(false),
         }
     }
 
+    /// Fails unless `creator` exists and has `needs` according to `snapshot`.
     fn verdict(
         &self,
         snapshot: &Snapshot,
@@ -238,6 +241,7 @@ impl Creators {
         }
     }
 
+    /// The latest snapshot, which is taken again if it has reached `age_max`.
     async fn snapshot(&self, age_max: Duration) -> Result<Arc<Snapshot>, Denial> {
         let mut latest = self.latest.lock().await;
         let now = self.client.runtime().clock.now();
@@ -250,9 +254,10 @@ impl Creators {
         let acls = self.read_acls().await?;
         let scram_users = match self.client.scram_users().await {
             Ok(users) => Some(users.into_keys().collect()),
-            Err(error) if error.code().is_some_and(|code| !code.is_retriable()) => None,
+            Err(error) if is_refusal(&error) => None,
             Err(error) => return Err(unavailable(&error)),
         };
+
         let snapshot = Arc::new(Snapshot { acls, scram_users });
         *latest = Some((self.client.runtime().clock.now(), snapshot.clone()));
         Ok(snapshot)
@@ -263,7 +268,8 @@ impl Creators {
             Ok(bindings) => bindings,
             Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(None),
             Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-                let message = "Forbidden: the server's own login needs Describe on the cluster, to read the ACLs";
+                let message = "Forbidden: the server's own login needs Describe on the cluster, \
+                               to read the ACLs";
                 return Err(Denial::Forbidden(message.to_owned()));
             }
             Err(error) => return Err(unavailable(&error)),
@@ -284,10 +290,16 @@ impl Creators {
     }
 }
 
+/// Whether a broker has answered with an error that a retry would not change.
+fn is_refusal(error: &ClientError) -> bool {
+    error.code().is_some_and(|code| !code.is_retriable())
+}
+
 fn unavailable(error: &ClientError) -> Denial {
     Denial::Unavailable(error.to_string())
 }
 
+/// An authorizer with the settings that explain why the brokers allowed the work of `creator`.
 fn assumed_authorizer(creator: &Creator) -> Authorizer {
     let super_user = (creator.basis == Basis::SuperUser).then(|| creator.principal.to_string());
     Authorizer::new(super_user, creator.basis == Basis::OpenTopics)
@@ -296,28 +308,28 @@ fn assumed_authorizer(creator: &Creator) -> Authorizer {
 /// Permissions that few users have: to act as a broker, and to delete some topics that have ACLs.
 fn probes(acls: &Acls) -> Vec<Need> {
     let mut topics = BTreeSet::new();
-    for (_, acl) in acls
-        .iter()
-        .filter(|(_, acl)| acl.resource_type == ResourceType::Topic)
-    {
+    for (_, acl) in acls.iter() {
+        if acl.resource_type != ResourceType::Topic {
+            continue;
+        }
+
         let is_for_all = acl.pattern_type == PatternType::Literal && acl.name == WILDCARD;
-        topics.extend(
-            TopicName::new(if is_for_all {
-                "any-topic"
-            } else {
-                acl.name.as_str()
-            })
-            .ok(),
-        );
+        let name = if is_for_all {
+            "any-topic"
+        } else {
+            acl.name.as_str()
+        };
+        if let Ok(topic) = TopicName::new(name) {
+            topics.insert(topic);
+        }
     }
 
-    let deletions = topics
-        .iter()
-        .take(PROBED_TOPICS_MAX)
-        .map(|topic| Need::topic(Operation::Delete, topic));
-    deletions
-        .chain([Need::cluster(Operation::ClusterAction)])
-        .collect()
+    let mut probes = Vec::new();
+    for topic in topics.iter().take(PROBED_TOPICS_MAX) {
+        probes.push(Need::topic(Operation::Delete, topic));
+    }
+    probes.push(Need::cluster(Operation::ClusterAction));
+    probes
 }
 
 fn first_missing<'a>(

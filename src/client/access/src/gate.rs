@@ -24,28 +24,24 @@ pub(crate) struct Users {
 
 impl Users {
     async fn identify(&self, peer: SocketAddr, head: &Head) -> Result<Visit, Denial> {
-        // clients that wait for a challenge send each request without credentials first, so this is
-        // not logged
+        // Clients that wait for a challenge send each request without credentials first, so this is
+        // not logged.
         let credentials = Credentials::of(&head.headers).ok_or(Denial::Unauthenticated)?;
-        let known = |kind, users| {
-            credentials
-                .among(users)
-                .map(|user| Principal::new(kind, &user.name))
-        };
 
-        let known = known("HttpUser", &self.listed).or_else(|| known("Service", &self.services));
+        let configured = self.configured_principal(&credentials);
+        let is_configured = configured.is_some();
         let mut visit = Visit {
             audit: self.audit.clone(),
-            principal: known
-                .clone()
-                .unwrap_or_else(|| Principal::user(&claimed_name(&credentials))),
+            principal: configured.unwrap_or_else(|| Principal::user(&claimed_name(&credentials))),
             address: peer.ip(),
             line: format!("{} {}", head.method, head.uri.path()),
             login: None,
         };
+        if is_configured {
+            return Ok(visit);
+        }
 
         match &self.logins {
-            _ if known.is_some() => {}
             Some(logins) if is_well_formed(&credentials) => {
                 logins
                     .connection(&credentials, visit.address)
@@ -60,6 +56,17 @@ impl Users {
         }
 
         Ok(visit)
+    }
+
+    /// The listed user or the service that has `credentials`. The brokers are not asked about
+    /// these.
+    fn configured_principal(&self, credentials: &Credentials) -> Option<Principal> {
+        if let Some(user) = credentials.among(&self.listed) {
+            return Some(Principal::new("HttpUser", &user.name));
+        }
+
+        let service = credentials.among(&self.services)?;
+        Some(Principal::new("Service", &service.name))
     }
 }
 
@@ -85,7 +92,7 @@ fn is_well_formed(credentials: &Credentials) -> bool {
     match credentials {
         Credentials::Password(user) => [&user.name, &user.password]
             .iter()
-            .all(|it| !it.is_empty() && !it.contains('\0')),
+            .all(|text| !text.is_empty() && !text.contains('\0')),
         Credentials::Token(token) => {
             let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
             !token.expose().is_empty() && token.expose().bytes().all(is_allowed)
@@ -96,21 +103,17 @@ fn is_well_formed(credentials: &Credentials) -> bool {
 /// The name for messages and the audit log. The brokers do not tell which principal a token has, so
 /// it is its subject.
 fn claimed_name(credentials: &Credentials) -> String {
-    let subject = |token: &str| {
-        let claims = BASE64_URL_SAFE_NO_PAD
-            .decode(token.split('.').nth(1)?)
-            .ok()?;
-        Some(
-            serde_json::from_slice::<serde_json::Value>(&claims).ok()?["sub"]
-                .as_str()?
-                .to_owned(),
-        )
-    };
-
     match credentials {
         Credentials::Password(user) => user.name.clone(),
         Credentials::Token(token) => {
-            subject(token.expose()).unwrap_or_else(|| "(token)".to_owned())
+            subject_of_jwt(token.expose()).unwrap_or_else(|| "(token)".to_owned())
         }
     }
+}
+
+fn subject_of_jwt(token: &str) -> Option<String> {
+    let payload = token.split('.').nth(1)?;
+    let json = BASE64_URL_SAFE_NO_PAD.decode(payload).ok()?;
+    let claims: serde_json::Value = serde_json::from_slice(&json).ok()?;
+    claims["sub"].as_str().map(str::to_owned)
 }

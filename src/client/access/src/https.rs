@@ -7,27 +7,32 @@ pub fn https_settings<'a>(
     settings: impl IntoIterator<Item = (&'a str, &'a str)>,
     origin: &Origin,
 ) -> Vec<Setting> {
-    let own = |(key, value): (&str, &str)| {
-        let key = format!("milena.http.ssl.{}", key.strip_prefix("ssl.")?);
-
-        // ksqlDB and Confluent's registry have another name, and older values
-        let (key, value) = match (key.as_str(), value.trim().to_ascii_lowercase().as_str()) {
-            ("milena.http.ssl.client.authentication" | "milena.http.ssl.client.auth", mode) => {
-                let mode = match mode {
-                    "true" => "required",
-                    "false" => "none",
-                    other => other,
-                };
-                ("milena.http.ssl.client.auth".to_owned(), mode.to_owned())
-            }
-            _ => (key.clone(), value.to_owned()),
+    let mut https = Vec::new();
+    for (key, value) in settings {
+        let Some(mut name) = key.strip_prefix("ssl.") else {
+            continue;
         };
+        let mut value = value.to_owned();
 
-        broker_key(&key).map(|_| Setting {
-            key,
-            value,
-            origin: origin.clone(),
-        })
-    };
-    settings.into_iter().filter_map(own).collect()
+        // ksqlDB and Confluent's registry have another name for this key, and older values.
+        if matches!(name, "client.authentication" | "client.auth") {
+            name = "client.auth";
+            value = match value.trim().to_ascii_lowercase().as_str() {
+                "true" => "required".to_owned(),
+                "false" => "none".to_owned(),
+                mode => mode.to_owned(),
+            };
+        }
+
+        let key = format!("milena.http.ssl.{name}");
+        if broker_key(&key).is_some() {
+            https.push(Setting {
+                key,
+                value,
+                origin: origin.clone(),
+            });
+        }
+    }
+
+    https
 }

@@ -50,6 +50,7 @@ pub(crate) struct Logins {
     lifetime: Duration,
     /// By the hash of the credentials, so that the time of a search tells nothing about them.
     sessions: Shared<BTreeMap<Vec<u8>, Session>>,
+    /// Limits the logins in progress.
     turns: Semaphore,
     /// For the addresses that have a login in progress.
     turns_by_address: Shared<BTreeMap<IpAddr, Weak<Semaphore>>>,
@@ -62,30 +63,27 @@ impl Logins {
         listener: UserListener,
         lifetime: Duration,
     ) -> Logins {
-        let sessions = runtime.shared(BTreeMap::new());
-        let turns = Semaphore::new(LOGINS_MAX);
-        let turns_by_address = runtime.shared(BTreeMap::new());
         Logins {
             runtime: runtime.clone(),
             service,
             listener,
             lifetime,
-            sessions,
-            turns,
-            turns_by_address,
+            sessions: runtime.shared(BTreeMap::new()),
+            turns: Semaphore::new(LOGINS_MAX),
+            turns_by_address: runtime.shared(BTreeMap::new()),
         }
     }
 
     fn turns_of(&self, address: IpAddr) -> Arc<Semaphore> {
         self.turns_by_address.with_now(|all| {
-            all.get(&address)
-                .and_then(Weak::upgrade)
-                .unwrap_or_else(|| {
-                    let turns = Arc::new(Semaphore::new(LOGINS_PER_ADDRESS_MAX));
-                    all.retain(|_, other| other.strong_count() > 0);
-                    all.insert(address, Arc::downgrade(&turns));
-                    turns
-                })
+            if let Some(turns) = all.get(&address).and_then(Weak::upgrade) {
+                return turns;
+            }
+
+            let turns = Arc::new(Semaphore::new(LOGINS_PER_ADDRESS_MAX));
+            all.retain(|_, other| other.strong_count() > 0);
+            all.insert(address, Arc::downgrade(&turns));
+            turns
         })
     }
 
@@ -105,17 +103,16 @@ impl Logins {
         let own_turns = self.turns_of(address);
         let _own_turn = own_turns.acquire().await;
         let _turn = self.turns.acquire().await;
+
+        // Another request of the same user may have logged in while this one waited.
         if let Some(connection) = self.kept(&key) {
             return Ok(connection);
         }
 
-        let until = self
-            .runtime
-            .clock
-            .now()
-            .after(self.lifetime_of(credentials));
-
+        let now = self.runtime.clock.now();
+        let until = now.after(self.lifetime_of(credentials));
         let connection = self.log_in(credentials).await?;
+
         let now = self.runtime.clock.now();
         self.sessions.with_now(|sessions| {
             sessions.retain(|_, session| session.until > now);
@@ -127,25 +124,19 @@ impl Logins {
                 sessions.remove(&oldest.unwrap_or_default());
             }
 
-            sessions.insert(
-                key,
-                Session {
-                    connection: connection.clone(),
-                    until,
-                },
-            );
+            let connection = connection.clone();
+            sessions.insert(key, Session { connection, until });
         });
 
         Ok(connection)
     }
 
+    /// The connection of an earlier login, unless it has expired or is broken.
     fn kept(&self, key: &[u8]) -> Option<RpcClient> {
         let now = self.runtime.clock.now();
         let found = self.sessions.with_now(|sessions| {
-            sessions
-                .get(key)
-                .filter(|session| session.until > now)
-                .map(|session| session.connection.clone())
+            let session = sessions.get(key)?;
+            (session.until > now).then(|| session.connection.clone())
         });
         found.filter(|connection| connection.broken().is_none())
     }
@@ -157,25 +148,24 @@ impl Logins {
         };
 
         let now = self.runtime.clock.wall().get();
-        let left =
-            expiry_of_jwt(token.expose()).map_or(0, |expiry| expiry.get().saturating_sub(now));
+        let left_ms = match expiry_of_jwt(token.expose()) {
+            Some(expiry) => expiry.get().saturating_sub(now).max(0),
+            None => 0,
+        };
         self.lifetime
-            .min(Duration::from_millis(left.max(0).unsigned_abs()))
+            .min(Duration::from_millis(left_ms.unsigned_abs()))
     }
 
     async fn log_in(&self, credentials: &Credentials) -> Result<RpcClient, LoginError> {
         let logins: Vec<SaslClient> = match credentials {
             Credentials::Token(token) => vec![SaslClient::with_token(token.expose())],
-            Credentials::Password(user) => {
-                let mechanisms = self
-                    .listener
-                    .mechanisms
-                    .iter()
-                    .filter(|it| **it != Mechanism::OAuthBearer);
-                mechanisms
-                    .map(|it| SaslClient::with_password(*it, &user.name, &user.password))
-                    .collect()
-            }
+            Credentials::Password(user) => self
+                .listener
+                .mechanisms
+                .iter()
+                .filter(|mechanism| **mechanism != Mechanism::OAuthBearer)
+                .map(|mechanism| SaslClient::with_password(*mechanism, &user.name, &user.password))
+                .collect(),
         };
 
         let mut reason = "the listener has no mechanism for passwords".to_owned();
@@ -187,13 +177,8 @@ impl Logins {
                 ..ClientConfig::default()
             };
             let servers = self.listener.bootstrap.clone();
-            let security = self.listener.security.clone();
-            let client = Client::with_security(
-                &self.runtime,
-                servers,
-                config,
-                security.with_sasl(login).into(),
-            );
+            let security = self.listener.security.clone().with_sasl(login);
+            let client = Client::with_security(&self.runtime, servers, config, security.into());
 
             match client.any_connection().await {
                 Ok(connection) => return Ok(connection),
@@ -214,25 +199,17 @@ impl Logins {
         resources: &BTreeSet<Option<TopicName>>,
         grants: &mut Grants,
     ) -> Result<(), LoginError> {
-        if ask_once(
-            &self.connection(credentials, address).await?,
-            resources,
-            grants,
-        )
-        .await
-        .is_ok()
-        {
+        let connection = self.connection(credentials, address).await?;
+        if ask_once(&connection, resources, grants).await.is_ok() {
             return Ok(());
         }
+        drop(connection);
 
-        // the broker may have closed a kept connection
-        let asked = ask_once(
-            &self.connection(credentials, address).await?,
-            resources,
-            grants,
-        )
-        .await;
-        asked.map_err(|error| LoginError::Unavailable(error.to_string()))
+        // The broker may have closed a kept connection, so try once more.
+        let connection = self.connection(credentials, address).await?;
+        ask_once(&connection, resources, grants)
+            .await
+            .map_err(|error| LoginError::Unavailable(error.to_string()))
     }
 }
 
@@ -248,8 +225,8 @@ async fn ask_once(
         };
 
         let reply = connection.call(&request).await?;
-        if let Some(code) =
-            ErrorCode::from_wire(reply.error_code).filter(|code| code.is_retriable())
+        if let Some(code) = ErrorCode::from_wire(reply.error_code)
+            && code.is_retriable()
         {
             return Err(ClientError::Api {
                 what: "describing the cluster".to_owned(),
@@ -261,29 +238,30 @@ async fn ask_once(
         grants.learn(None, reply.cluster_authorized_operations);
     }
 
-    for topics in Vec::from_iter(resources.iter().flatten()).chunks(TOPICS_PER_REQUEST) {
-        let named = |name: &&TopicName| MetadataRequestTopic {
+    let all_topics: Vec<&TopicName> = resources.iter().flatten().collect();
+    for topics in all_topics.chunks(TOPICS_PER_REQUEST) {
+        let requested = topics.iter().map(|name| MetadataRequestTopic {
             name: Some(Str::from(*name)),
             ..Default::default()
-        };
+        });
         let request = MetadataRequest {
-            topics: Some(topics.iter().map(named).collect()),
+            topics: Some(requested.collect()),
             allow_auto_topic_creation: false,
             include_topic_authorized_operations: true,
             ..MetadataRequest::default()
         };
         let reply = connection.call(&request).await?;
-        let answered = reply
-            .topics
-            .iter()
-            .filter_map(|it| Some((it.name.as_deref()?, it.topic_authorized_operations)));
 
-        let answered: BTreeMap<&str, i32> = answered.collect();
-        for topic in topics {
-            grants.learn(
-                Some((*topic).clone()),
-                answered.get(topic.as_str()).copied().unwrap_or(0),
-            );
+        let mut operations_by_topic = BTreeMap::<&str, i32>::new();
+        for topic in &reply.topics {
+            if let Some(name) = topic.name.as_deref() {
+                operations_by_topic.insert(name, topic.topic_authorized_operations);
+            }
+        }
+
+        for &topic in topics {
+            let operations = operations_by_topic.get(topic.as_str()).copied();
+            grants.learn(Some(topic.clone()), operations.unwrap_or(0));
         }
     }
 

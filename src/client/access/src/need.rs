@@ -50,6 +50,7 @@ impl Need {
     /// `T-key` and `T-value` follow the topic `T`, in every context. Other subjects belong to the
     /// cluster.
     pub fn subject(usage: SubjectUse, subject: &str) -> Need {
+        // A subject in a context has the form `:.context:name`.
         let name = match subject.strip_prefix(":.") {
             Some(qualified) => qualified.split_once(':').map_or("", |(_, name)| name),
             None => subject,
@@ -59,6 +60,7 @@ impl Need {
             .strip_suffix("-value")
             .or_else(|| name.strip_suffix("-key"));
         let topic = topic.and_then(|topic| TopicName::new(topic).ok());
+
         let operations = match (usage, &topic) {
             (SubjectUse::Read, _) => vec![Describe],
             (_, None) => vec![Alter],
@@ -74,8 +76,12 @@ impl Need {
 /// For example `Write or Alter on topic orders`.
 impl fmt::Display for Need {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let operations =
-            Vec::from_iter(self.operations.iter().map(|operation| operation.name())).join(" or ");
+        let names: Vec<_> = self
+            .operations
+            .iter()
+            .map(|operation| operation.name())
+            .collect();
+        let operations = names.join(" or ");
         match &self.topic {
             Some(topic) => write!(f, "{operations} on topic {topic}"),
             None => write!(f, "{operations} on the cluster"),
@@ -105,7 +111,7 @@ impl Grants {
 
     /// Stores the `authorized_operations` of a topic, or with `None` those of the cluster.
     pub fn learn(&mut self, topic: Option<TopicName>, operations: i32) {
-        // the lowest number stands for an answer that was left out
+        // Kafka sends `i32::MIN` for an answer that it has left out.
         self.known.insert(topic, operations.max(0));
     }
 
@@ -116,16 +122,16 @@ impl Grants {
 
     /// False also if its resource was not asked about.
     pub fn allows(&self, need: &Need) -> bool {
+        if self.is_unlimited {
+            return true;
+        }
+
         let granted = self.known.get(&need.topic).copied().unwrap_or(0);
-        let bit = |operation: &Operation| {
-            1i32.checked_shl(operation.code().unsigned_abs().into())
-                .unwrap_or(0)
-        };
-        self.is_unlimited
-            || need
-                .operations
-                .iter()
-                .any(|operation| granted & bit(operation) != 0)
+        need.operations.iter().any(|operation| {
+            let position = u32::from(operation.code().unsigned_abs());
+            let bit = 1i32.checked_shl(position).unwrap_or(0);
+            granted & bit != 0
+        })
     }
 }
 

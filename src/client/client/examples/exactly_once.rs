@@ -66,17 +66,12 @@ pub async fn capitalize(
     let mut transaction = producer.begin().await?;
     let batch = transaction.consume(consumer).await?;
     for record in &batch.records {
-        let value = record
-            .value
-            .as_deref()
-            .unwrap_or_default()
-            .to_ascii_uppercase();
-        transaction
-            .send(ProducerRecord {
-                key: record.key.clone(),
-                ..ProducerRecord::new(output.clone(), value)
-            })
-            .await?;
+        let value = record.value.as_deref().unwrap_or_default();
+        let capitalized = ProducerRecord {
+            key: record.key.clone(),
+            ..ProducerRecord::new(output.clone(), value.to_ascii_uppercase())
+        };
+        transaction.send(capitalized).await?;
     }
 
     transaction.commit().await?;

@@ -37,14 +37,18 @@ pub struct Client {
     pub(crate) coordinators: Shared<Coordinators>,
 }
 
+/// What a client has learned about its cluster.
 #[derive(Default)]
 struct Known {
     cluster: Cluster,
+    /// When the metadata of each topic was last received.
     fetched: BTreeMap<TopicName, Instant>,
+    /// The topics whose metadata an error has shown to be outdated.
     stale: BTreeSet<TopicName>,
     preferred_replica: PreferredReplicas,
     /// The bootstrap server whose turn is next, by position.
     next_bootstrap: usize,
+    /// The broker that got each question the last time.
     last_asked: BTreeMap<Question, HostPort>,
 }
 
@@ -64,6 +68,21 @@ impl Known {
         let turn = self.next_bootstrap % count.max(1);
         self.next_bootstrap = turn + 1;
         turn
+    }
+
+    fn broker_addresses(&self) -> Vec<HostPort> {
+        self.cluster.brokers.values().cloned().collect()
+    }
+
+    /// Whether the metadata of `topic` was never received, or has reached `max_age`.
+    fn is_expired(&self, topic: &TopicName, now: Instant, max_age: Duration) -> bool {
+        self.fetched
+            .get(topic)
+            .is_none_or(|fetched| now.since(*fetched) >= max_age)
+    }
+
+    fn needs_metadata(&self, topic: &TopicName, now: Instant, max_age: Duration) -> bool {
+        self.stale.contains(topic) || self.is_expired(topic, now, max_age)
     }
 }
 
@@ -114,11 +133,8 @@ impl Client {
         address: &HostPort,
         config: RpcConfig,
     ) -> Result<RpcClient, ClientError> {
-        Ok(self
-            .pool
-            .security
-            .connect(&self.runtime, address, config)
-            .await?)
+        let security = &self.pool.security;
+        Ok(security.connect(&self.runtime, address, config).await?)
     }
 
     /// The runtime that it uses.
@@ -141,16 +157,12 @@ impl Client {
             .known
             .with(|known| known.cluster.brokers.get(&node).cloned())
             .await;
-        let unknown = || {
-            ClientError::api(
-                format!("finding broker {node}"),
-                ErrorCode::LeaderNotAvailable.code(),
-            )
+        let Some(address) = address else {
+            let code = ErrorCode::LeaderNotAvailable.code();
+            return Err(ClientError::api(format!("finding broker {node}"), code));
         };
-        Ok(self
-            .pool
-            .get(&address.ok_or_else(unknown)?, purpose)
-            .await?)
+
+        Ok(self.pool.get(&address, purpose).await?)
     }
 
     /// A connection to the broker at `address` for `purpose`.
@@ -167,7 +179,8 @@ impl Client {
     /// disconnected from the cluster and have old metadata. For the same reason, the bootstrap
     /// servers take turns until brokers are known.
     pub async fn any_connection(&self) -> Result<RpcClient, ClientError> {
-        Ok(self.reach_any(None).await?.1)
+        let (_, connection) = self.reach_any(None).await?;
+        Ok(connection)
     }
 
     /// Like [`Client::any_connection`], but the broker that got this `question` the last time comes
@@ -180,6 +193,7 @@ impl Client {
             .known
             .with_now(|known| known.last_asked.get(&question).cloned());
         let (address, connection) = self.reach_any(last).await?;
+
         self.known.with_now(|known| {
             if known.last_asked.len() >= QUESTIONS_MAX {
                 known.last_asked.clear();
@@ -189,47 +203,51 @@ impl Client {
         Ok(connection)
     }
 
+    /// Connects to the first broker that answers. `avoided` is tried after the other known brokers.
     async fn reach_any(
         &self,
         avoided: Option<HostPort>,
     ) -> Result<(HostPort, RpcClient), ClientError> {
-        let brokers: Vec<HostPort> = self
-            .known
-            .with(|known| known.cluster.brokers.values().cloned().collect())
-            .await;
+        let brokers = self.known.with(|known| known.broker_addresses()).await;
         let is_avoided =
             |address: &HostPort| brokers.len() > 1 && avoided.as_ref() == Some(address);
-        let (last, mut tried): (Vec<_>, Vec<_>) = brokers.iter().cloned().partition(is_avoided);
-        let first = if tried.is_empty() {
-            tried.extend_from_slice(&self.bootstrap);
-            self.known.with_now(|known| known.next_turn(tried.len()))
-        } else {
-            self.runtime.random_below(tried.len() as u64) as usize
-        };
-        tried.rotate_left(first);
+        let (last_choice, mut candidates): (Vec<_>, Vec<_>) =
+            brokers.iter().cloned().partition(is_avoided);
 
-        for address in last.iter().chain(self.bootstrap.iter()) {
-            if !tried.contains(address) {
-                tried.push(address.clone());
+        let first = if candidates.is_empty() {
+            candidates.extend_from_slice(&self.bootstrap);
+            self.known
+                .with_now(|known| known.next_turn(candidates.len()))
+        } else {
+            self.runtime.random_below(candidates.len() as u64) as usize
+        };
+        candidates.rotate_left(first);
+
+        for address in last_choice.iter().chain(self.bootstrap.iter()) {
+            if !candidates.contains(address) {
+                candidates.push(address.clone());
             }
         }
 
-        // a refused login ends the search like a success, because other brokers have the same users
-        let attempt = |address| -> BoxFuture<'_, Result<Result<_, RpcError>, RpcError>> {
-            Box::pin(async move {
+        // A refused login ends the search like a success, because other brokers have the same
+        // users. So it is the inner error, and a failure to connect is the outer one.
+        let mut attempts: Vec<BoxFuture<'_, Result<_, RpcError>>> = Vec::new();
+        for address in &candidates {
+            attempts.push(Box::pin(async move {
                 match self.pool.get(address, Purpose::General).await {
-                    Err(error) if !error.is_authentication() => Err(error),
-                    decided => Ok(decided.map(|connection| (address.clone(), connection))),
+                    Ok(connection) => Ok(Ok((address.clone(), connection))),
+                    Err(error) if error.is_authentication() => Ok(Err(error)),
+                    Err(error) => Err(error),
                 }
-            })
-        };
-        let attempts: Vec<_> = tried.iter().map(attempt).collect();
+            }));
+        }
+
         let last = match first_to_succeed(&self.runtime, attempts, CONNECT_STAGGER).await {
             Some(Ok(decided)) => return Ok(decided?),
             Some(Err(error)) => error.to_string(),
             None => "no bootstrap address was given".to_owned(),
         };
-        let tried: Vec<String> = tried.iter().map(HostPort::to_string).collect();
+        let tried: Vec<String> = candidates.iter().map(HostPort::to_string).collect();
         Err(ClientError::NoBroker {
             tried: tried.join(", "),
             last,
@@ -243,9 +261,11 @@ impl Client {
         topics: Option<&[TopicName]>,
         create: bool,
     ) -> Result<(MetadataResponse, BTreeMap<TopicName, ErrorCode>), ClientError> {
+        let first_topic = topics.and_then(|topics| topics.first()).cloned();
         let connection = self
-            .connection_to_ask(Question::Metadata(topics.and_then(<[_]>::first).cloned()))
+            .connection_to_ask(Question::Metadata(first_topic))
             .await?;
+
         let named = |name: &TopicName| MetadataRequestTopic {
             name: Some(Str::from(name)),
             ..Default::default()
@@ -255,11 +275,11 @@ impl Client {
             allow_auto_topic_creation: create,
             ..MetadataRequest::default()
         };
+
         let reply = connection.call(&request).await?;
         if reply.error_code == ErrorCode::RebootstrapRequired.code() {
             self.rebootstrap().await;
         }
-
         if reply.error_code != 0 {
             return Err(ClientError::api("asking for metadata", reply.error_code));
         }
@@ -270,34 +290,26 @@ impl Client {
             .with(|known| {
                 let errors = known.cluster.learn(&reply);
 
-                // a broker with old metadata may not know a new topic, so the next use asks again
+                // A broker with old metadata may not know a new topic, so the next use asks again.
                 for topic in errors.keys() {
                     known.fetched.remove(topic);
                 }
 
-                for topic in known
-                    .cluster
-                    .topics
-                    .keys()
-                    .filter(|t| topics.is_none_or(|all| all.contains(t)))
-                {
-                    known.fetched.insert(topic.clone(), now);
-                    known.stale.remove(topic);
+                for topic in known.cluster.topics.keys() {
+                    if topics.is_none_or(|requested| requested.contains(topic)) {
+                        known.fetched.insert(topic.clone(), now);
+                        known.stale.remove(topic);
+                    }
                 }
 
                 errors
             })
             .await;
 
-        let brokers: Vec<HostPort> = self
-            .known
-            .with(|known| known.cluster.brokers.values().cloned().collect())
-            .await;
-        let keep: Vec<HostPort> = brokers
-            .into_iter()
-            .chain(self.bootstrap.iter().cloned())
-            .collect();
+        let mut keep = self.known.with(|known| known.broker_addresses()).await;
+        keep.extend_from_slice(&self.bootstrap);
         self.pool.keep(&keep).await;
+
         Ok((reply, errors))
     }
 
@@ -328,15 +340,9 @@ impl Client {
     /// Whether the metadata of `topic` must be requested (again).
     pub(crate) async fn needs_metadata(&self, topic: &TopicName) -> bool {
         let now = self.runtime.clock.now();
-        let age = self.config.metadata_max_age;
+        let max_age = self.config.metadata_max_age;
         self.known
-            .with(|known| {
-                known.stale.contains(topic)
-                    || known
-                        .fetched
-                        .get(topic)
-                        .is_none_or(|fetched| now.since(*fetched) >= age)
-            })
+            .with(|known| known.needs_metadata(topic, now, max_age))
             .await
     }
 
@@ -391,7 +397,7 @@ impl Client {
                 let topic = known.cluster.topics.get(topic);
                 let partitions = topic.iter().flat_map(|topic| &topic.partitions);
                 partitions
-                    .map(|(at, info)| (*at, info.leader.get() >= 0))
+                    .map(|(index, info)| (*index, info.leader.get() >= 0))
                     .collect()
             })
             .await
@@ -412,32 +418,21 @@ impl Client {
         topics: &BTreeSet<TopicName>,
     ) -> (BTreeMap<TopicName, i32>, Vec<TopicName>) {
         let now = self.runtime.clock.now();
-        let age = self.config.metadata_max_age;
+        let max_age = self.config.metadata_max_age;
         self.known
             .with(|known| {
-                let count = |topic: &TopicName| {
-                    known
-                        .cluster
-                        .topics
-                        .get(topic)
-                        .map(|info| info.partitions.len())
-                };
-                let counted = topics
-                    .iter()
-                    .filter_map(|topic| Some((topic.clone(), count(topic)? as i32)));
+                let mut counts = BTreeMap::new();
+                let mut outdated = Vec::new();
+                for topic in topics {
+                    if let Some(info) = known.cluster.topics.get(topic) {
+                        counts.insert(topic.clone(), info.partitions.len() as i32);
+                    }
+                    if known.needs_metadata(topic, now, max_age) {
+                        outdated.push(topic.clone());
+                    }
+                }
 
-                let is_old = |topic: &&TopicName| {
-                    known.stale.contains(*topic)
-                        || known
-                            .fetched
-                            .get(*topic)
-                            .is_none_or(|fetched| now.since(*fetched) >= age)
-                };
-
-                (
-                    counted.collect(),
-                    topics.iter().filter(is_old).cloned().collect(),
-                )
+                (counts, outdated)
             })
             .await
     }
@@ -449,29 +444,27 @@ impl Client {
         partitions: &[TopicPartition],
     ) -> (BTreeMap<TopicPartition, Leader>, BTreeSet<TopicName>) {
         let now = self.runtime.clock.now();
-        let age = self.config.metadata_max_age;
+        let max_age = self.config.metadata_max_age;
         self.known
             .with(|known| {
                 let mut leaders = BTreeMap::new();
-                let mut ask = BTreeSet::new();
-                for at in partitions {
-                    let leader = known
-                        .cluster
-                        .leader(at)
-                        .ok()
-                        .filter(|_| !known.stale.contains(&at.topic));
-                    let old = known
-                        .fetched
-                        .get(&at.topic)
-                        .is_none_or(|then| now.since(*then) >= age);
-                    if leader.is_none() || old {
-                        ask.insert(at.topic.clone());
+                let mut outdated = BTreeSet::new();
+                for partition in partitions {
+                    let topic = &partition.topic;
+                    match known.cluster.leader(partition) {
+                        Ok(leader) if !known.stale.contains(topic) => {
+                            leaders.insert(partition.clone(), leader);
+                            if known.is_expired(topic, now, max_age) {
+                                outdated.insert(topic.clone());
+                            }
+                        }
+                        _ => {
+                            outdated.insert(topic.clone());
+                        }
                     }
-
-                    leaders.extend(leader.map(|leader| (at.clone(), leader)));
                 }
 
-                (leaders, ask)
+                (leaders, outdated)
             })
             .await
     }
@@ -482,12 +475,9 @@ impl Client {
             return Ok(());
         }
 
-        let (_, errors) = self
-            .ask_metadata(
-                Some(std::slice::from_ref(topic)),
-                self.config.allow_auto_create_topics,
-            )
-            .await?;
+        let topics = std::slice::from_ref(topic);
+        let create = self.config.allow_auto_create_topics;
+        let (_, errors) = self.ask_metadata(Some(topics), create).await?;
 
         match errors.get(topic) {
             Some(error) => Err(ClientError::api(
@@ -550,7 +540,9 @@ impl Retry<'_> {
         error: ClientError,
         topic: Option<&TopicName>,
     ) -> Result<(), ClientError> {
-        if let Some(topic) = topic.filter(|_| error.is_stale_metadata()) {
+        if let Some(topic) = topic
+            && error.is_stale_metadata()
+        {
             self.client.mark_stale(topic).await;
         }
 
@@ -559,6 +551,7 @@ impl Retry<'_> {
         }
 
         self.was_sent |= !error.is_unsent();
+
         let runtime = &self.client.runtime;
         let config = &self.client.config;
         let random = runtime.entropy.next_u64();
@@ -572,14 +565,14 @@ impl Retry<'_> {
 
         let resume = runtime.clock.now().after(wait);
         if resume >= self.until {
-            let yet = if self.changes && self.was_sent {
+            let warning = if self.changes && self.was_sent {
                 "; the request may still take effect, so check before you repeat it"
             } else {
                 ""
             };
             return Err(ClientError::TimedOut {
                 what: self.what.clone(),
-                last: format!("{error}{yet}"),
+                last: format!("{error}{warning}"),
             });
         }
 

@@ -19,7 +19,7 @@ impl Client {
     pub async fn create_acls(&self, acls: &[AclBinding]) -> Result<(), ClientError> {
         const WHAT: &str = "creating ACLs";
 
-        let creation = |acl: &AclBinding| AclCreation {
+        let creations = acls.iter().map(|acl| AclCreation {
             resource_type: acl.resource_type.code(),
             resource_name: Str::copy_from(&acl.name),
             resource_pattern_type: acl.pattern_type.code(),
@@ -28,10 +28,9 @@ impl Client {
             operation: acl.operation.code(),
             permission_type: acl.permission.code(),
             ..Default::default()
-        };
-
+        });
         let request = CreateAclsRequest {
-            creations: acls.iter().map(creation).collect(),
+            creations: creations.collect(),
             ..Default::default()
         };
 
@@ -40,10 +39,10 @@ impl Client {
                 return Err(ClientError::Incomplete(WHAT.to_owned()));
             }
 
-            reply
-                .results
-                .iter()
-                .try_for_each(|one| check(WHAT, one.error_code, one.error_message.as_ref()))
+            for result in &reply.results {
+                check(WHAT, result.error_code, result.error_message.as_ref())?;
+            }
+            Ok(())
         })
         .await
     }
@@ -65,6 +64,7 @@ impl Client {
 
         self.ask_any(self.retry(WHAT), &request, |reply| {
             check(WHAT, reply.error_code, reply.error_message.as_ref())?;
+
             let mut found = Vec::new();
             for resource in &reply.resources {
                 found.extend(resource.acls.iter().map(|acl| AclBinding {
@@ -90,7 +90,7 @@ impl Client {
     pub async fn delete_acls(&self, filters: &[AclFilter]) -> Result<Vec<AclBinding>, ClientError> {
         const WHAT: &str = "deleting ACLs";
 
-        let to_wire = |filter: &AclFilter| DeleteAclsFilter {
+        let filters = filters.iter().map(|filter| DeleteAclsFilter {
             resource_type_filter: filter.resource_type.code(),
             resource_name_filter: filter.name.as_deref().map(Str::copy_from),
             pattern_type_filter: filter.pattern_type.code(),
@@ -99,10 +99,9 @@ impl Client {
             operation: filter.operation.code(),
             permission_type: filter.permission.code(),
             ..Default::default()
-        };
-
+        });
         let request = DeleteAclsRequest {
-            filters: filters.iter().map(to_wire).collect(),
+            filters: filters.collect(),
             ..Default::default()
         };
 
@@ -131,12 +130,20 @@ impl Client {
         mut read: impl FnMut(R::Response) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
         loop {
-            let reply = async { Ok(self.any_connection().await?.call(request).await?) }.await;
+            let reply = self.call_any(request).await;
             match reply.and_then(&mut read) {
                 Ok(found) => return Ok(found),
                 Err(error) => retry.after(error, None).await?,
             }
         }
+    }
+
+    /// Sends `request` to any broker, once.
+    pub(crate) async fn call_any<R: Request>(
+        &self,
+        request: &R,
+    ) -> Result<R::Response, ClientError> {
+        Ok(self.any_connection().await?.call(request).await?)
     }
 }
 

@@ -11,6 +11,15 @@ use milena_wire::messages::incremental_alter_configs_request::{
 
 use crate::{Client, ClientError};
 
+// Kafka's codes for resource types, for the sources of values, and for changes.
+const RESOURCE_TOPIC: i8 = 2;
+const RESOURCE_BROKER: i8 = 4;
+const SOURCE_TOPIC: i8 = 1;
+const SOURCE_DYNAMIC_BROKER: i8 = 2;
+const SOURCE_DYNAMIC_DEFAULT_BROKER: i8 = 3;
+const OPERATION_SET: i8 = 0;
+const OPERATION_DELETE: i8 = 1;
+
 /// A resource that has a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Configured<'a> {
@@ -26,18 +35,18 @@ impl Configured<'_> {
     /// Kafka's resource type, and the resource name.
     fn resource(self) -> (i8, Str) {
         match self {
-            Configured::Topic(name) => (2, Str::copy_from(name)),
-            Configured::Broker(id) => (4, Str::from(id.to_string())),
-            Configured::Brokers => (4, Str::default()),
+            Configured::Topic(name) => (RESOURCE_TOPIC, Str::copy_from(name)),
+            Configured::Broker(id) => (RESOURCE_BROKER, Str::from(id.to_string())),
+            Configured::Brokers => (RESOURCE_BROKER, Str::default()),
         }
     }
 
     /// Kafka's config source for values that were set on this resource.
     fn source(self) -> i8 {
         match self {
-            Configured::Topic(_) => 1,
-            Configured::Broker(_) => 2,
-            Configured::Brokers => 3,
+            Configured::Topic(_) => SOURCE_TOPIC,
+            Configured::Broker(_) => SOURCE_DYNAMIC_BROKER,
+            Configured::Brokers => SOURCE_DYNAMIC_DEFAULT_BROKER,
         }
     }
 }
@@ -61,6 +70,25 @@ pub enum ConfigChange {
     Unset(String),
 }
 
+impl ConfigChange {
+    fn to_wire(&self) -> AlterableConfig {
+        match self {
+            ConfigChange::Set(name, value) => AlterableConfig {
+                name: Str::copy_from(name),
+                config_operation: OPERATION_SET,
+                value: Some(Str::copy_from(value)),
+                ..Default::default()
+            },
+            ConfigChange::Unset(name) => AlterableConfig {
+                name: Str::copy_from(name),
+                config_operation: OPERATION_DELETE,
+                value: None,
+                ..Default::default()
+            },
+        }
+    }
+}
+
 /// A configuration value in effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigSetting {
@@ -80,24 +108,11 @@ impl Client {
         of: Configured<'_>,
         changes: &[ConfigChange],
     ) -> Result<(), ClientError> {
-        let config = |change: &ConfigChange| {
-            let (name, config_operation, value) = match change {
-                ConfigChange::Set(name, value) => (name, 0, Some(Str::copy_from(value))),
-                ConfigChange::Unset(name) => (name, 1, None),
-            };
-            AlterableConfig {
-                name: Str::copy_from(name),
-                config_operation,
-                value,
-                ..Default::default()
-            }
-        };
-
         let (resource_type, resource_name) = of.resource();
         let resource = AlterConfigsResource {
             resource_type,
             resource_name,
-            configs: changes.iter().map(config).collect(),
+            configs: changes.iter().map(ConfigChange::to_wire).collect(),
             ..Default::default()
         };
         let request = IncrementalAlterConfigsRequest {
@@ -108,12 +123,11 @@ impl Client {
 
         let mut retry = self.retry_change("altering a configuration");
         loop {
-            let attempt = async { Ok(self.any_connection().await?.call(&request).await?) };
-            let error = match attempt.await {
+            let error = match self.call_any(&request).await {
                 Ok(reply) => match reply.responses.first() {
-                    Some(one) if one.error_code == 0 => return Ok(()),
-                    Some(one) => {
-                        check_retriable(&what, one.error_code, one.error_message.as_ref())?
+                    Some(result) if result.error_code == 0 => return Ok(()),
+                    Some(result) => {
+                        check_retriable(&what, result.error_code, result.error_message.as_ref())?
                     }
                     None => return Err(missing_result(&what)),
                 },
@@ -156,10 +170,10 @@ impl Client {
             let error = match attempt.await {
                 Ok(reply) => match reply.results.first() {
                     Some(result) if result.error_code == 0 => {
-                        let settings = result.configs.iter().map(|one| ConfigSetting {
-                            name: one.name.to_string(),
-                            value: one.value.as_ref().map(|value| value.to_string()),
-                            is_own: one.config_source == of.source(),
+                        let settings = result.configs.iter().map(|config| ConfigSetting {
+                            name: config.name.to_string(),
+                            value: config.value.as_ref().map(Str::to_string),
+                            is_own: config.config_source == of.source(),
                         });
                         return Ok(settings.collect());
                     }
@@ -189,7 +203,7 @@ fn check_retriable(
         message,
     };
 
-    // for an existing cluster, an unknown topic does not exist
+    // Kafka counts an unknown topic as retriable, but here it means that the topic does not exist.
     if code.is_retriable() && code != ErrorCode::UnknownTopicOrPartition {
         Ok(error)
     } else {

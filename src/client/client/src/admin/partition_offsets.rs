@@ -37,37 +37,44 @@ impl Client {
         spec: OffsetSpec,
         isolation: Isolation,
     ) -> Result<PerPartition<OffsetAt>, ClientError> {
-        let elected_until = self.runtime.clock.now().after(ELECTION_MAX);
+        let election_deadline = self.runtime.clock.now().after(ELECTION_MAX);
         let mut retry = self.retry("listing offsets");
-        let mut left: Vec<TopicPartition> = partitions.iter().cloned().collect();
+        let mut remaining: Vec<TopicPartition> = partitions.iter().cloned().collect();
         let mut found = PerPartition::new();
-        while !left.is_empty() {
-            let mut last = None;
-            match self.partition_offsets_once(&left, spec, isolation).await {
-                Err(error) => last = Some(error),
+        while !remaining.is_empty() {
+            let mut last_error = None;
+            match self
+                .partition_offsets_once(&remaining, spec, isolation)
+                .await
+            {
+                Err(error) => last_error = Some(error),
                 Ok(answers) => {
-                    left.clear();
-                    let may_elect = self.runtime.clock.now() < elected_until;
+                    remaining.clear();
+                    let may_elect = self.runtime.clock.now() < election_deadline;
 
-                    for (at, answer) in answers {
+                    for (partition, answer) in answers {
                         match answer {
                             Err(error) if is_transient(&error, may_elect) => {
-                                self.mark_stale(&at.topic).await;
-                                left.push(at);
-                                last = Some(error);
+                                self.mark_stale(&partition.topic).await;
+                                remaining.push(partition);
+                                last_error = Some(error);
                             }
-                            answer => drop(found.insert(at, answer)),
+                            answer => {
+                                found.insert(partition, answer);
+                            }
                         }
                     }
                 }
             }
 
-            let Some(last) = last else { break };
-            if let Err(error) = retry.after(last, None).await {
+            let Some(last_error) = last_error else { break };
+            if let Err(error) = retry.after(last_error, None).await {
                 if found.is_empty() {
                     return Err(error);
                 }
-                found.extend(left.into_iter().map(|at| (at, Err(error.clone()))));
+                for partition in remaining {
+                    found.insert(partition, Err(error.clone()));
+                }
                 break;
             }
         }
@@ -104,16 +111,15 @@ impl Client {
             }
         }
 
-        let mut asked: Vec<BoxFuture<'_, _>> = Vec::new();
+        let mut requests: Vec<BoxFuture<'_, _>> = Vec::new();
         for (node, partitions) in &by_node {
             for partitions in partitions.chunks(PARTITIONS_PER_REQUEST) {
-                asked.push(Box::pin(
-                    self.ask_leader(*node, partitions, spec, isolation),
-                ));
+                let request = self.ask_leader(*node, partitions, spec, isolation);
+                requests.push(Box::pin(request));
             }
         }
 
-        answers.extend(join_all(asked).await.into_iter().flatten());
+        answers.extend(join_all(requests).await.into_iter().flatten());
         Ok(answers)
     }
 
@@ -138,9 +144,9 @@ impl Client {
         isolation: Isolation,
     ) -> Vec<(TopicPartition, Result<OffsetAt, ClientError>)> {
         let request = request(partitions, spec, isolation, self.config.request_timeout);
-        let asked =
+        let attempt =
             async { Ok::<_, ClientError>(self.connection(node).await?.call(&request).await?) };
-        let reply = match asked.await {
+        let reply = match attempt.await {
             Ok(reply) => reply,
             Err(error) => {
                 return partitions
@@ -152,31 +158,30 @@ impl Client {
 
         let mut found: BTreeMap<(&str, i32), Result<OffsetAt, i16>> = BTreeMap::new();
         for topic in &reply.topics {
-            for one in &topic.partitions {
-                let offset = OffsetAt {
-                    offset: Offset(one.offset),
-                    timestamp: Timestamp(one.timestamp),
-                    leader_epoch: LeaderEpoch(one.leader_epoch),
+            for result in &topic.partitions {
+                let answer = match result.error_code {
+                    0 => Ok(OffsetAt {
+                        offset: Offset(result.offset),
+                        timestamp: Timestamp(result.timestamp),
+                        leader_epoch: LeaderEpoch(result.leader_epoch),
+                    }),
+                    code => Err(code),
                 };
-                let answer = if one.error_code == 0 {
-                    Ok(offset)
-                } else {
-                    Err(one.error_code)
-                };
-                found.insert((topic.name.as_str(), one.partition_index), answer);
+                found.insert((topic.name.as_str(), result.partition_index), answer);
             }
         }
 
-        let answer = |at: &TopicPartition| {
+        let mut answers = Vec::with_capacity(partitions.len());
+        for (at, _) in partitions {
             let PartitionIndex(index) = at.partition;
-            let answer = found.get(&(at.topic.as_str(), index)).copied();
-            let answer = answer.ok_or_else(|| ClientError::Incomplete(what(at)))?;
-            answer.map_err(|code| ClientError::api(what(at), code))
-        };
-        partitions
-            .iter()
-            .map(|(at, _)| (at.clone(), answer(at)))
-            .collect()
+            let answer = match found.get(&(at.topic.as_str(), index)) {
+                Some(Ok(offset)) => Ok(*offset),
+                Some(Err(code)) => Err(ClientError::api(what(at), *code)),
+                None => Err(ClientError::Incomplete(what(at))),
+            };
+            answers.push((at.clone(), answer));
+        }
+        answers
     }
 }
 
@@ -199,25 +204,26 @@ fn request(
     isolation: Isolation,
     timeout: Duration,
 ) -> ListOffsetsRequest {
-    let partition = |(at, leader): &(TopicPartition, Leader)| ListOffsetsPartition {
-        partition_index: at.partition.get(),
-        current_leader_epoch: leader.epoch.get(),
-        timestamp: spec.to_wire(),
-        ..ListOffsetsPartition::default()
-    };
-    let topic = |partitions: &[(TopicPartition, Leader)]| ListOffsetsTopic {
-        name: Str::from(&partitions[0].0.topic),
-        partitions: partitions.iter().map(partition).collect(),
-        ..Default::default()
-    };
+    let mut topics = Vec::new();
+    for of_topic in partitions.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
+        let (first, _) = &of_topic[0];
+        let partitions = of_topic.iter().map(|(at, leader)| ListOffsetsPartition {
+            partition_index: at.partition.get(),
+            current_leader_epoch: leader.epoch.get(),
+            timestamp: spec.to_wire(),
+            ..ListOffsetsPartition::default()
+        });
+        topics.push(ListOffsetsTopic {
+            name: Str::from(&first.topic),
+            partitions: partitions.collect(),
+            ..Default::default()
+        });
+    }
 
     ListOffsetsRequest {
         replica_id: -1,
         isolation_level: isolation.code(),
-        topics: partitions
-            .chunk_by(|(one, _), (next, _)| one.topic == next.topic)
-            .map(topic)
-            .collect(),
+        topics,
         timeout_ms: i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX),
         ..ListOffsetsRequest::default()
     }

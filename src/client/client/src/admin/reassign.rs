@@ -7,8 +7,11 @@ use milena_wire::messages::alter_partition_reassignments_request::{
 };
 use milena_wire::messages::alter_partition_reassignments_response::ReassignableTopicResponse;
 use milena_wire::messages::elect_leaders_request::{ElectLeadersRequest, TopicPartitions};
+use milena_wire::messages::elect_leaders_response::ElectLeadersResponse;
 use milena_wire::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
+use milena_wire::messages::list_partition_reassignments_response as list_response;
 
+use super::acls::check;
 use crate::{Client, ClientError};
 
 /// A move of a partition.
@@ -41,79 +44,34 @@ impl Client {
         &self,
         moves: &[Move],
     ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
-        let topic = |one: &Move| ReassignableTopic {
-            name: Str::copy_from(one.partition.topic.as_str()),
-            partitions: vec![ReassignablePartition {
-                partition_index: one.partition.partition.get(),
-                replicas: one
-                    .to
-                    .as_ref()
-                    .map(|to| to.iter().map(|node| node.get()).collect()),
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
+        const WHAT: &str = "moving partitions";
 
         let request = AlterPartitionReassignmentsRequest {
-            topics: moves.iter().map(topic).collect(),
+            topics: moves.iter().map(to_wire).collect(),
             ..Default::default()
         };
 
-        let what = "moving partitions";
-        let mut retry = self.retry_change(what);
-        loop {
-            let attempt = async { Ok(self.any_connection().await?.call(&request).await?) };
-            let error = match attempt.await {
-                Ok(reply) => match to_error(what, reply.error_code, reply.error_message.as_ref()) {
-                    None => return Ok(rejected(moves, &reply.responses)),
-                    Some(error) => error,
-                },
-                Err(error) => error,
-            };
-            retry.after(error, None).await?;
-        }
+        self.ask_any(self.retry_change(WHAT), &request, |reply| {
+            check(WHAT, reply.error_code, reply.error_message.as_ref())?;
+            Ok(rejected(moves, &reply.responses))
+        })
+        .await
     }
 
     /// All moves in progress.
     pub async fn reassignments(&self) -> Result<Vec<Reassignment>, ClientError> {
+        const WHAT: &str = "asking for moves";
+
         let request = ListPartitionReassignmentsRequest {
             topics: None,
             ..Default::default()
         };
 
-        let what = "asking for moves";
-        let mut retry = self.retry(what);
-        loop {
-            let attempt = async { Ok(self.any_connection().await?.call(&request).await?) };
-            let error = match attempt.await {
-                Ok(reply) => match to_error(what, reply.error_code, reply.error_message.as_ref()) {
-                    None => {
-                        let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect();
-                        let mut all = Vec::new();
-                        for topic in &reply.topics {
-                            let Ok(name) = TopicName::new(&topic.name) else {
-                                continue;
-                            };
-
-                            all.extend(topic.partitions.iter().map(|one| Reassignment {
-                                partition: TopicPartition {
-                                    topic: name.clone(),
-                                    partition: PartitionIndex(one.partition_index),
-                                },
-                                replicas: nodes(&one.replicas),
-                                adding: nodes(&one.adding_replicas),
-                                removing: nodes(&one.removing_replicas),
-                            }));
-                        }
-
-                        return Ok(all);
-                    }
-                    Some(error) => error,
-                },
-                Err(error) => error,
-            };
-            retry.after(error, None).await?;
-        }
+        self.ask_any(self.retry(WHAT), &request, |reply| {
+            check(WHAT, reply.error_code, reply.error_message.as_ref())?;
+            Ok(in_progress(&reply.topics))
+        })
+        .await
     }
 
     /// Makes the preferred replica of each partition its leader, for `topics` or for all
@@ -124,53 +82,92 @@ impl Client {
         topics: Option<&[TopicPartition]>,
         unclean: bool,
     ) -> Result<usize, ClientError> {
-        let named = |one: &TopicPartition| TopicPartitions {
-            topic: Str::copy_from(one.topic.as_str()),
-            partitions: vec![one.partition.get()],
-            ..Default::default()
-        };
+        const WHAT: &str = "electing leaders";
+
+        let topic_partitions = topics.map(|partitions| {
+            let requested = partitions.iter().map(|partition| TopicPartitions {
+                topic: Str::copy_from(partition.topic.as_str()),
+                partitions: vec![partition.partition.get()],
+                ..Default::default()
+            });
+            requested.collect()
+        });
         let request = ElectLeadersRequest {
             election_type: i8::from(unclean),
-            topic_partitions: topics.map(|topics| topics.iter().map(named).collect()),
+            topic_partitions,
             ..Default::default()
         };
 
-        let what = "electing leaders";
-        let mut retry = self.retry_change(what);
-        loop {
-            let attempt = async { Ok(self.any_connection().await?.call(&request).await?) };
-            let error = match attempt.await {
-                Ok(reply) => match to_error(what, reply.error_code, None) {
-                    None => {
-                        let mut elected = 0;
-                        for (topic, one) in
-                            reply.replica_election_results.iter().flat_map(|topic| {
-                                topic
-                                    .partition_result
-                                    .iter()
-                                    .map(move |one| (&topic.topic, one))
-                            })
-                        {
-                            if one.error_code == ErrorCode::ElectionNotNeeded.code() {
-                                continue;
-                            }
+        // Only an error of the whole request is retried, not that of a partition.
+        let reply = self
+            .ask_any(self.retry_change(WHAT), &request, |reply| {
+                check(WHAT, reply.error_code, None)?;
+                Ok(reply)
+            })
+            .await?;
+        count_elections(&reply)
+    }
+}
 
-                            let what = format!("electing a leader of {topic}-{}", one.partition_id);
-                            match to_error(&what, one.error_code, one.error_message.as_ref()) {
-                                Some(error) => return Err(error),
-                                None => elected += 1,
-                            }
-                        }
+fn to_wire(Move { partition, to }: &Move) -> ReassignableTopic {
+    let replicas = to
+        .as_ref()
+        .map(|nodes| nodes.iter().map(|node| node.get()).collect());
+    ReassignableTopic {
+        name: Str::copy_from(partition.topic.as_str()),
+        partitions: vec![ReassignablePartition {
+            partition_index: partition.partition.get(),
+            replicas,
+            ..Default::default()
+        }],
+        ..Default::default()
+    }
+}
 
-                        return Ok(elected);
-                    }
-                    Some(error) => error,
+fn in_progress(topics: &[list_response::OngoingTopicReassignment]) -> Vec<Reassignment> {
+    let nodes = |ids: &[i32]| ids.iter().copied().map(NodeId).collect();
+
+    let mut reassignments = Vec::new();
+    for topic in topics {
+        let Ok(name) = TopicName::new(&topic.name) else {
+            continue;
+        };
+
+        for ongoing in &topic.partitions {
+            reassignments.push(Reassignment {
+                partition: TopicPartition {
+                    topic: name.clone(),
+                    partition: PartitionIndex(ongoing.partition_index),
                 },
-                Err(error) => error,
-            };
-            retry.after(error, None).await?;
+                replicas: nodes(&ongoing.replicas),
+                adding: nodes(&ongoing.adding_replicas),
+                removing: nodes(&ongoing.removing_replicas),
+            });
         }
     }
+
+    reassignments
+}
+
+/// The number of partitions that got a new leader. Fails with the first error of a partition.
+fn count_elections(reply: &ElectLeadersResponse) -> Result<usize, ClientError> {
+    let mut elected = 0;
+    for topic in &reply.replica_election_results {
+        for result in &topic.partition_result {
+            if result.error_code == ErrorCode::ElectionNotNeeded.code() {
+                continue;
+            }
+
+            let what = format!(
+                "electing a leader of {}-{}",
+                topic.topic, result.partition_id
+            );
+            check(&what, result.error_code, result.error_message.as_ref())?;
+            elected += 1;
+        }
+    }
+
+    Ok(elected)
 }
 
 /// The errors in `responses`, which may have another order than `moves`.
@@ -178,29 +175,22 @@ fn rejected(
     moves: &[Move],
     responses: &[ReassignableTopicResponse],
 ) -> Vec<(TopicPartition, ClientError)> {
-    let error = |one: &Move| {
-        let TopicPartition { topic, partition } = &one.partition;
-        let mut partitions = responses
+    let mut rejected = Vec::new();
+    for Move { partition, .. } in moves {
+        let response = responses
             .iter()
-            .filter(|response| &*response.name == topic.as_str())
-            .flat_map(|response| &response.partitions);
-        let response = partitions.find(|response| response.partition_index == partition.get())?;
-        let what = format!("moving {}", one.partition);
-        let error = to_error(&what, response.error_code, response.error_message.as_ref())?;
-        Some((one.partition.clone(), error))
-    };
-    moves.iter().filter_map(error).collect()
-}
+            .filter(|response| &*response.name == partition.topic.as_str())
+            .flat_map(|response| &response.partitions)
+            .find(|response| response.partition_index == partition.partition.get());
+        let Some(response) = response else { continue };
 
-/// Converts an error code and message to an error; `None` if the code means success.
-fn to_error(what: &str, code: i16, message: Option<&Str>) -> Option<ClientError> {
-    let code = ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError);
-    let message = message.map(|text| text.to_string());
-    code.is_error().then(|| ClientError::Api {
-        what: what.to_owned(),
-        code,
-        message,
-    })
+        let what = format!("moving {partition}");
+        if let Err(error) = check(&what, response.error_code, response.error_message.as_ref()) {
+            rejected.push((partition.clone(), error));
+        }
+    }
+
+    rejected
 }
 
 #[cfg(test)]

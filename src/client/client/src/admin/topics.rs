@@ -6,10 +6,10 @@ use milena_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
 use milena_wire::messages::create_topics_response::CreatableTopicResult;
-
 use milena_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
 use milena_wire::messages::delete_topics_response::DeletableTopicResult;
 
+use super::acls::check;
 use crate::{Client, ClientError, Cluster};
 
 /// A topic to create.
@@ -73,27 +73,15 @@ impl Client {
         let mut retry = self.retry_change("creating topics");
         let mut repeated = false;
         loop {
-            let attempt = async { Ok(self.any_connection().await?.call(&request).await?) };
-            let error = match attempt.await {
+            let error = match self.call_any(&request).await {
                 Ok(reply) => {
-                    let transient = reply
-                        .topics
-                        .iter()
-                        .find(|topic| is_transient(topic.error_code));
-
-                    match transient {
-                        None => {
-                            return Ok(reply
-                                .topics
-                                .iter()
-                                .map(|topic| created(topic, repeated))
-                                .collect());
-                        }
-                        Some(topic) => ClientError::api(
-                            format!("creating topic {}", topic.name),
-                            topic.error_code,
-                        ),
-                    }
+                    let topics = &reply.topics;
+                    let Some(failed) = topics.iter().find(|topic| is_transient(topic.error_code))
+                    else {
+                        let results = topics.iter().map(|topic| created(topic, repeated));
+                        return Ok(results.collect());
+                    };
+                    ClientError::api(format!("creating topic {}", failed.name), failed.error_code)
                 }
                 Err(error) => error,
             };
@@ -109,13 +97,14 @@ impl Client {
         topics: &[TopicName],
     ) -> Result<Vec<TopicDeleted>, ClientError> {
         let timeout_ms = i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX);
-        let by_name = |name: &TopicName| DeleteTopicState {
+        let states = topics.iter().map(|name| DeleteTopicState {
             name: Some(Str::copy_from(name.as_str())),
             ..DeleteTopicState::default()
-        };
+        });
 
+        // Older versions of the request carry `topic_names`, and newer ones `topics`.
         let request = DeleteTopicsRequest {
-            topics: topics.iter().map(by_name).collect(),
+            topics: states.collect(),
             topic_names: topics
                 .iter()
                 .map(|name| Str::copy_from(name.as_str()))
@@ -127,26 +116,18 @@ impl Client {
         let mut retry = self.retry_change("deleting topics");
         let mut repeated = false;
         loop {
-            let attempt = async {
-                let connection = self.any_connection().await?;
-                Ok(connection.call(&request).await?)
-            };
-
-            let error = match attempt.await {
-                Ok(reply) => match reply
-                    .responses
-                    .iter()
-                    .find(|one| is_transient_deletion(one.error_code))
-                {
-                    None => {
-                        return Ok(reply
-                            .responses
-                            .iter()
-                            .map(|one| deleted(one, repeated))
-                            .collect());
-                    }
-                    Some(one) => ClientError::api("deleting topics".to_owned(), one.error_code),
-                },
+            let error = match self.call_any(&request).await {
+                Ok(reply) => {
+                    let topics = &reply.responses;
+                    let transient = topics
+                        .iter()
+                        .find(|topic| is_transient_deletion(topic.error_code));
+                    let Some(failed) = transient else {
+                        let results = topics.iter().map(|topic| deleted(topic, repeated));
+                        return Ok(results.collect());
+                    };
+                    ClientError::api("deleting topics", failed.error_code)
+                }
                 Err(error) => error,
             };
             repeated |= may_have_arrived(&error);
@@ -173,20 +154,19 @@ impl Client {
         let mut retry = self.retry("asking for metadata");
         loop {
             let error = match self.ask_metadata(topics, false).await {
-                Ok((reply, errors)) => match errors.iter().next() {
-                    Some((topic, ErrorCode::UnknownTopicOrPartition)) => {
-                        let code = ErrorCode::UnknownTopicOrPartition.code();
-                        return Err(ClientError::api(format!("describing topic {topic}"), code));
-                    }
-                    Some((topic, code)) => {
-                        ClientError::api(format!("describing topic {topic}"), code.code())
-                    }
-                    None => {
+                Ok((reply, errors)) => {
+                    let Some((topic, code)) = errors.first_key_value() else {
                         let mut cluster = Cluster::default();
                         cluster.learn(&reply);
                         return Ok(cluster);
+                    };
+
+                    let error = ClientError::api(format!("describing topic {topic}"), code.code());
+                    if *code == ErrorCode::UnknownTopicOrPartition {
+                        return Err(error);
                     }
-                },
+                    error
+                }
                 Err(error) => error,
             };
             retry.after(error, None).await?;
@@ -195,17 +175,20 @@ impl Client {
 }
 
 fn to_wire(topic: &NewTopic) -> CreatableTopic {
-    let config = |(name, value): &(String, String)| CreatableTopicConfig {
-        name: Str::copy_from(name),
-        value: Some(Str::copy_from(value)),
-        ..CreatableTopicConfig::default()
-    };
+    let configs = topic
+        .configs
+        .iter()
+        .map(|(name, value)| CreatableTopicConfig {
+            name: Str::copy_from(name),
+            value: Some(Str::copy_from(value)),
+            ..CreatableTopicConfig::default()
+        });
 
     CreatableTopic {
         name: Str::copy_from(&topic.name),
         num_partitions: topic.partitions,
         replication_factor: topic.replication_factor,
-        configs: topic.configs.iter().map(config).collect(),
+        configs: configs.collect(),
         ..CreatableTopic::default()
     }
 }
@@ -233,40 +216,27 @@ fn is_transient_deletion(code: i16) -> bool {
         && code != ErrorCode::UnknownTopicId.code()
 }
 
-fn deleted(one: &DeletableTopicResult, repeated: bool) -> TopicDeleted {
-    let name = one
-        .name
-        .as_ref()
-        .map(|name| name.to_string())
-        .unwrap_or_default();
+fn deleted(topic: &DeletableTopicResult, repeated: bool) -> TopicDeleted {
+    let name = topic.name.as_ref().map(Str::to_string).unwrap_or_default();
 
-    let unknown = one.error_code == ErrorCode::UnknownTopicOrPartition.code();
-    let result = if one.error_code == 0 || (unknown && repeated) {
+    let is_unknown = topic.error_code == ErrorCode::UnknownTopicOrPartition.code();
+    let result = if is_unknown && repeated {
         Ok(())
     } else {
-        let code = ErrorCode::from_wire(one.error_code).unwrap_or(ErrorCode::UnknownServerError);
-        let message = one.error_message.as_ref().map(|text| text.to_string());
-        Err(ClientError::Api {
-            what: format!("deleting topic {name}"),
-            code,
-            message,
-        })
+        let what = format!("deleting topic {name}");
+        check(&what, topic.error_code, topic.error_message.as_ref())
     };
+
     TopicDeleted { name, result }
 }
 
 fn created(topic: &CreatableTopicResult, repeated: bool) -> TopicCreated {
-    let already = topic.error_code == ErrorCode::TopicAlreadyExists.code();
-    let result = if topic.error_code == 0 || (already && repeated) {
+    let exists = topic.error_code == ErrorCode::TopicAlreadyExists.code();
+    let result = if exists && repeated {
         Ok(topic.topic_id)
     } else {
-        let code = ErrorCode::from_wire(topic.error_code).unwrap_or(ErrorCode::UnknownServerError);
-        let message = topic.error_message.as_ref().map(|text| text.to_string());
-        Err(ClientError::Api {
-            what: format!("creating topic {}", topic.name),
-            code,
-            message,
-        })
+        let what = format!("creating topic {}", topic.name);
+        check(&what, topic.error_code, topic.error_message.as_ref()).map(|()| topic.topic_id)
     };
 
     TopicCreated {

@@ -27,7 +27,8 @@ impl Client {
     ) -> Result<(), ClientError> {
         let salt = new_salt(&|| self.runtime.entropy.next_u64());
 
-        // the broker refuses other numbers, and hashing must not take for ever before it can
+        // The broker refuses other numbers. Hashing with a huge one would delay that answer for a
+        // very long time.
         let rounds = iterations.clamp(
             ScramMechanism::MIN_ITERATIONS,
             ScramMechanism::MAX_ITERATIONS,
@@ -81,15 +82,16 @@ impl Client {
 
         self.ask_any(self.retry(WHAT), &request, |reply| {
             check(WHAT, reply.error_code, reply.error_message.as_ref())?;
+
             let mut users = BTreeMap::new();
             for user in reply.results.iter().filter(|user| user.error_code == 0) {
-                let known = user.credential_infos.iter().filter_map(|credential| {
-                    Some((
-                        ScramMechanism::from_code(credential.mechanism)?,
-                        credential.iterations,
-                    ))
-                });
-                users.insert(user.user.to_string(), known.collect());
+                let mut iterations = ScramUser::new();
+                for credential in &user.credential_infos {
+                    if let Some(mechanism) = ScramMechanism::from_code(credential.mechanism) {
+                        iterations.insert(mechanism, credential.iterations);
+                    }
+                }
+                users.insert(user.user.to_string(), iterations);
             }
 
             Ok(users)

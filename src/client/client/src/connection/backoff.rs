@@ -7,9 +7,9 @@ use milena_machine::exponential_backoff;
 
 /// The wait after `failures` earlier failures. `random` spreads it; `u64::MAX / 2` does not change
 /// it.
-pub(crate) fn backoff(first: Duration, most: Duration, failures: u32, random: u64) -> Duration {
+pub(crate) fn backoff(initial: Duration, max: Duration, failures: u32, random: u64) -> Duration {
     let spread = 0.8 + 0.4 * (random as f64 / u64::MAX as f64);
-    exponential_backoff(first, most, failures).mul_f64(spread)
+    exponential_backoff(initial, max, failures).mul_f64(spread)
 }
 
 #[cfg(test)]

@@ -30,9 +30,10 @@ impl Coordinators {
         let mut found = BTreeMap::new();
         let mut unknown = Vec::new();
         for group in groups {
-            match self.0.get(group) {
-                Some(coordinator) => drop(found.insert(group.clone(), Ok(coordinator.clone()))),
-                None => unknown.push(group.clone()),
+            if let Some(coordinator) = self.0.get(group) {
+                found.insert(group.clone(), Ok(coordinator.clone()));
+            } else {
+                unknown.push(group.clone());
             }
         }
         (found, unknown)
@@ -42,14 +43,17 @@ impl Coordinators {
         self.0.remove(group);
     }
 
-    pub(crate) fn learn(&mut self, asked: &FoundCoordinators) {
-        if self.0.len() + asked.len() > REMEMBERED_MAX {
+    pub(crate) fn learn(&mut self, answers: &FoundCoordinators) {
+        if self.0.len() + answers.len() > REMEMBERED_MAX {
             self.0.clear();
         }
 
-        let found = asked
-            .iter()
-            .filter_map(|(group, found)| Some((group.clone(), found.as_ref().ok()?.clone())));
-        self.0.extend(found.take(REMEMBERED_MAX));
+        for (group, answer) in answers {
+            if let Ok(coordinator) = answer
+                && self.0.len() < REMEMBERED_MAX
+            {
+                self.0.insert(group.clone(), coordinator.clone());
+            }
+        }
     }
 }

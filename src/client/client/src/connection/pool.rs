@@ -39,6 +39,7 @@ type Slots = BTreeMap<(HostPort, Purpose), Arc<Mutex<Slot>>>;
 struct Slot {
     connection: Option<RpcClient>,
     failures: u32,
+    /// When the backoff ends.
     not_before: Instant,
 }
 
@@ -65,14 +66,13 @@ impl Pool {
             .await;
 
         let mut slot = slot.lock().await;
-        if let Some(connection) = slot
-            .connection
-            .as_ref()
-            .filter(|connection| connection.broken().is_none())
+        if let Some(connection) = &slot.connection
+            && connection.broken().is_none()
         {
             return Ok(connection.clone());
         }
 
+        // A connection that broke counts as a failure, so the next one waits for the backoff.
         if slot.connection.take().is_some() {
             self.failed(&mut slot);
         }
@@ -99,28 +99,25 @@ impl Pool {
     }
 
     fn failed(&self, slot: &mut Slot) {
-        let first = self.config.reconnect_backoff;
-        let most = self.config.reconnect_backoff_max;
-        let wait = backoff(first, most, slot.failures, self.runtime.entropy.next_u64());
+        let initial = self.config.reconnect_backoff;
+        let max = self.config.reconnect_backoff_max;
+        let wait = backoff(initial, max, slot.failures, self.runtime.entropy.next_u64());
         slot.failures = slot.failures.saturating_add(1);
         slot.not_before = self.runtime.clock.now().after(wait);
     }
 
     /// Drops the connections to all brokers that are not in `keep`.
     pub(crate) async fn keep(&self, keep: &[HostPort]) {
-        let gone = self
+        let gone: Vec<_> = self
             .slots
             .with(|slots| {
-                let gone: Vec<_> = slots
-                    .keys()
-                    .filter(|(address, _)| !keep.contains(address))
-                    .cloned()
-                    .collect();
-                gone.into_iter()
-                    .filter_map(|key| slots.remove(&key))
-                    .collect::<Vec<_>>()
+                slots
+                    .extract_if(.., |(address, _), _| !keep.contains(address))
+                    .collect()
             })
             .await;
+
+        // The connections are closed outside the lock.
         drop(gone);
     }
 }

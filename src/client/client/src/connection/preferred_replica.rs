@@ -29,14 +29,13 @@ impl PreferredReplicas {
         leader: NodeId,
         now: Instant,
     ) -> (NodeId, bool) {
-        match self
-            .0
-            .get(partition)
-            .filter(|known| now < known.until)
-            .map(|known| known.follower)
-        {
-            Some(Some(follower)) if follower != leader => (follower, false),
-            Some(None) => (leader, false),
+        let current = self.0.get(partition).filter(|known| now < known.until);
+        match current {
+            Some(&Known {
+                follower: Some(follower),
+                ..
+            }) if follower != leader => (follower, false),
+            Some(Known { follower: None, .. }) => (leader, false),
             _ => {
                 self.0.remove(partition);
                 (leader, true)
@@ -51,25 +50,19 @@ impl PreferredReplicas {
         follower: NodeId,
         until: Instant,
     ) {
-        self.0.insert(
-            partition.clone(),
-            Known {
-                follower: Some(follower),
-                until,
-            },
-        );
+        let follower = Some(follower);
+        self.0.insert(partition.clone(), Known { follower, until });
     }
 
     /// A fetch failed. Returns whether it went to a follower; if so, the leader is used for a
     /// while.
     pub(crate) fn failed(&mut self, partition: &TopicPartition, now: Instant) -> bool {
-        let Some(known) = self
-            .0
-            .get_mut(partition)
-            .filter(|known| known.follower.is_some())
-        else {
+        let Some(known) = self.0.get_mut(partition) else {
             return false;
         };
+        if known.follower.is_none() {
+            return false;
+        }
 
         *known = Known {
             follower: None,

@@ -64,13 +64,8 @@ impl Security {
         match self.node.as_deref() {
             Some(node) if node.advertised == *address => {
                 config.security = node.login.clone();
-                return RpcClient::connect_with(
-                    runtime,
-                    &node.address.host,
-                    node.address.port,
-                    &config,
-                )
-                .await;
+                let HostPort { host, port } = &node.address;
+                return RpcClient::connect_with(runtime, host, *port, &config).await;
             }
             Some(node) => {
                 config.client_id =

@@ -64,12 +64,14 @@ impl SecuritySettings {
 
     /// These settings, with those of `other` in place of the same keys.
     pub fn overridden_by(&self, other: &SecuritySettings) -> SecuritySettings {
-        SecuritySettings(self.0.clone().into_iter().chain(other.0.clone()).collect())
+        let mut settings = self.clone();
+        settings.0.extend(other.0.clone());
+        settings
     }
 
     /// Checks the values, without reading a file.
     pub fn parse(&self) -> Result<ClientSecuritySettings, InvalidSecurity> {
-        // Kafka's clients would connect without the login, and say nothing
+        // Kafka's clients would silently connect without the login.
         let has_login =
             self.0.contains_key("sasl.jaas.config") || self.0.contains_key("sasl.username");
         if has_login && !self.0.contains_key("security.protocol") {
@@ -96,10 +98,10 @@ impl SecuritySettings {
         let security = ClientSecurity::from_properties(runtime, &self.0)
             .await
             .map_err(invalid)?;
-        Ok(security
+        let security = security
             .map_sasl(|sasl| milena_oauth::attach(tokens, sasl))
-            .map_err(invalid)?
-            .into())
+            .map_err(invalid)?;
+        Ok(security.into())
     }
 }
 

@@ -15,20 +15,21 @@ pub(crate) async fn first_to_succeed<T, E>(
 ) -> Option<Result<T, E>> {
     let mut attempts = attempts.into_iter();
     let mut running = Vec::new();
-    let mut last = None;
+    let mut last_error = None;
     loop {
-        let begun = attempts.next();
-        let mut timer: BoxFuture<'_, ()> = match begun {
+        let next = attempts.next();
+        let mut timer: BoxFuture<'_, ()> = match next {
             Some(_) => runtime.sleep(silence),
-            None if running.is_empty() => return last,
+            None if running.is_empty() => return last_error,
             None => Box::pin(std::future::pending()),
         };
-        running.extend(begun);
+        running.extend(next);
 
+        // This gives the result of the first attempt that ends, or `None` if the timer ends first.
         let ended = std::future::poll_fn(|cx| {
-            for at in 0..running.len() {
-                if let Poll::Ready(result) = running[at].as_mut().poll(cx) {
-                    drop(running.remove(at));
+            for index in 0..running.len() {
+                if let Poll::Ready(result) = running[index].as_mut().poll(cx) {
+                    drop(running.remove(index));
                     return Poll::Ready(Some(result));
                 }
             }
@@ -37,7 +38,7 @@ pub(crate) async fn first_to_succeed<T, E>(
 
         match ended.await {
             Some(Ok(value)) => return Some(Ok(value)),
-            Some(error) => last = Some(error),
+            Some(error) => last_error = Some(error),
             None => {}
         }
     }

@@ -42,23 +42,24 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let group = inner.config.check_group()?;
     let _order = inner.commit_order.lock().await;
     let is_chosen = matches!(what, What::Chosen(_));
-    let received = matches!(what, What::Received);
+    let is_received = matches!(what, What::Received);
 
-    // other consumers may commit the same partitions if no group assigns them, so nothing is left
-    // out then
-    let news = inner
+    // If no group assigns the partitions, other consumers may commit the same ones. Then positions
+    // that have not changed are committed too.
+    let only_changed = inner
         .standing
         .with(|standing| *standing != Standing::Alone)
         .await;
 
-    let mut left = match what {
+    let mut remaining = match what {
         What::Chosen(offsets) => offsets,
-        _ => of_positions(
-            inner
+        What::Processed | What::Received => {
+            let positions = inner
                 .inbox
-                .with(|inbox| inbox.processed(received, news))
-                .await,
-        ),
+                .with(|inbox| inbox.processed(is_received, only_changed))
+                .await;
+            of_positions(positions)
+        }
     };
 
     let mut retry = inner
@@ -67,51 +68,43 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
     let mut has_waited = false;
     loop {
         let standing = inner.standing.with(|standing| standing.clone()).await;
-        let ids = topic_ids(inner, &standing, &mut left, is_chosen).await?;
+        let ids = topic_ids(inner, &standing, &mut remaining, is_chosen).await?;
 
-        if left.is_empty() {
-            // the rebalance has taken the partitions whose offsets the application wants to have
-            // stored
-            let is_lost = has_waited && received;
-            return if is_lost {
-                Err(ConsumerError::MembershipLost {
-                    group: group.to_owned(),
-                })
-            } else {
-                Ok(())
-            };
+        if remaining.is_empty() {
+            // The rebalance has taken the partitions whose offsets the application wants to have
+            // stored.
+            if has_waited && is_received {
+                return Err(membership_lost(group));
+            }
+            return Ok(());
         }
 
         has_waited = false;
-        let batch = left
+        let batch: CommittedOffsets = remaining
             .iter()
             .take(PARTITIONS_PER_REQUEST)
-            .map(|(at, offset)| (at.clone(), offset.clone()));
+            .map(|(at, offset)| (at.clone(), offset.clone()))
+            .collect();
 
-        let batch: CommittedOffsets = batch.collect();
         let error = match attempt(inner, group, &standing, &batch, &ids).await {
             Err(error) => error,
             Ok(refused) => {
                 accepted(inner, &batch, &refused).await;
-                left.retain(|at, _| !batch.contains_key(at) || refused.contains_key(at));
+                remaining.retain(|at, _| !batch.contains_key(at) || refused.contains_key(at));
                 let Some((at, code)) = refused.into_iter().next() else {
                     continue;
                 };
 
+                let error = ClientError::api(format!("committing an offset of {at}"), code.code());
                 if is_gone(inner, &at, code).await {
-                    left.remove(&at);
+                    remaining.remove(&at);
                     if is_chosen {
-                        return Err(ClientError::api(
-                            format!("committing an offset of {at}"),
-                            code.code(),
-                        )
-                        .into());
+                        return Err(error.into());
                     }
-
                     continue;
                 }
 
-                ClientError::api(format!("committing an offset of {at}"), code.code())
+                error
             }
         };
 
@@ -130,22 +123,29 @@ pub(super) async fn commit(inner: &Inner, what: What) -> Result<(), ConsumerErro
 }
 
 fn of_positions(positions: BTreeMap<TopicPartition, Position>) -> CommittedOffsets {
-    let offset = |position: Position| CommittedOffset {
-        leader_epoch: position.epoch,
-        ..CommittedOffset::new(position.offset)
-    };
-    positions
-        .into_iter()
-        .map(|(at, position)| (at, offset(position)))
-        .collect()
+    let mut offsets = CommittedOffsets::new();
+    for (partition, position) in positions {
+        let offset = CommittedOffset {
+            leader_epoch: position.epoch,
+            ..CommittedOffset::new(position.offset)
+        };
+        offsets.insert(partition, offset);
+    }
+    offsets
 }
 
-/// The topic ids of the partitions in `left`. A member commits only partitions that it has: the
-/// others may be read by another member, whose commit must not be replaced.
+fn membership_lost(group: &str) -> ConsumerError {
+    ConsumerError::MembershipLost {
+        group: group.to_owned(),
+    }
+}
+
+/// The topic ids of the partitions in `remaining`, from which it removes those that the member does
+/// not have. They may be read by another member, whose commit must not be replaced.
 async fn topic_ids(
     inner: &Inner,
     standing: &Standing,
-    left: &mut CommittedOffsets,
+    remaining: &mut CommittedOffsets,
     is_chosen: bool,
 ) -> Result<BTreeMap<TopicName, TopicId>, ConsumerError> {
     let mut ids = BTreeMap::new();
@@ -153,7 +153,7 @@ async fn topic_ids(
     inner
         .inbox
         .with(|inbox| {
-            left.retain(|at, _| {
+            remaining.retain(|at, _| {
                 let id = inbox.topic_id(at);
                 ids.insert(at.topic.clone(), id.unwrap_or(TopicId::ZERO));
                 let is_owned = id.is_some() || *standing == Standing::Alone;
@@ -165,9 +165,9 @@ async fn topic_ids(
         })
         .await;
 
-    match missing.filter(|_| is_chosen) {
-        Some(partition) => Err(ConsumerError::NotAssigned { partition }),
-        None => Ok(ids),
+    match missing {
+        Some(partition) if is_chosen => Err(ConsumerError::NotAssigned { partition }),
+        _ => Ok(ids),
     }
 }
 
@@ -203,26 +203,27 @@ async fn attempt(
         .versions()
         .pick_up_to::<OffsetCommitRequest>(newest)?;
 
-    let topic = |of: &[(&TopicPartition, &CommittedOffset)]| OffsetCommitRequestTopic {
-        name: Str::from(&of[0].0.topic),
-        topic_id: ids[&of[0].0.topic],
-        partitions: of
-            .iter()
-            .map(|(at, offset)| partition(at, offset))
-            .collect(),
-        ..Default::default()
-    };
+    let offset_list: Vec<_> = offsets.iter().collect();
+    let mut topics = Vec::new();
+    for of_topic in offset_list.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
+        let (first, _) = of_topic[0];
+        topics.push(OffsetCommitRequestTopic {
+            name: Str::from(&first.topic),
+            topic_id: ids[&first.topic],
+            partitions: of_topic
+                .iter()
+                .map(|(at, offset)| partition_to_wire(at, offset))
+                .collect(),
+            ..Default::default()
+        });
+    }
 
-    let all: Vec<_> = offsets.iter().collect();
     let request = OffsetCommitRequest {
         group_id: Str::copy_from(group),
         generation_id_or_member_epoch: identity.generation,
         member_id: Str::from(identity.member_id),
         group_instance_id: identity.instance.map(Str::from),
-        topics: all
-            .chunk_by(|(one, _), (next, _)| one.topic == next.topic)
-            .map(topic)
-            .collect(),
+        topics,
         ..OffsetCommitRequest::default()
     };
 
@@ -237,7 +238,10 @@ async fn attempt(
     refused(&reply?, offsets, ids, version > LAST_WITH_NAMES)
 }
 
-fn partition(at: &TopicPartition, offset: &CommittedOffset) -> OffsetCommitRequestPartition {
+fn partition_to_wire(
+    at: &TopicPartition,
+    offset: &CommittedOffset,
+) -> OffsetCommitRequestPartition {
     OffsetCommitRequestPartition {
         partition_index: at.partition.get(),
         committed_offset: offset.offset.get(),
@@ -263,8 +267,11 @@ fn refused(
             Some(&*topic.name)
         };
         let Some(name) = name else { continue };
-        for one in &topic.partitions {
-            answers.insert((name, PartitionIndex(one.partition_index)), one.error_code);
+        for result in &topic.partitions {
+            answers.insert(
+                (name, PartitionIndex(result.partition_index)),
+                result.error_code,
+            );
         }
     }
 
@@ -287,18 +294,17 @@ fn refused(
     Ok(refused)
 }
 
+/// Tells the inbox which of `offsets` the coordinator has stored.
 async fn accepted(inner: &Inner, offsets: &CommittedOffsets, refused: &Refused) {
     inner
         .inbox
         .with(|inbox| {
             for (at, offset) in offsets.iter().filter(|(at, _)| !refused.contains_key(at)) {
-                inbox.committed(
-                    at,
-                    Position {
-                        offset: offset.offset,
-                        epoch: offset.leader_epoch,
-                    },
-                );
+                let position = Position {
+                    offset: offset.offset,
+                    epoch: offset.leader_epoch,
+                };
+                inbox.committed(at, position);
             }
         })
         .await;
@@ -324,11 +330,12 @@ async fn is_gone(inner: &Inner, at: &TopicPartition, code: ErrorCode) -> bool {
         .with(|inbox| inbox.topic_id(at))
         .await
         .filter(|id| !id.is_zero());
-    let is_another = reply
+    let is_recreated = reply
         .topics
         .iter()
         .any(|topic| id.is_some_and(|id| id != topic.topic_id));
-    missing.get(&at.topic) == Some(&ErrorCode::UnknownTopicOrPartition) || is_another
+    let is_deleted = missing.get(&at.topic) == Some(&ErrorCode::UnknownTopicOrPartition);
+    is_deleted || is_recreated
 }
 
 /// Whether the coordinator refused a member.
@@ -340,6 +347,8 @@ enum Fenced {
     Out(ConsumerError),
 }
 
+/// Decides what `error` means for a commit that was sent with the standing `sent`, and tells the
+/// driver if the coordinator has refused the member.
 async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError) -> Fenced {
     let code = match error.code() {
         Some(
@@ -361,15 +370,15 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
     };
 
     let has_changed = || {
-        inner.standing.with_now(|now| {
-            now != sent
-                && !matches!(
-                    now,
-                    Standing::Member {
-                        is_settled: false,
-                        ..
-                    }
-                )
+        inner.standing.with_now(|current| {
+            let is_rebalancing = matches!(
+                current,
+                Standing::Member {
+                    is_settled: false,
+                    ..
+                }
+            );
+            current != sent && !is_rebalancing
         })
     };
 
@@ -393,11 +402,9 @@ async fn fenced(inner: &Inner, group: &str, sent: &Standing, error: &ClientError
     }
 
     match code {
-        // the coordinator waits for the other members; this one is still in the group
+        // The coordinator waits for the other members. This one is still in the group.
         ErrorCode::RebalanceInProgress => Fenced::No,
-        _ => Fenced::Out(ConsumerError::MembershipLost {
-            group: group.to_owned(),
-        }),
+        _ => Fenced::Out(membership_lost(group)),
     }
 }
 
@@ -421,34 +428,33 @@ async fn stale(inner: &Inner, group: &str, sent: &Standing) -> Fenced {
 
     let changed = inner
         .progress
-        .until(|| inner.standing.with_now(|now| now != sent));
+        .until(|| inner.standing.with_now(|current| current != sent));
+    let timeout = inner.client.config.api_timeout;
     if inner
         .client
         .runtime
-        .timeout(inner.client.config.api_timeout, changed)
+        .timeout(timeout, changed)
         .await
         .is_err()
     {
         return Fenced::No;
     }
 
-    if inner
+    let is_member = inner
         .standing
-        .with(|now| {
+        .with(|current| {
             matches!(
-                now,
+                current,
                 Standing::Member {
                     identity: Some(_),
                     ..
                 }
             )
         })
-        .await
-    {
+        .await;
+    if is_member {
         Fenced::Waited
     } else {
-        Fenced::Out(ConsumerError::MembershipLost {
-            group: group.to_owned(),
-        })
+        Fenced::Out(membership_lost(group))
     }
 }

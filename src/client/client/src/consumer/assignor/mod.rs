@@ -45,12 +45,13 @@ pub(super) fn assign(
         Assignor::RoundRobin => round_robin::assign(members, counts),
         Assignor::CooperativeSticky => sticky::assign(members, counts),
     };
+
     let mut all: Assignment = members
         .keys()
         .map(|member| (member.clone(), BTreeSet::new()))
         .collect();
-    for (member, at) in assigned {
-        all.entry(member.to_owned()).or_default().insert(at);
+    for (member, partition) in assigned {
+        all.entry(member.to_owned()).or_default().insert(partition);
     }
 
     all

@@ -22,8 +22,8 @@ pub(super) fn assign<'m>(
         let each = count / subscribed.len();
         let extra = count % subscribed.len();
         let mut next = 0;
-        for (at, member) in subscribed.into_iter().enumerate() {
-            let end = next + each + usize::from(at < extra);
+        for (rank, member) in subscribed.into_iter().enumerate() {
+            let end = next + each + usize::from(rank < extra);
             assigned.extend((next..end).map(|index| (member, partition(&topic, index as i32))));
             next = end;
         }

@@ -9,21 +9,14 @@ pub(super) fn assign<'m>(
     members: &'m Members,
     counts: &PartitionCounts,
 ) -> Vec<(&'m str, TopicPartition)> {
-    let mut turns = in_order(members).into_iter().cycle().peekable();
+    let mut turns = in_order(members).into_iter().cycle();
     let mut assigned = Vec::new();
     for topic in subscribed_topics(members) {
         for index in 0..counts.get(&topic).copied().unwrap_or(0) {
-            // this ends, because a member is subscribed to the topic
-            while turns
-                .next_if(|(_, member)| !member.subscription.topics.contains(&topic))
-                .is_some()
-            {}
-
-            assigned.extend(
-                turns
-                    .next()
-                    .map(|(member, _)| (member, partition(&topic, index))),
-            );
+            let (member, _) = turns
+                .find(|(_, member)| member.subscription.topics.contains(&topic))
+                .expect("the topic has a subscribed member");
+            assigned.push((member, partition(&topic, index)));
         }
     }
 

@@ -5,6 +5,7 @@
 //! No assignment is more balanced than the result. So the partitions that were given up can be
 //! assigned in the next round without moving others, and members give up partitions only once.
 
+use std::cmp::Ordering;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -24,7 +25,18 @@ enum Movable {
 }
 
 /// One partition of a topic goes from a member to another.
-type Move = (TopicName, Index, Index);
+struct Move {
+    topic: TopicName,
+    from: Index,
+    to: Index,
+}
+
+/// The newest claim to a partition.
+struct Claim {
+    generation: i32,
+    /// `None` if several members of that generation claim it.
+    owner: Option<Index>,
+}
 
 struct Balancer<'m> {
     members: Vec<(&'m str, &'m super::Member)>,
@@ -36,6 +48,7 @@ struct Balancer<'m> {
     assigned: Vec<BTreeMap<TopicName, BTreeSet<i32>>>,
     /// The number of partitions and the index of each member.
     loads: BTreeSet<(usize, Index)>,
+    /// The number of partitions of each member.
     load: Vec<usize>,
 }
 
@@ -93,8 +106,8 @@ impl<'m> Balancer<'m> {
     }
 
     fn keep_owned(&mut self) {
-        for (at, member) in self.owned.clone() {
-            self.add(member, &at.topic, at.partition.get());
+        for (owned, member) in self.owned.clone() {
+            self.add(member, &owned.topic, owned.partition.get());
         }
     }
 
@@ -114,20 +127,20 @@ impl<'m> Balancer<'m> {
                     continue;
                 }
 
-                let is_subscribed =
-                    |member: Index| self.members[member].1.subscription.topics.contains(&topic);
-                let least = self
+                let least_loaded = self
                     .loads
                     .iter()
                     .map(|(_, member)| *member)
-                    .find(|member| is_subscribed(*member));
-                self.add(
-                    least.expect("the topic has a subscribed member"),
-                    &topic,
-                    index,
-                );
+                    .find(|member| self.is_subscribed(*member, &topic))
+                    .expect("the topic has a subscribed member");
+                self.add(least_loaded, &topic, index);
             }
         }
+    }
+
+    fn is_subscribed(&self, member: Index, topic: &TopicName) -> bool {
+        let (_, member) = self.members[member];
+        member.subscription.topics.contains(topic)
     }
 
     /// Moves partitions to members that have at least two fewer. Each move makes the loads more
@@ -147,8 +160,9 @@ impl<'m> Balancer<'m> {
 
     /// Whether the loads differ by 1 at most.
     fn is_even(&self) -> bool {
-        let load = |of: Option<&(usize, Index)>| of.map_or(0, |(load, _)| *load);
-        load(self.loads.last()) <= load(self.loads.first()) + 1
+        let lowest = self.loads.first().map_or(0, |(load, _)| *load);
+        let highest = self.loads.last().map_or(0, |(load, _)| *load);
+        highest <= lowest + 1
     }
 
     /// Moves one partition of `topic` from the member with the most partitions to the one with the
@@ -182,7 +196,7 @@ impl<'m> Balancer<'m> {
         while !self.is_even()
             && let Some(chain) = self.find_chain(movable)
         {
-            for (topic, from, to) in chain {
+            for Move { topic, from, to } in chain {
                 self.transfer(&topic, from, to);
             }
         }
@@ -191,7 +205,9 @@ impl<'m> Balancer<'m> {
     /// Moves that together take a partition from a member, and give one to a member with at least
     /// two fewer.
     fn find_chain(&self, movable: Movable) -> Option<Vec<Move>> {
-        // what was reached in vain from one member is of no use to those with fewer partitions
+        // This is a breadth-first search from each member, the most loaded first. What was reached
+        // in vain from one member is of no use to those with fewer partitions, so the searches
+        // share what they have visited.
         let mut reached_by: BTreeMap<Index, Option<(&TopicName, Index)>> = BTreeMap::new();
         let mut tried = BTreeSet::new();
         for (load, first) in self.loads.iter().rev().copied() {
@@ -213,13 +229,18 @@ impl<'m> Balancer<'m> {
 
                         entry.insert(Some((topic, from)));
                         if self.load[to] + 1 < load {
-                            let step = |to: Index| {
-                                reached_by[&to].map(|(topic, from)| (topic.clone(), from, to))
-                            };
-                            return Some(
-                                std::iter::successors(step(to), |(_, from, _)| step(*from))
-                                    .collect(),
-                            );
+                            // Walk back to the member at which the search started.
+                            let mut chain = Vec::new();
+                            let mut to = to;
+                            while let Some((topic, from)) = reached_by[&to] {
+                                chain.push(Move {
+                                    topic: topic.clone(),
+                                    from,
+                                    to,
+                                });
+                                to = from;
+                            }
+                            return Some(chain);
                         }
 
                         givers.push_back(to);
@@ -237,11 +258,13 @@ impl<'m> Balancer<'m> {
         self.assigned[member][topic].iter().rev().find(is_new)
     }
 
+    /// Moves a partition of `topic`, if possible one that `from` does not own yet.
     fn transfer(&mut self, topic: &TopicName, from: Index, to: Index) {
         let moved = self
             .new_partition(from, topic)
             .or(self.assigned[from][topic].last());
         let moved = *moved.expect("the member has partitions of the topic");
+
         let theirs = self.assigned[from]
             .get_mut(topic)
             .expect("the member has partitions of the topic");
@@ -256,20 +279,21 @@ impl<'m> Balancer<'m> {
 
     /// The assignment without the partitions that another member must give up first.
     fn without_moving(self) -> Vec<(&'m str, TopicPartition)> {
-        let mut claims: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
-        for (_, member) in &self.members {
-            for at in &member.subscription.owned {
-                *claims.entry(at).or_default() += 1;
-            }
-        }
+        let claimed: BTreeSet<&TopicPartition> = self
+            .members
+            .iter()
+            .flat_map(|(_, member)| &member.subscription.owned)
+            .collect();
 
         let mut assigned = Vec::new();
         for (member, topics) in self.assigned.iter().enumerate() {
-            let id = self.members[member].0;
-            for (topic, partitions) in topics {
-                for at in partitions.iter().map(|index| partition(topic, *index)) {
-                    if self.owned.get(&at) == Some(&member) || !claims.contains_key(&at) {
-                        assigned.push((id, at));
+            let (id, _) = self.members[member];
+            for (topic, indexes) in topics {
+                for index in indexes {
+                    let partition = partition(topic, *index);
+                    let is_kept = self.owned.get(&partition) == Some(&member);
+                    if is_kept || !claimed.contains(&partition) {
+                        assigned.push((id, partition));
                     }
                 }
             }
@@ -285,23 +309,24 @@ fn owners(
     members: &[(&str, &super::Member)],
     counts: &PartitionCounts,
 ) -> BTreeMap<TopicPartition, Index> {
-    let mut claims: BTreeMap<&TopicPartition, (i32, Option<Index>)> = BTreeMap::new();
+    let mut claims: BTreeMap<&TopicPartition, Claim> = BTreeMap::new();
     for (index, (_, member)) in members.iter().enumerate() {
         let generation = member.subscription.generation;
-        for at in &member.subscription.owned {
+        for owned in &member.subscription.owned {
             let exists = counts
-                .get(&at.topic)
-                .is_some_and(|count| at.partition.get() < *count);
-            if !exists || !member.subscription.topics.contains(&at.topic) {
+                .get(&owned.topic)
+                .is_some_and(|count| owned.partition.get() < *count);
+            if !exists || !member.subscription.topics.contains(&owned.topic) {
                 continue;
             }
 
-            let claim = claims.entry(at).or_insert((generation, Some(index)));
-            if claim.1 != Some(index) {
-                match generation.cmp(&claim.0) {
-                    std::cmp::Ordering::Greater => *claim = (generation, Some(index)),
-                    std::cmp::Ordering::Equal => claim.1 = None,
-                    std::cmp::Ordering::Less => {}
+            let owner = Some(index);
+            let claim = claims.entry(owned).or_insert(Claim { generation, owner });
+            if claim.owner != owner {
+                match generation.cmp(&claim.generation) {
+                    Ordering::Greater => *claim = Claim { generation, owner },
+                    Ordering::Equal => claim.owner = None,
+                    Ordering::Less => {}
                 }
             }
         }
@@ -309,6 +334,6 @@ fn owners(
 
     claims
         .into_iter()
-        .filter_map(|(at, (_, owner))| Some((at.clone(), owner?)))
+        .filter_map(|(partition, claim)| Some((partition.clone(), claim.owner?)))
         .collect()
 }
