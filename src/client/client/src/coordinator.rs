@@ -22,6 +22,7 @@ use milena_rpc::RpcClient;
 use milena_types::{ErrorCode, NodeId};
 use milena_wire::Str;
 use milena_wire::messages::find_coordinator_request::FindCoordinatorRequest;
+use milena_wire::messages::find_coordinator_response::FindCoordinatorResponse;
 
 use crate::client::Question;
 use crate::connection::known_coordinators::{Coordinator, FoundCoordinators};
@@ -75,13 +76,13 @@ impl Client {
 
         let connection = self.connection_to_ask(Question::GroupCoordinator).await?;
         let version = connection.versions().pick::<FindCoordinatorRequest>()?;
-        let asked = if version >= SEVERAL_KEYS_SINCE {
+        let answers = if version >= SEVERAL_KEYS_SINCE {
             ask_together(&connection, version, &unknown).await?
         } else {
             ask_separately(&connection, version, &unknown).await?
         };
-        self.coordinators.with(|known| known.learn(&asked)).await;
-        found.extend(asked);
+        self.coordinators.with(|known| known.learn(&answers)).await;
+        found.extend(answers);
 
         for group in unknown {
             let missing = || Err(ClientError::Incomplete(what(&group)));
@@ -109,16 +110,9 @@ impl Client {
             ..Default::default()
         };
 
-        let one = connection.call_at(version, &request).await?;
+        let reply = connection.call_at(version, &request).await?;
         let what = format!("finding the coordinator of transactional id {id:?}");
-        answer(
-            what,
-            one.error_code,
-            &one.error_message,
-            one.node_id,
-            &one.host,
-            one.port,
-        )
+        read_single(what, &reply)
     }
 
     /// Forgets the coordinator of `group` if `error` suggests that it has moved or failed.
@@ -154,18 +148,17 @@ async fn ask_together(
     };
 
     let reply = connection.call_at(version, &request).await?;
-    let answers = reply.coordinators.iter().map(|one| {
-        let answer = answer(
-            what(&one.key),
-            one.error_code,
-            &one.error_message,
-            one.node_id,
-            &one.host,
-            one.port,
-        );
-        (one.key.to_string(), answer)
-    });
-    Ok(answers.collect())
+    let mut found = FoundCoordinators::new();
+    for result in &reply.coordinators {
+        let what = what(&result.key);
+        let answer = match result.error_code {
+            0 => coordinator(what, result.node_id, &result.host, result.port),
+            code => Err(refusal(what, code, result.error_message.as_ref())),
+        };
+        found.insert(result.key.to_string(), answer);
+    }
+
+    Ok(found)
 }
 
 async fn ask_separately(
@@ -175,9 +168,8 @@ async fn ask_separately(
 ) -> Result<FoundCoordinators, ClientError> {
     let mut pending = Vec::with_capacity(groups.len());
     for group in groups {
-        let key = Str::copy_from(group);
         let request = FindCoordinatorRequest {
-            key,
+            key: Str::copy_from(group),
             key_type: GROUP,
             ..FindCoordinatorRequest::default()
         };
@@ -186,42 +178,30 @@ async fn ask_separately(
 
     let mut found = BTreeMap::new();
     for (group, reply) in pending {
-        let one = reply.await?;
-        let answer = answer(
-            what(group),
-            one.error_code,
-            &one.error_message,
-            one.node_id,
-            &one.host,
-            one.port,
-        );
-        found.insert(group.clone(), answer);
+        let reply = reply.await?;
+        found.insert(group.clone(), read_single(what(group), &reply));
     }
 
     Ok(found)
 }
 
-fn answer(
-    what: String,
-    error_code: i16,
-    message: &Option<Str>,
-    node: i32,
-    host: &str,
-    port: i32,
-) -> Result<Coordinator, ClientError> {
-    if error_code != 0 {
-        let code = ErrorCode::from_wire(error_code).unwrap_or(ErrorCode::UnknownServerError);
-        let message = message
-            .as_ref()
-            .filter(|text| !text.is_empty())
-            .map(|text| text.to_string());
-        return Err(ClientError::Api {
-            what,
-            code,
-            message,
-        });
+/// Reads the answer to a request with one key.
+fn read_single(what: String, reply: &FindCoordinatorResponse) -> Result<Coordinator, ClientError> {
+    match reply.error_code {
+        0 => coordinator(what, reply.node_id, &reply.host, reply.port),
+        code => Err(refusal(what, code, reply.error_message.as_ref())),
     }
+}
 
+fn refusal(what: String, code: i16, message: Option<&Str>) -> ClientError {
+    ClientError::Api {
+        what,
+        code: ErrorCode::from_wire(code).unwrap_or(ErrorCode::UnknownServerError),
+        message: message.filter(|text| !text.is_empty()).map(Str::to_string),
+    }
+}
+
+fn coordinator(what: String, node: i32, host: &str, port: i32) -> Result<Coordinator, ClientError> {
     let port = u16::try_from(port).map_err(|_| ClientError::Incomplete(what))?;
     Ok(Coordinator {
         node: NodeId(node),

@@ -175,10 +175,8 @@ impl ConsumerConfig {
         let group = self.check_group()?;
         let invalid = |text: &str| Err(ConsumerError::InvalidConfig(text.to_owned()));
 
-        if self
-            .instance
-            .as_ref()
-            .is_some_and(|instance| instance.is_empty() || instance.len() > NAME_MAX)
+        if let Some(instance) = &self.instance
+            && !is_valid_name(instance)
         {
             return invalid("`instance` (group.instance.id) must have 1 to 32767 bytes");
         }
@@ -189,8 +187,8 @@ impl ConsumerConfig {
 
         if self.heartbeat_interval >= self.session_timeout {
             return invalid(
-                "`heartbeat_interval` (heartbeat.interval.ms) must be shorter than `session_timeout` \
-                 (session.timeout.ms)",
+                "`heartbeat_interval` (heartbeat.interval.ms) must be shorter than \
+                 `session_timeout` (session.timeout.ms)",
             );
         }
 
@@ -201,14 +199,16 @@ impl ConsumerConfig {
     pub(crate) fn check_group(&self) -> Result<&str, ConsumerError> {
         match &self.group {
             None => Err(ConsumerError::NoGroup),
-            Some(group) if group.is_empty() || group.len() > NAME_MAX => {
-                Err(ConsumerError::InvalidConfig(
-                    "`group` (group.id) must have 1 to 32767 bytes".to_owned(),
-                ))
-            }
+            Some(group) if !is_valid_name(group) => Err(ConsumerError::InvalidConfig(
+                "`group` (group.id) must have 1 to 32767 bytes".to_owned(),
+            )),
             Some(group) => Ok(group),
         }
     }
+}
+
+fn is_valid_name(name: &str) -> bool {
+    (1..=NAME_MAX).contains(&name.len())
 }
 
 #[cfg(test)]

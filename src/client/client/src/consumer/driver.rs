@@ -5,9 +5,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_probe::{always, reachable};
 use milena_rpc::RpcClient;
 use milena_runtime::sync::mpsc;
-use milena_types::{Instant, TopicName};
+use milena_types::{ErrorCode, Instant, TopicName};
 
 use super::answer::Answer;
 use super::commits::{self, What};
@@ -28,8 +29,19 @@ const IDLE_MAX: Duration = Duration::from_secs(3600);
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Leaving {
     No,
+    /// The last commit is in progress. The consumer waits for it until this time.
     Committing(Instant),
+    /// The coordinator was asked to remove the member. The consumer waits for the answer until this
+    /// time.
     Requested(Instant),
+}
+
+/// The part of `Control` that the driver acts on.
+struct Commands {
+    changes: u64,
+    subscription: Subscription,
+    close: Option<Close>,
+    refused: Option<(i32, ErrorCode)>,
 }
 
 struct Driver {
@@ -38,19 +50,24 @@ struct Driver {
     answers: mpsc::Sender<Answer>,
     /// The connection on which the member joins. The coordinator answers JoinGroup after minutes,
     /// so no other request may wait behind it.
-    line: Option<RpcClient>,
+    join_connection: Option<RpcClient>,
     subscription: Subscription,
+    /// The number of changes of the subscription that the driver has seen.
     changes: u64,
     leaving: Leaving,
     /// The requests to leave that have no answer.
     leave_requests: usize,
+    /// When the next automatic commit is due.
     commit_at: Instant,
-    look_at: Instant,
+    /// When the leader next counts the partitions of the group's topics.
+    count_at: Instant,
+    /// When the topics that the subscription matches are next listed.
     list_at: Instant,
     /// The number of subscribed topics that do not exist.
-    missing: usize,
+    missing_topics: usize,
     /// Whether the consumer has tried to reach the cluster.
     has_looked: bool,
+    // Each of these is set while the task for that work is running.
     is_committing: bool,
     is_releasing: bool,
     is_refreshing: bool,
@@ -99,23 +116,25 @@ impl Driver {
 
         let now = client.runtime.clock.now();
         let random = client.runtime.entropy.next_u64();
+        let membership: Box<dyn Protocol> = match inner.protocol.clone() {
+            GroupProtocol::Classic => Box::new(Membership::new(settings, random)),
+            GroupProtocol::Consumer { assignor } => {
+                Box::new(Reconciler::new(settings, assignor, random))
+            }
+        };
+
         Driver {
-            membership: match inner.protocol.clone() {
-                GroupProtocol::Classic => Box::new(Membership::new(settings, random)),
-                GroupProtocol::Consumer { assignor } => {
-                    Box::new(Reconciler::new(settings, assignor, random))
-                }
-            },
+            membership,
             answers,
-            line: None,
+            join_connection: None,
             subscription: Subscription::Nothing,
             changes: 0,
             leaving: Leaving::No,
             leave_requests: 0,
             commit_at: now.after(config.auto_commit.unwrap_or_default()),
-            look_at: now,
+            count_at: now,
             list_at: now,
-            missing: 0,
+            missing_topics: 0,
             has_looked: false,
             is_committing: false,
             is_releasing: false,
@@ -135,16 +154,22 @@ impl Driver {
             return;
         }
 
-        let control = self.inner.control.with(|control| {
-            let refused = control.refused.take();
-            (
-                control.changes,
-                control.subscription.clone(),
-                control.close,
-                refused,
-            )
-        });
-        let (changes, subscription, close, refused) = control.await;
+        let Commands {
+            changes,
+            subscription,
+            close,
+            refused,
+        } = self
+            .inner
+            .control
+            .with(|control| Commands {
+                changes: control.changes,
+                subscription: control.subscription.clone(),
+                close: control.close,
+                refused: control.refused.take(),
+            })
+            .await;
+
         if let Some((generation, code)) = refused {
             self.feed(Event::CommitRefused(generation, code)).await;
         }
@@ -155,46 +180,56 @@ impl Driver {
             return self.begin_to_leave(close, now);
         }
 
-        if is_new {
-            if !std::mem::replace(&mut self.has_looked, true) {
-                self.look_for_brokers();
-            }
-
-            self.subscription = subscription;
-            match &self.subscription {
-                Subscription::Topics(topics) => self.feed(Event::Subscribed(topics.clone())).await,
-                Subscription::Pattern(pattern) => {
-                    self.feed(Event::SubscribedToPattern(pattern.clone())).await
-                }
-                Subscription::Matching(_) => self.list_at = now,
-                Subscription::Partitions | Subscription::Nothing => self.publish_standing().await,
-            }
-
-            self.inner
-                .control
-                .with(|control| control.done = changes)
-                .await;
+        if !is_new {
+            return;
         }
+
+        if !self.has_looked {
+            self.has_looked = true;
+            self.look_for_brokers();
+        }
+
+        self.subscription = subscription;
+        match &self.subscription {
+            Subscription::Topics(topics) => self.feed(Event::Subscribed(topics.clone())).await,
+            Subscription::Pattern(pattern) => {
+                self.feed(Event::SubscribedToPattern(pattern.clone())).await
+            }
+            Subscription::Matching(_) => self.list_at = now,
+            Subscription::Partitions | Subscription::Nothing => self.publish_standing().await,
+        }
+
+        self.inner
+            .control
+            .with(|control| control.done = changes)
+            .await;
     }
 
     /// Commits, then leaves.
     fn begin_to_leave(&mut self, close: Option<Close>, now: Instant) {
         self.leaving = Leaving::Committing(now.after(self.inner.config.close_timeout));
+
+        // The application may have dropped the consumer in the middle of its last record.
         let what = if close == Some(Close::Dropped) {
             What::Processed
         } else {
             What::Received
         };
 
-        let commits = self.inner.config.auto_commit.is_some() && self.inner.config.group.is_some();
+        let commits = self.auto_commit_interval().is_some();
         let inner = self.inner.clone();
         self.start(async move {
-            Answer::LastCommit(if commits {
-                commits::commit(&inner, what).await
-            } else {
-                Ok(())
-            })
+            if !commits {
+                return Answer::LastCommit(Ok(()));
+            }
+            Answer::LastCommit(commits::commit(&inner, what).await)
         });
+    }
+
+    /// `None` if the consumer does not commit automatically, or has no group to commit to.
+    fn auto_commit_interval(&self) -> Option<Duration> {
+        let config = &self.inner.config;
+        config.group.as_ref().and(config.auto_commit)
     }
 
     /// Whether the consumer has left its group and was closed.
@@ -204,6 +239,7 @@ impl Driver {
         {
             let what = "committing before the consumer leaves".to_owned();
             let last = format!("no answer within {:?}", self.inner.config.close_timeout);
+            reachable!("a consumer leaves without an answer to its last commit");
             self.leave(Err(ClientError::TimedOut { what, last }.into()))
                 .await;
         }
@@ -218,17 +254,22 @@ impl Driver {
         self.leaving = Leaving::No;
         self.subscription = Subscription::Nothing;
         let changes = self.changes;
-        let is_closed = self.inner.control.with(|control| {
-            control.done = changes;
-            control.close.is_some()
-        });
-        let is_closed = is_closed.await;
+        let is_closed = self
+            .inner
+            .control
+            .with(|control| {
+                control.done = changes;
+                control.close.is_some()
+            })
+            .await;
+
         self.publish_standing().await;
         self.inner.progress.raise();
         self.inner.changed.notify_one();
         is_closed
     }
 
+    /// Leaves the group after the last commit, whose result is `committed`.
     async fn leave(&mut self, committed: Result<(), ConsumerError>) {
         let Leaving::Committing(until) = self.leaving else {
             return;
@@ -261,10 +302,11 @@ impl Driver {
                 .with(|inbox| (inbox.overdue_at(max), inbox.is_released()))
                 .await;
 
-            if overdue_at.is_some_and(|at| at <= now) && !self.membership.has_left() {
+            let is_overdue = overdue_at.is_some_and(|deadline| deadline <= now);
+            if is_overdue && !self.membership.has_left() {
                 tracing::warn!(
-                    "the application did not ask for records within max.poll.interval.ms ({max:?}), so the \
-                     consumer leaves its group"
+                    "the application did not ask for records within max.poll.interval.ms \
+                     ({max:?}), so the consumer leaves its group"
                 );
                 self.feed(Event::Overdue).await;
             } else if is_released && self.membership.is_releasing() && !self.is_releasing {
@@ -286,12 +328,9 @@ impl Driver {
         let commits = self.inner.config.auto_commit.is_some() && has_revoked;
         let inner = self.inner.clone();
 
-        // the other members wait for this one
-        let max = inner
-            .config
-            .max_poll_interval
-            .min(inner.client.config.api_timeout)
-            / 2;
+        // The other members wait for this one, so the commit gets only half of the time.
+        let api_timeout = inner.client.config.api_timeout;
+        let max = inner.config.max_poll_interval.min(api_timeout) / 2;
 
         self.start(async move {
             if commits {
@@ -312,12 +351,7 @@ impl Driver {
     }
 
     async fn commit_on_time(&mut self, now: Instant) {
-        let Some(interval) = self
-            .inner
-            .config
-            .auto_commit
-            .filter(|_| self.inner.config.group.is_some())
-        else {
+        let Some(interval) = self.auto_commit_interval() else {
             return;
         };
 
@@ -327,15 +361,15 @@ impl Driver {
 
         self.commit_at = now.after(interval);
 
-        // as Kafka's consumer, commits unchanged offsets too if no group assigns the partitions:
-        // the offsets of a consumer that is not a member expire
-        let is_member = self.is_member();
-        if self
+        // The offsets of a consumer that is not a member expire. So it commits unchanged offsets
+        // too, as Kafka's consumer does.
+        let only_changed = self.is_member();
+        let is_up_to_date = self
             .inner
             .inbox
-            .with(|inbox| inbox.processed(false, is_member).is_empty())
-            .await
-        {
+            .with(|inbox| inbox.processed(false, only_changed).is_empty())
+            .await;
+        if is_up_to_date {
             return;
         }
 
@@ -363,11 +397,11 @@ impl Driver {
             });
         }
 
-        if self.look_at > now {
+        if self.count_at > now {
             return;
         }
 
-        self.look_at = now.after(self.inner.config.heartbeat_interval);
+        self.count_at = now.after(self.inner.config.heartbeat_interval);
         let Some(topics) = self.membership.watched().cloned() else {
             return;
         };
@@ -378,11 +412,11 @@ impl Driver {
             .filter(|topic| !counts.contains_key(*topic))
             .collect();
         if !missing.is_empty() {
-            self.look_at = self.look_at.min(now.after(MISSING_TOPICS_INTERVAL));
+            self.count_at = self.count_at.min(now.after(MISSING_TOPICS_INTERVAL));
         }
 
-        if missing.len() != self.missing {
-            self.missing = missing.len();
+        if missing.len() != self.missing_topics {
+            self.missing_topics = missing.len();
             tracing::warn!("topics of a subscription that do not exist: {missing:?}");
         }
 
@@ -405,7 +439,7 @@ impl Driver {
 
         if self.is_member() {
             deadlines.extend(self.inner.inbox.with(|inbox| inbox.overdue_at(max)).await);
-            deadlines.push(self.look_at);
+            deadlines.push(self.count_at);
             if matches!(self.subscription, Subscription::Matching(_)) && !self.is_listing {
                 deadlines.push(self.list_at);
             }
@@ -422,7 +456,7 @@ impl Driver {
             deadlines.push(until);
         }
 
-        // what is overdue already waits for an answer
+        // Work that is overdue already waits for an answer, which wakes the driver.
         deadlines
             .into_iter()
             .filter(|deadline| *deadline > now)
@@ -433,8 +467,8 @@ impl Driver {
     async fn take(&mut self, answer: Answer) {
         match answer {
             Answer::Event(event) => self.feed(event).await,
-            Answer::Joined(event, line) => {
-                self.line = line;
+            Answer::Joined(event, connection) => {
+                self.join_connection = connection;
                 self.feed(event).await;
             }
             Answer::Listed(topics) => {
@@ -447,7 +481,10 @@ impl Driver {
                 });
 
                 let is_wanted = matches!(self.subscription, Subscription::Matching(_));
-                if let Some(topics) = topics.filter(|_| is_wanted && self.leaving == Leaving::No) {
+                if let Some(topics) = topics
+                    && is_wanted
+                    && self.leaving == Leaving::No
+                {
                     self.feed(Event::Subscribed(topics)).await;
                 }
             }
@@ -462,7 +499,8 @@ impl Driver {
             Answer::Released => {
                 self.is_releasing = false;
                 self.inner.inbox.with(|inbox| inbox.remove_revoked()).await;
-                // more may have happened in the meantime that the application must see first
+
+                // More may have happened in the meantime that the application must see first.
                 if self.inner.inbox.with(|inbox| inbox.is_released()).await {
                     self.feed(Event::Released).await;
                 }
@@ -478,7 +516,13 @@ impl Driver {
                 self.look_for_brokers();
             }
             Answer::LastCommit(result) => self.leave(result).await,
-            Answer::Left => self.leave_requests -= 1,
+            Answer::Left => {
+                always!(
+                    self.leave_requests > 0,
+                    "each request to leave is answered once"
+                );
+                self.leave_requests -= 1;
+            }
         }
     }
 
@@ -499,9 +543,9 @@ impl Driver {
 
         match action {
             Action::Join(attempt, request) => {
-                self.line = None;
-                // so that a new topic causes one rebalance, and not one for each member that finds
-                // it
+                self.join_connection = None;
+                // List the topics now, so that a new topic causes one rebalance, and not one for
+                // each member that finds it.
                 self.list_at = now;
                 self.start(async move { requests::join(&inner, attempt, request).await });
             }
@@ -509,9 +553,9 @@ impl Driver {
                 self.start(async move { Answer::Event(requests::count(&inner, topics).await) });
             }
             Action::Sync(attempt, request) => {
-                let line = self.line.take();
+                let connection = self.join_connection.take();
                 self.start(async move {
-                    Answer::Event(requests::sync(&inner, line, attempt, request).await)
+                    Answer::Event(requests::sync(&inner, connection, attempt, request).await)
                 });
             }
             Action::Describe(attempt, group) => {
@@ -530,10 +574,8 @@ impl Driver {
                 });
             }
             Action::ConsumerBeat(attempt, request) => self.start(async move {
-                Answer::Event(Event::ConsumerBeat(
-                    attempt,
-                    requests::consumer_beat(&inner, &request).await,
-                ))
+                let answer = requests::consumer_beat(&inner, &request).await;
+                Answer::Event(Event::ConsumerBeat(attempt, answer))
             }),
             Action::ConsumerLeave(request) => {
                 self.leave_requests += 1;
@@ -564,11 +606,17 @@ impl Driver {
             Subscription::Partitions => Standing::Alone,
             _ => self.membership.standing(),
         };
+
         let has_changed = self
             .inner
             .standing
-            .with(|now| std::mem::replace(now, standing.clone()) != standing);
-        if has_changed.await {
+            .with(|published| {
+                let has_changed = *published != standing;
+                *published = standing;
+                has_changed
+            })
+            .await;
+        if has_changed {
             self.inner.progress.raise();
         }
     }
@@ -581,7 +629,7 @@ impl Driver {
         let answers = self.answers.clone();
         self.inner.spawn("consumer-call", async move {
             if let Err(error) = requests::reach(&inner).await {
-                // fails only if the driver has ended
+                // This fails only if the driver has ended.
                 let _ = answers.send(Answer::Unreachable(error)).await;
             }
         });
@@ -591,7 +639,7 @@ impl Driver {
     fn start(&self, work: impl Future<Output = Answer> + Send + 'static) {
         let answers = self.answers.clone();
         self.inner.spawn("consumer-call", async move {
-            // fails only if the driver has ended
+            // This fails only if the driver has ended.
             let _ = answers.send(work.await).await;
         });
     }

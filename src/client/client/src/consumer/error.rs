@@ -15,7 +15,8 @@ pub enum ConsumerError {
     /// The group has no committed offset for the partition, and
     /// [`OffsetReset::None`](crate::OffsetReset) is set. Seek to continue.
     #[error(
-        "the group has no committed offset for {partition}, and auto.offset.reset is `none`: seek first"
+        "the group has no committed offset for {partition}, and auto.offset.reset is `none`: \
+         seek first"
     )]
     NoOffset {
         /// The partition.
@@ -47,8 +48,8 @@ pub enum ConsumerError {
     /// process records. Other members continue from the last commit. The consumer joins again with
     /// the next call of `next`.
     #[error(
-        "the commit failed, because this consumer lost its membership in group {group:?}; other members \
-         process the records after the last commit again"
+        "the commit failed, because this consumer lost its membership in group {group:?}; other \
+         members process the records after the last commit again"
     )]
     MembershipLost {
         /// The group id.

@@ -42,7 +42,7 @@ impl Notice {
 
 /// What the application has, until it asks for more.
 #[derive(Default)]
-enum Hand {
+enum Held {
     #[default]
     Nothing,
     /// Records of this partition; it was at this position before.
@@ -88,13 +88,14 @@ pub(super) struct Inbox {
     /// turn.
     queue: VecDeque<TopicPartition>,
     notices: VecDeque<Notice>,
-    hand: Hand,
+    held: Held,
     current: Option<Current>,
-    /// The notices in `notices` and `hand` for which the membership waits.
+    /// How many of the notices in `notices` and `held` the membership waits for.
     awaited: usize,
     /// The memory of the records in `queue`.
     buffered: usize,
     buffer_max: usize,
+    /// The newest stamp that a partition has got.
     stamp: u64,
     /// Since when the application has something to do, and does not ask for more.
     busy_since: Option<Instant>,
@@ -108,7 +109,7 @@ impl Inbox {
             partitions: BTreeMap::new(),
             queue: VecDeque::new(),
             notices: VecDeque::new(),
-            hand: Hand::Nothing,
+            held: Held::Nothing,
             current: None,
             awaited: 0,
             buffered: 0,
@@ -123,7 +124,8 @@ impl Inbox {
 
     /// The next record or notice. `None`: wait.
     pub(super) fn next_record(&mut self, now: Instant) -> Option<Item<ConsumerRecord>> {
-        if let Some(current) = self.current.as_mut().filter(|_| self.notices.is_empty())
+        if self.notices.is_empty()
+            && let Some(current) = &mut self.current
             && let Some((record, position)) = current.chunk.next()
         {
             current.before = current.position;
@@ -134,7 +136,11 @@ impl Inbox {
 
         match self.next_turn(now)? {
             Turn::Notice(item) => Some(item),
-            Turn::Records(at, mut chunk, before) => {
+            Turn::Records {
+                at,
+                mut chunk,
+                before,
+            } => {
                 let (record, position) = chunk
                     .next()
                     .expect("only partitions with records get a turn");
@@ -150,14 +156,18 @@ impl Inbox {
         }
     }
 
-    /// Up to `most` records of one partition, or a notice. `None`: wait.
-    pub(super) fn next_batch(&mut self, most: usize, now: Instant) -> Option<Item<RecordBatch>> {
+    /// Up to `max` records of one partition, or a notice. `None`: wait.
+    pub(super) fn next_batch(&mut self, max: usize, now: Instant) -> Option<Item<RecordBatch>> {
         match self.next_turn(now)? {
             Turn::Notice(item) => Some(item),
-            Turn::Records(at, mut chunk, before) => {
-                let (records, position) = chunk.take(most.max(1));
+            Turn::Records {
+                at,
+                mut chunk,
+                before,
+            } => {
+                let (records, position) = chunk.take(max.max(1));
                 self.put_back(&at, chunk, position);
-                self.hand = Hand::Records(at.clone(), before);
+                self.held = Held::Records(at.clone(), before);
                 Some(Item::Records(RecordBatch {
                     partition: at,
                     records,
@@ -176,23 +186,23 @@ impl Inbox {
     /// The application has finished with what it had.
     fn finish(&mut self) {
         self.park();
-        if let Hand::Notice(_) = std::mem::take(&mut self.hand) {
+        if let Held::Notice(_) = std::mem::take(&mut self.held) {
+            always!(
+                self.awaited > 0,
+                "the notice that the application holds is counted"
+            );
             self.awaited -= 1;
         }
     }
 
     /// Ends giving out records one by one: moves the rest back to the partition.
     fn park(&mut self) {
-        if let Some(Current {
-            at,
-            chunk,
-            before,
-            position,
-        }) = self.current.take()
-        {
-            self.put_back(&at, chunk, position);
-            self.hand = Hand::Records(at, before);
-        }
+        let Some(current) = self.current.take() else {
+            return;
+        };
+
+        self.put_back(&current.at, current.chunk, current.position);
+        self.held = Held::Records(current.at, current.before);
     }
 
     /// Returns the rest of a chunk that got its turn.
@@ -205,16 +215,14 @@ impl Inbox {
 
         let is_empty = chunk.is_empty();
         if !is_empty {
-            self.buffered += if partition.is_active() {
-                chunk.bytes()
-            } else {
-                0
-            };
+            if partition.is_active() {
+                self.buffered += chunk.bytes();
+            }
             partition.put_back(chunk);
         }
 
-        if partition.is_active() && (partition.has_records() || partition.fault.is_some()) {
-            // other partitions get a turn after each fetched chunk
+        if partition.is_active() && partition.has_items() {
+            // Other partitions get a turn after each fetched chunk.
             if is_empty {
                 self.queue.push_back(at.clone())
             } else {
@@ -227,23 +235,28 @@ impl Inbox {
         loop {
             let notice = self.notices.pop_front()?;
             if notice.is_awaited() {
-                self.hand = Hand::Notice(match &notice {
+                let revoked = match &notice {
                     Notice::Revoked(revoked) => revoked.clone(),
                     _ => BTreeSet::new(),
-                });
+                };
+                self.held = Held::Notice(revoked);
             }
 
-            let list = |all: BTreeSet<TopicPartition>| all.into_iter().collect();
-            return Some(Turn::Notice(match notice {
-                Notice::Lost(none) if none.is_empty() => {
+            let item = match notice {
+                Notice::Lost(lost) if lost.is_empty() => {
                     self.finish();
                     continue;
                 }
-                Notice::Assigned(all) => Item::Event(ConsumerEvent::Assigned(list(all))),
-                Notice::Revoked(all) => Item::Event(ConsumerEvent::Revoked(list(all))),
-                Notice::Lost(all) => Item::Event(ConsumerEvent::Lost(list(all))),
+                Notice::Assigned(added) => {
+                    Item::Event(ConsumerEvent::Assigned(Vec::from_iter(added)))
+                }
+                Notice::Revoked(revoked) => {
+                    Item::Event(ConsumerEvent::Revoked(Vec::from_iter(revoked)))
+                }
+                Notice::Lost(lost) => Item::Event(ConsumerEvent::Lost(Vec::from_iter(lost))),
                 Notice::Failed(error) | Notice::Trouble(error) => Item::Error(error),
-            }));
+            };
+            return Some(Turn::Notice(item));
         }
     }
 
@@ -267,10 +280,10 @@ impl Inbox {
                 .position
                 .expect("a partition with records has a position");
             if !chunk.is_empty() {
-                return Some(Turn::Records(at, chunk, before));
+                return Some(Turn::Records { at, chunk, before });
             }
 
-            // only markers of transactions, or records that compaction has removed
+            // The chunk had only transaction markers, or records that compaction has removed.
             let end = chunk.end;
             self.put_back(&at, chunk, end);
         }
@@ -296,12 +309,12 @@ impl Inbox {
     pub(super) fn revoke(&mut self, revoked: BTreeSet<TopicPartition>, now: Instant) {
         self.park();
         for at in &revoked {
-            self.silence(at);
+            self.drop_buffered(at);
             if let Some(partition) = self.partitions.get_mut(at) {
                 partition.is_revoked = true;
             }
         }
-        self.tell(Notice::Revoked(revoked), now);
+        self.push_awaited(Notice::Revoked(revoked), now);
     }
 
     /// Removes partitions that may already belong to other members.
@@ -311,22 +324,22 @@ impl Inbox {
             self.remove(at);
         }
 
-        // revocations that the application has not seen become losses; the one that it has seen
-        // stays what it is
+        // Revocations that the application has not seen become losses. The one that it has seen
+        // stays a revocation.
         let before = self.notices.len();
         self.notices
             .retain(|notice| !matches!(notice, Notice::Revoked(_)));
         self.awaited -= before - self.notices.len();
-        if let Hand::Notice(revoked) = &self.hand {
+        if let Held::Notice(revoked) = &self.held {
             lost.retain(|at| !revoked.contains(at));
         }
 
-        self.tell(Notice::Lost(lost), now);
+        self.push_awaited(Notice::Lost(lost), now);
     }
 
     /// Shows an error to the application.
     pub(super) fn fail(&mut self, error: ConsumerError, now: Instant) {
-        self.tell(Notice::Failed(error), now);
+        self.push_awaited(Notice::Failed(error), now);
     }
 
     /// Shows an error to the application, for which nothing waits. It replaces an earlier one.
@@ -337,7 +350,8 @@ impl Inbox {
         self.offer(now);
     }
 
-    fn tell(&mut self, notice: Notice, now: Instant) {
+    /// Queues a notice that the application must see before the membership goes on.
+    fn push_awaited(&mut self, notice: Notice, now: Instant) {
         self.awaited += 1;
         self.notices.push_back(notice);
         self.offer(now);
@@ -365,6 +379,8 @@ impl Inbox {
         self.busy_since.map(|since| since.after(max))
     }
 
+    /// The application has something to do, so `max.poll.interval.ms` starts unless it runs
+    /// already.
     fn offer(&mut self, now: Instant) {
         self.busy_since.get_or_insert(now);
     }
@@ -384,7 +400,7 @@ impl Inbox {
     /// Forgets everything. The application has finished with all partitions.
     pub(super) fn clear(&mut self) {
         self.current = None;
-        self.hand = Hand::Nothing;
+        self.held = Held::Nothing;
         self.partitions.clear();
         self.queue.clear();
         self.notices.clear();
@@ -394,15 +410,19 @@ impl Inbox {
     }
 
     fn remove(&mut self, at: &TopicPartition) {
-        self.silence(at);
+        self.drop_buffered(at);
         self.partitions.remove(at);
-        if matches!(&self.hand, Hand::Records(hand, _) if hand == at) {
-            self.hand = Hand::Nothing;
+        self.forget_held_records(at);
+    }
+
+    fn forget_held_records(&mut self, at: &TopicPartition) {
+        if matches!(&self.held, Held::Records(partition, _) if partition == at) {
+            self.held = Held::Nothing;
         }
     }
 
-    /// Drops the buffered records of a partition.
-    fn silence(&mut self, at: &TopicPartition) {
+    /// Drops the buffered records of a partition, and its error.
+    fn drop_buffered(&mut self, at: &TopicPartition) {
         let Some(partition) = self.partitions.get_mut(at) else {
             return;
         };
@@ -422,20 +442,19 @@ impl Inbox {
     }
 
     fn partition(&mut self, at: &TopicPartition) -> Result<&mut Partition, ConsumerError> {
-        let missing = || ConsumerError::NotAssigned {
-            partition: at.clone(),
-        };
-        self.partitions.get_mut(at).ok_or_else(missing)
+        self.partitions
+            .get_mut(at)
+            .ok_or_else(|| ConsumerError::NotAssigned {
+                partition: at.clone(),
+            })
     }
 
     /// Continues at `start`.
     pub(super) fn seek(&mut self, at: &TopicPartition, start: Start) -> Result<(), ConsumerError> {
         self.partition(at)?;
         self.park();
-        self.silence(at);
-        if matches!(&self.hand, Hand::Records(hand, _) if hand == at) {
-            self.hand = Hand::Nothing;
-        }
+        self.drop_buffered(at);
+        self.forget_held_records(at);
 
         self.stamp += 1;
         let stamp = self.stamp;
@@ -453,14 +472,14 @@ impl Inbox {
 
         partition.is_paused = pause;
         let bytes = partition.bytes();
-        let has_some = partition.has_records() || partition.fault.is_some();
+        let has_items = partition.has_items();
 
         if pause {
             self.buffered -= bytes;
             self.queue.retain(|queued| queued != at);
         } else {
             self.buffered += bytes;
-            if has_some {
+            if has_items {
                 self.queue.push_back(at.clone());
             }
         }
@@ -470,11 +489,11 @@ impl Inbox {
 
     /// The paused partitions.
     pub(super) fn paused(&self) -> Vec<TopicPartition> {
-        let paused = self
-            .partitions
+        self.partitions
             .iter()
-            .filter(|(_, partition)| partition.is_paused);
-        paused.map(|(at, _)| at.clone()).collect()
+            .filter(|(_, partition)| partition.is_paused)
+            .map(|(at, _)| at.clone())
+            .collect()
     }
 
     /// The position after the last record that the application got. `None`: not known yet.
@@ -498,37 +517,39 @@ impl Inbox {
     ) -> Result<Option<i64>, ConsumerError> {
         self.park();
         let partition = self.partition(at)?;
-        let end = partition.ends.map(|ends| {
-            if is_committed {
-                ends.last_stable
-            } else {
-                ends.high_watermark
-            }
-        });
-        Ok(end
-            .zip(partition.position)
-            .map(|(end, position)| end.since(position.offset).max(0)))
+        let (Some(ends), Some(position)) = (partition.ends, partition.position) else {
+            return Ok(None);
+        };
+
+        let end = if is_committed {
+            ends.last_stable
+        } else {
+            ends.high_watermark
+        };
+        Ok(Some(end.since(position.offset).max(0)))
     }
 
     /// The positions to commit: after the records that the application has finished with, or with
-    /// `received` after those that it has. With `news`, those that are sure to be committed already
-    /// are left out.
+    /// `received` after those that it has. With `only_changed`, those that are sure to be committed
+    /// already are left out.
     pub(super) fn processed(
         &mut self,
         received: bool,
-        news: bool,
+        only_changed: bool,
     ) -> BTreeMap<TopicPartition, Position> {
         self.park();
+
         let mut processed = BTreeMap::new();
         for (at, partition) in &self.partitions {
-            let position = match &self.hand {
-                Hand::Records(hand, before) if hand == at && !received => Some(*before),
+            let position = match &self.held {
+                Held::Records(held, before) if held == at && !received => Some(*before),
                 _ => partition.position,
             };
-            let is_new = |position: &Position| {
-                !news || partition.has_unanswered_commit || partition.committed != Some(*position)
-            };
-            if let Some(position) = position.filter(is_new) {
+            let Some(position) = position else { continue };
+
+            let is_committed =
+                partition.committed == Some(position) && !partition.has_unanswered_commit;
+            if !(only_changed && is_committed) {
                 processed.insert(at.clone(), position);
             }
         }
@@ -571,37 +592,41 @@ impl Inbox {
 
     /// The partitions whose start is not known.
     pub(super) fn unknown(&self) -> Vec<Unknown> {
-        let unknown = |(at, partition): (&TopicPartition, &Partition)| {
+        let mut unknown = Vec::new();
+        for (at, partition) in &self.partitions {
             let is_known = matches!(partition.start, Start::At(_));
-            let is_wanted = !is_known && !partition.is_revoked && partition.fault.is_none();
-            is_wanted.then(|| Unknown {
-                at: at.clone(),
-                stamp: partition.stamp,
-                start: partition.start,
-            })
-        };
-        self.partitions.iter().filter_map(unknown).collect()
+            if !is_known && !partition.is_revoked && partition.fault.is_none() {
+                unknown.push(Unknown {
+                    at: at.clone(),
+                    stamp: partition.stamp,
+                    start: partition.start,
+                });
+            }
+        }
+        unknown
     }
 
     /// The partitions to fetch from.
     pub(super) fn wanted(&self) -> Vec<Wanted> {
-        let wanted = |(at, partition): (&TopicPartition, &Partition)| {
-            let Start::At(from) = partition.start else {
-                return None;
-            };
-
-            let is_wanted = partition.is_active() && partition.fault.is_none();
-            is_wanted.then(|| Wanted {
-                at: at.clone(),
-                stamp: partition.stamp,
-                from,
-                checked: partition.checked,
-                topic_id: partition.topic_id,
-            })
-        };
-        self.partitions.iter().filter_map(wanted).collect()
+        let mut wanted = Vec::new();
+        for (at, partition) in &self.partitions {
+            if let Start::At(from) = partition.start
+                && partition.is_active()
+                && partition.fault.is_none()
+            {
+                wanted.push(Wanted {
+                    at: at.clone(),
+                    stamp: partition.stamp,
+                    from,
+                    checked: partition.checked,
+                    topic_id: partition.topic_id,
+                });
+            }
+        }
+        wanted
     }
 
+    /// The partition, unless it was sought or assigned anew since it had `stamp`.
     fn with_stamp(&mut self, at: &TopicPartition, stamp: u64) -> Option<&mut Partition> {
         self.partitions
             .get_mut(at)
@@ -638,10 +663,10 @@ impl Inbox {
             return;
         };
 
-        let position = partition
-            .position
-            .filter(|position| position.offset < end.offset)
-            .unwrap_or(end);
+        let position = match partition.position {
+            Some(position) if position.offset < end.offset => position,
+            _ => end,
+        };
         let sought = self.seek(at, Start::At(position));
         always!(sought.is_ok(), "the partition is assigned");
     }
@@ -672,12 +697,12 @@ impl Inbox {
         now: Instant,
     ) {
         self.park();
-        let Some(partition) = self
-            .with_stamp(at, stamp)
-            .filter(|partition| !partition.is_revoked)
-        else {
+        let Some(partition) = self.with_stamp(at, stamp) else {
             return;
         };
+        if partition.is_revoked {
+            return;
+        }
 
         partition.fault = Some(error);
         if partition.is_active() && !partition.has_records() {
@@ -735,7 +760,12 @@ impl Inbox {
 /// A partition or notice that has its turn.
 enum Turn<R> {
     Notice(Item<R>),
-    Records(TopicPartition, Chunk, Position),
+    Records {
+        at: TopicPartition,
+        chunk: Chunk,
+        /// The position before the chunk.
+        before: Position,
+    },
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use milena_machine::{Now, React, SplitMix64};
-use milena_probe::{always, sometimes};
+use milena_probe::{always, reachable, sometimes};
 use milena_rpc::RpcError;
 use milena_types::{ErrorCode, Instant, TopicId, TopicName, TopicPartition};
 use milena_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
@@ -64,7 +64,7 @@ impl Settings {
     }
 
     /// The error for the application.
-    pub(super) fn name(&self, error: ClientError) -> ConsumerError {
+    pub(super) fn consumer_error(&self, error: ClientError) -> ConsumerError {
         match (error.code(), &self.instance) {
             (Some(ErrorCode::FencedInstanceId), Some(instance)) => ConsumerError::Fenced {
                 instance: instance.clone(),
@@ -184,7 +184,12 @@ enum Phase {
     Waiting(Instant),
     Joining,
     /// This member is the leader and waits for the numbers of partitions.
-    Assigning(Assignor, Members, bool),
+    Assigning {
+        assignor: Assignor,
+        members: Members,
+        /// The coordinator keeps the stored assignment, because a static leader has come back.
+        is_skipped: bool,
+    },
     Syncing,
     Stable,
 }
@@ -203,6 +208,13 @@ enum Coverage {
     PartialUntil(Instant),
 }
 
+/// The topics of the group, which its leader watches for new partitions.
+struct Watched {
+    topics: BTreeSet<TopicName>,
+    /// Their numbers of partitions at the last assignment.
+    counts: Option<PartitionCounts>,
+}
+
 /// The membership.
 pub(super) struct Membership {
     settings: Settings,
@@ -218,16 +230,18 @@ pub(super) struct Membership {
     /// Those that the application has not finished with.
     releasing: BTreeSet<TopicPartition>,
     protocol_name: Str,
+    /// Why it joins, for the log of the coordinator.
     reason: &'static str,
     /// The number of the last request to join or sync.
     attempt: u64,
     /// Failed attempts to join in a row.
     failures: u32,
-    /// If this member is the leader: the topics of the group and their partitions at the last
-    /// assignment.
-    watched: Option<(BTreeSet<TopicName>, Option<PartitionCounts>)>,
+    /// `None` unless this member is the leader.
+    watched: Option<Watched>,
     coverage: Coverage,
+    /// When the next heartbeat is due.
     beat_at: Instant,
+    /// Whether a heartbeat has no answer yet.
     is_beating: bool,
     beat_failures: u32,
     random: SplitMix64,
@@ -284,28 +298,27 @@ impl React for Membership {
 
     fn next_deadline(&self) -> Option<Instant> {
         let beat = (self.is_member() && !self.is_beating).then_some(self.beat_at);
-        let join = if let Phase::Waiting(until) = &self.phase {
-            Some(*until)
-        } else {
-            None
+        let join = match self.phase {
+            Phase::Waiting(until) => Some(until),
+            _ => None,
         };
-        beat.into_iter()
-            .chain(join)
-            .chain(self.second_round_at())
+        [beat, join, self.second_round_at()]
+            .into_iter()
+            .flatten()
             .min()
     }
 }
 
 impl Protocol for Membership {
     fn standing(&self) -> Standing {
-        let identity = || Identity {
+        let identity = (self.generation >= 0).then(|| Identity {
             member_id: self.member_id.clone(),
             generation: self.generation,
             instance: self.settings.instance.clone(),
-        };
+        });
 
         Standing::Member {
-            identity: (self.generation >= 0).then(identity),
+            identity,
             is_settled: matches!(
                 self.phase,
                 Phase::Stable | Phase::Releasing | Phase::Outside
@@ -323,7 +336,7 @@ impl Protocol for Membership {
     }
 
     fn watched(&self) -> Option<&BTreeSet<TopicName>> {
-        self.watched.as_ref().map(|(topics, _)| topics)
+        self.watched.as_ref().map(|watched| &watched.topics)
     }
 }
 
@@ -366,7 +379,7 @@ impl Membership {
     }
 
     fn on_time(&mut self, now: Instant, actions: &mut Vec<Action>) {
-        if self.second_round_at().is_some_and(|at| at <= now) {
+        if self.second_round_at().is_some_and(|due| due <= now) {
             self.rejoin(PARTITIONS_WITHOUT_OWNER, actions);
         }
 
@@ -410,12 +423,16 @@ impl Membership {
     /// first.
     fn rejoin(&mut self, reason: &'static str, actions: &mut Vec<Action>) {
         self.reason = reason;
-        let wanted = &self.wanted;
-        let keeps =
-            |at: &TopicPartition| self.settings.is_cooperative && wanted.contains(&at.topic);
-        let (kept, revoked) = std::mem::take(&mut self.owned).into_iter().partition(keeps);
+
+        // An eager member gives up everything, and a cooperative one only the topics that it no
+        // longer wants.
+        let is_cooperative = self.settings.is_cooperative;
+        let (kept, revoked) = std::mem::take(&mut self.owned)
+            .into_iter()
+            .partition(|owned| is_cooperative && self.wanted.contains(&owned.topic));
         self.owned = kept;
         self.release(revoked, actions);
+
         if !matches!(self.phase, Phase::Releasing) {
             self.join(actions);
         }
@@ -454,15 +471,14 @@ impl Membership {
             rack: self.settings.rack.clone(),
         };
 
-        let protocol = |assignor: &Assignor| {
-            let name = Str::from_static(assignor.name());
-            let metadata = subscription.encode(*assignor)?;
-            Ok(JoinGroupRequestProtocol {
-                name,
-                metadata,
+        let mut protocols = Vec::new();
+        for assignor in &self.settings.assignors {
+            protocols.push(JoinGroupRequestProtocol {
+                name: Str::from_static(assignor.name()),
+                metadata: subscription.encode(*assignor)?,
                 ..Default::default()
-            })
-        };
+            });
+        }
 
         Ok(JoinGroupRequest {
             group_id: Str::copy_from(&self.settings.group),
@@ -471,12 +487,7 @@ impl Membership {
             member_id: Str::copy_from(&self.member_id),
             group_instance_id: self.instance(),
             protocol_type: Str::from_static(PROTOCOL_TYPE),
-            protocols: self
-                .settings
-                .assignors
-                .iter()
-                .map(protocol)
-                .collect::<Result<_, EncodeError>>()?,
+            protocols,
             reason: Some(Str::from_static(self.reason)),
             ..JoinGroupRequest::default()
         })
@@ -484,7 +495,7 @@ impl Membership {
 
     fn not_joined(&mut self, answer: &JoinGroupResponse, now: Instant, actions: &mut Vec<Action>) {
         if answer.error_code == ErrorCode::MemberIdRequired.code() {
-            // the coordinator has chosen an id, so that it can recognize a repeated request
+            // The coordinator has chosen an id, so that it can recognize a repeated request.
             self.member_id = answer.member_id.to_string();
             return self.join(actions);
         }
@@ -497,10 +508,8 @@ impl Membership {
             Assignor::from_name(&name).filter(|found| self.settings.assignors.contains(found));
         let Some(assignor) = assignor else {
             let code = ErrorCode::InconsistentGroupProtocol.code();
-            return self.fail(
-                ClientError::api(format!("joining with the assignor {name:?}"), code).into(),
-                actions,
-            );
+            let error = ClientError::api(format!("joining with the assignor {name:?}"), code);
+            return self.fail(error.into(), actions);
         };
 
         self.member_id = answer.member_id.to_string();
@@ -510,29 +519,37 @@ impl Membership {
         self.beat_failures = 0;
         self.watched = None;
         self.coverage = Coverage::Complete;
+
         if answer.leader != answer.member_id {
             return self.sync(Vec::new(), actions);
         }
 
-        let member = |one: milena_wire::messages::join_group_response::JoinGroupResponseMember| {
-            // a member with an unreadable subscription gets no partitions, and the others are not
-            // affected
-            let subscription = Subscription::decode(one.metadata).unwrap_or_default();
-            (
-                one.member_id.to_string(),
-                Member {
-                    instance: one.group_instance_id.map(|id| id.to_string()),
-                    subscription,
-                },
-            )
-        };
-        let members: Members = answer.members.into_iter().map(member).collect();
+        let mut members = Members::new();
+        for joined in answer.members {
+            // A member with an unreadable subscription gets no partitions, and the others are not
+            // affected.
+            let member = Member {
+                instance: joined.group_instance_id.map(|id| id.to_string()),
+                subscription: Subscription::decode(joined.metadata).unwrap_or_default(),
+            };
+            members.insert(joined.member_id.to_string(), member);
+        }
+
         let topics = assignor::subscribed_topics(&members);
-        self.watched = Some((topics.clone(), None));
+        self.watched = Some(Watched {
+            topics: topics.clone(),
+            counts: None,
+        });
         actions.push(Action::Count(topics));
-        self.phase = Phase::Assigning(assignor, members, answer.skip_assignment);
+        self.phase = Phase::Assigning {
+            assignor,
+            members,
+            is_skipped: answer.skip_assignment,
+        };
     }
 
+    /// The leader has the numbers of partitions. It assigns them if the group waits for that, and
+    /// otherwise starts a rebalance if they have changed.
     fn counted(
         &mut self,
         topics: &BTreeSet<TopicName>,
@@ -540,45 +557,42 @@ impl Membership {
         now: Instant,
         actions: &mut Vec<Action>,
     ) {
-        let Some((_, before)) = self
-            .watched
-            .as_mut()
-            .filter(|(watched, _)| watched == topics)
+        let Some(watched) = &mut self.watched else {
+            return;
+        };
+        if watched.topics != *topics {
+            return;
+        }
+
+        let Phase::Assigning {
+            assignor,
+            members,
+            is_skipped,
+        } = &self.phase
         else {
+            let has_changed = watched.counts.as_ref() != Some(&counts);
+            if has_changed && matches!(self.phase, Phase::Stable) {
+                self.rejoin("cached metadata has changed", actions);
+            }
             return;
         };
 
-        if let Phase::Assigning(assignor, members, is_skipped) = &self.phase {
-            let encode = |(id, assigned): (String, BTreeSet<TopicPartition>)| {
-                let assignment = encode_assignment(&assigned)?;
-                Ok(SyncGroupRequestAssignment {
-                    member_id: id.into(),
-                    assignment,
-                    ..Default::default()
-                })
-            };
+        let assignments = if *is_skipped {
+            self.coverage = Coverage::Unknown;
+            Ok(Vec::new())
+        } else {
+            let assignment = assignor::assign(*assignor, members, &counts);
+            let owned = assignment.values().flatten().cloned().collect();
+            if !assignor::covers(&owned, &counts) {
+                self.coverage = Coverage::PartialUntil(now.after(self.settings.session_timeout));
+            }
+            encode_assignments(assignment)
+        };
+        watched.counts = Some(counts);
 
-            let assigned = if *is_skipped {
-                self.coverage = Coverage::Unknown;
-                Ok(Vec::new())
-            } else {
-                let shares = assignor::assign(*assignor, members, &counts);
-                if !assignor::covers(&shares.values().flatten().cloned().collect(), &counts) {
-                    self.coverage =
-                        Coverage::PartialUntil(now.after(self.settings.session_timeout));
-                }
-                shares.into_iter().map(encode).collect()
-            };
-
-            *before = Some(counts);
-            return match assigned {
-                Ok(assigned) => self.sync(assigned, actions),
-                Err(error) => self.refused(ClientError::Rpc(RpcError::Encode(error)), now, actions),
-            };
-        }
-
-        if before.as_ref() != Some(&counts) && matches!(self.phase, Phase::Stable) {
-            self.rejoin("cached metadata has changed", actions);
+        match assignments {
+            Ok(assignments) => self.sync(assignments, actions),
+            Err(error) => self.refused(ClientError::Rpc(RpcError::Encode(error)), now, actions),
         }
     }
 
@@ -607,6 +621,7 @@ impl Membership {
 
         self.phase = Phase::Stable;
         self.failures = 0;
+
         if assigned.iter().any(|at| !self.wanted.contains(&at.topic)) {
             return self.rejoin(
                 "received assignment does not match the current subscription",
@@ -617,13 +632,16 @@ impl Membership {
         let before = std::mem::replace(&mut self.owned, assigned);
         let revoked: BTreeSet<TopicPartition> = before.difference(&self.owned).cloned().collect();
         let added = self.owned.difference(&before).cloned().collect();
+
         sometimes!(
             "a member gives up partitions that move to another member",
             !revoked.is_empty()
         );
+
         self.reason = "need to revoke partitions and re-join";
         self.release(revoked, actions);
         actions.push(Action::Assign(added));
+
         if self.coverage == Coverage::Unknown {
             actions.push(Action::Describe(self.attempt, self.settings.group.clone()));
         }
@@ -636,7 +654,14 @@ impl Membership {
     /// Without an answer it joins again too: a needless rebalance does less harm than an unread
     /// partition.
     fn described(&mut self, owned: Option<BTreeSet<TopicPartition>>, actions: &mut Vec<Action>) {
-        let (Phase::Stable, Some((_, Some(counts)))) = (&self.phase, &self.watched) else {
+        let (
+            Phase::Stable,
+            Some(Watched {
+                counts: Some(counts),
+                ..
+            }),
+        ) = (&self.phase, &self.watched)
+        else {
             return;
         };
 
@@ -658,12 +683,14 @@ impl Membership {
             Some(ErrorCode::IllegalGeneration) => self.lose(actions),
             Some(ErrorCode::RebalanceInProgress) => {}
             _ if error.is_retriable() => {}
-            _ => return self.fail(self.settings.name(error), actions),
+            _ => return self.fail(self.settings.consumer_error(error), actions),
         }
 
         if !matches!(self.phase, Phase::Releasing) {
-            let is_first = self.failures == 0 && !error.is_retriable();
-            let wait = if is_first {
+            // After the first error of a rebalance the member joins again at once. Errors of a
+            // broker or a connection always get the backoff.
+            let joins_at_once = self.failures == 0 && !error.is_retriable();
+            let wait = if joins_at_once {
                 Duration::ZERO
             } else {
                 self.settings.backoff(self.failures, &mut self.random)
@@ -712,7 +739,7 @@ impl Membership {
     /// Handles an error of a heartbeat or commit of the current generation.
     fn beat_refused(&mut self, error: &ClientError, now: Instant, actions: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Joining) {
-            // the answer to JoinGroup is newer
+            // The answer to JoinGroup will be newer than this error.
             return;
         }
 
@@ -736,11 +763,11 @@ impl Membership {
                 }
             }
             _ if error.is_retriable() => {
-                self.beat_at =
-                    now.after(self.settings.backoff(self.beat_failures, &mut self.random));
+                let wait = self.settings.backoff(self.beat_failures, &mut self.random);
+                self.beat_at = now.after(wait);
                 self.beat_failures = self.beat_failures.saturating_add(1);
             }
-            _ => self.fail(self.settings.name(error.clone()), actions),
+            _ => self.fail(self.settings.consumer_error(error.clone()), actions),
         }
     }
 
@@ -754,10 +781,13 @@ impl Membership {
         self.send_leave("consumer poll timeout has expired.", actions);
         self.reason = "the application continued";
         self.attempt += 1;
+
         let has_partitions = !self.owned.is_empty() || !self.releasing.is_empty();
         self.lose(actions);
         self.member_id.clear();
         self.phase = Phase::Releasing;
+
+        // The member must learn when the application goes on, even if it has nothing to lose.
         if !has_partitions {
             actions.push(Action::Lose(BTreeSet::new()));
         }
@@ -785,13 +815,11 @@ impl Membership {
     }
 
     fn leave_request(&self, member_id: &str, reason: &'static str) -> LeaveGroupRequest {
-        let member_id = Str::copy_from(member_id);
-        let reason = Some(Str::from_static(reason));
         LeaveGroupRequest {
             group_id: Str::copy_from(&self.settings.group),
             members: vec![MemberIdentity {
-                member_id,
-                reason,
+                member_id: Str::copy_from(member_id),
+                reason: Some(Str::from_static(reason)),
                 ..Default::default()
             }],
             ..LeaveGroupRequest::default()
@@ -805,15 +833,29 @@ impl Membership {
         answer: Result<JoinGroupResponse, ClientError>,
         actions: &mut Vec<Action>,
     ) {
-        let joined = answer
-            .ok()
-            .filter(|answer| answer.error_code == 0 && *answer.member_id != *self.member_id);
-        if let Some(answer) = joined.filter(|_| self.settings.instance.is_none()) {
-            actions.push(Action::Leave(
-                self.leave_request(&answer.member_id, "the consumer has left"),
-            ));
+        let Ok(answer) = answer else { return };
+
+        let is_new_member = answer.error_code == 0 && *answer.member_id != *self.member_id;
+        if is_new_member && self.settings.instance.is_none() {
+            reachable!("a consumer leaves again after a late answer to JoinGroup");
+            let request = self.leave_request(&answer.member_id, "the consumer has left");
+            actions.push(Action::Leave(request));
         }
     }
+}
+
+fn encode_assignments(
+    assignment: assignor::Assignment,
+) -> Result<Vec<SyncGroupRequestAssignment>, EncodeError> {
+    let mut encoded = Vec::new();
+    for (member_id, partitions) in assignment {
+        encoded.push(SyncGroupRequestAssignment {
+            member_id: member_id.into(),
+            assignment: encode_assignment(&partitions)?,
+            ..Default::default()
+        });
+    }
+    Ok(encoded)
 }
 
 /// No bytes mean that the leader did not assign anything to this member.

@@ -67,23 +67,14 @@ pub struct ConsumerRecord {
 
 impl ConsumerRecord {
     fn new(at: &TopicPartition, record: Record) -> ConsumerRecord {
-        let Record {
-            offset,
-            timestamp,
-            key,
-            value,
-            headers,
-        } = record;
-
-        let TopicPartition { topic, partition } = at.clone();
         ConsumerRecord {
-            topic,
-            partition,
-            offset,
-            timestamp,
-            key,
-            value,
-            headers,
+            topic: at.topic.clone(),
+            partition: at.partition,
+            offset: record.offset,
+            timestamp: record.timestamp,
+            key: record.key,
+            value: record.value,
+            headers: record.headers,
         }
     }
 
@@ -155,6 +146,7 @@ enum Close {
     Dropped,
 }
 
+/// What the application and the driver tell each other.
 #[derive(Default)]
 struct Control {
     subscription: Subscription,
@@ -168,6 +160,13 @@ struct Control {
     result: Option<ConsumerError>,
     /// The coordinator refused a commit of this generation.
     refused: Option<(i32, ErrorCode)>,
+}
+
+impl Control {
+    /// Whether the consumer is closed, or the application has asked for that.
+    fn is_closing(&self) -> bool {
+        self.close.is_some() || self.is_closed
+    }
 }
 
 struct Inner {
@@ -256,20 +255,20 @@ impl Consumer {
         topics: impl IntoIterator<Item = impl AsRef<str>>,
     ) -> Result<(), ConsumerError> {
         self.inner.config.check_membership()?;
-        let name = |name: &str| {
-            TopicName::new(name).map_err(|error| ConsumerError::InvalidConfig(error.to_string()))
-        };
-        let topics = topics
-            .into_iter()
-            .map(|topic| name(topic.as_ref()))
-            .collect::<Result<BTreeSet<_>, _>>()?;
-        if topics.is_empty() {
+
+        let mut names = BTreeSet::new();
+        for topic in topics {
+            let name = TopicName::new(topic.as_ref())
+                .map_err(|error| ConsumerError::InvalidConfig(error.to_string()))?;
+            names.insert(name);
+        }
+        if names.is_empty() {
             return Err(ConsumerError::InvalidConfig(
                 "a subscription needs a topic".to_owned(),
             ));
         }
 
-        self.inner.subscribe(Subscription::Topics(topics))
+        self.inner.subscribe(Subscription::Topics(names))
     }
 
     /// Reads all topics that `matches` selects, also those that are created later, together with
@@ -293,7 +292,8 @@ impl Consumer {
         let invalid = |text: &str| Err(ConsumerError::InvalidConfig(text.to_owned()));
         if self.inner.protocol == GroupProtocol::Classic {
             return invalid(
-                "a pattern needs the group protocol `consumer`; with `classic`, use subscribe_matching",
+                "a pattern needs the group protocol `consumer`; with `classic`, use \
+                 subscribe_matching",
             );
         }
         if pattern.is_empty() {
@@ -311,17 +311,18 @@ impl Consumer {
         &self,
         partitions: impl IntoIterator<Item = TopicPartition>,
     ) -> Result<(), ConsumerError> {
-        let start = match self.inner.config.group {
-            None => Start::Reset,
-            Some(_) => self.inner.config.check_group().map(|_| Start::Committed)?,
+        let start = if self.inner.config.group.is_some() {
+            self.inner.config.check_group()?;
+            Start::Committed
+        } else {
+            Start::Reset
         };
-        let starts = partitions.into_iter().map(|at| (at, start)).collect();
+        let starts = partitions
+            .into_iter()
+            .map(|partition| (partition, start))
+            .collect();
 
-        if self
-            .inner
-            .control
-            .with_now(|control| control.subscription.is_shared())
-        {
+        if self.inner.is_subscribed() {
             return Err(ConsumerError::InvalidConfig(UNSUBSCRIBE_FIRST.to_owned()));
         }
 
@@ -374,13 +375,13 @@ impl Consumer {
     /// The next records, or a change of the assigned partitions. A rebalance continues with the
     /// next call, so the application can finish its work and commit when partitions are revoked.
     pub async fn next_event(&mut self) -> Result<ConsumerEvent, ConsumerError> {
-        let most = self.inner.config.max_batch_records;
+        let max = self.inner.config.max_batch_records;
         loop {
-            match self
+            let item = self
                 .inner
-                .take(|inbox, now| inbox.next_batch(most, now))
-                .await
-            {
+                .take(|inbox, now| inbox.next_batch(max, now))
+                .await;
+            match item {
                 Some(Item::Records(batch)) => return Ok(ConsumerEvent::Records(batch)),
                 Some(Item::Event(event)) => return Ok(event),
                 Some(Item::Error(error)) => return Err(error),
@@ -445,10 +446,10 @@ impl Consumer {
                 inner.inbox.with_now(|inbox| inbox.position(partition))
             }
         };
+
         inner.progress.until(|| !matches!(find(), Ok(None))).await;
-        find()?
-            .map(|position| position.offset)
-            .ok_or(ConsumerError::Closed)
+        let position = find()?.ok_or(ConsumerError::Closed)?;
+        Ok(position.offset)
     }
 
     /// How many records of `partition` the application has not got yet, according to the last
@@ -492,7 +493,7 @@ impl Consumer {
         self.inner.change(|inbox| {
             partitions
                 .into_iter()
-                .try_for_each(|at| inbox.pause(at, true))
+                .try_for_each(|partition| inbox.pause(partition, true))
         })
     }
 
@@ -504,7 +505,7 @@ impl Consumer {
         self.inner.change(|inbox| {
             partitions
                 .into_iter()
-                .try_for_each(|at| inbox.pause(at, false))
+                .try_for_each(|partition| inbox.pause(partition, false))
         })
     }
 
@@ -580,6 +581,8 @@ impl Inner {
         self.client
             .runtime
             .spawn(self.client.config.lane, name, async move {
+                // This moves the whole guard into the task, and not only the field that is set
+                // below.
                 let mut guard = guard;
                 task.await;
                 guard.has_ended = true;
@@ -600,11 +603,17 @@ impl Inner {
         self.progress.raise();
     }
 
+    /// Whether a group assigns the partitions.
+    fn is_subscribed(&self) -> bool {
+        self.control
+            .with_now(|control| control.subscription.is_shared())
+    }
+
     fn subscribe(&self, subscription: Subscription) -> Result<(), ConsumerError> {
-        if self
+        let is_assigned = self
             .control
-            .with_now(|control| matches!(control.subscription, Subscription::Partitions))
-        {
+            .with_now(|control| matches!(control.subscription, Subscription::Partitions));
+        if is_assigned {
             return Err(ConsumerError::InvalidConfig(UNSUBSCRIBE_FIRST.to_owned()));
         }
 
@@ -612,6 +621,7 @@ impl Inner {
         Ok(())
     }
 
+    /// Returns the number of this change, which `Control::done` reaches when it is carried out.
     fn set_subscription(&self, subscription: Subscription) -> u64 {
         let change = self.control.with_now(|control| {
             control.subscription = subscription;
@@ -642,18 +652,15 @@ impl Inner {
 
     /// Takes the next item for the application.
     async fn take<T>(&self, take: impl FnOnce(&mut Inbox, Instant) -> Option<T>) -> Option<T> {
-        let taken = self
-            .inbox
-            .with(taking(take, self.client.runtime.clock.now()))
-            .await;
+        let now = self.client.runtime.clock.now();
+        let taken = self.inbox.with(|inbox| Taken::by(take, inbox, now)).await;
         self.wake_after(taken)
     }
 
     /// Like [`Inner::take`], for poll functions.
     fn take_now<T>(&self, take: impl FnOnce(&mut Inbox, Instant) -> Option<T>) -> Option<T> {
-        let taken = self
-            .inbox
-            .with_now(taking(take, self.client.runtime.clock.now()));
+        let now = self.client.runtime.clock.now();
+        let taken = self.inbox.with_now(|inbox| Taken::by(take, inbox, now));
         self.wake_after(taken)
     }
 
@@ -692,14 +699,14 @@ impl Inner {
         let (sender, receiver) = oneshot::channel();
         let inner = self.clone();
         self.spawn("consumer-commit", async move {
-            // fails only if the caller has stopped waiting
+            // This fails only if the caller has stopped waiting.
             let _ = sender.send(commits::commit(&inner, what).await);
         });
         receiver.await.unwrap_or(Err(ConsumerError::Closed))
     }
 }
 
-/// Ends with its task.
+/// Closes the consumer if its task is dropped before it has ended.
 struct TaskGuard {
     inner: Arc<Inner>,
     has_ended: bool,
@@ -717,6 +724,7 @@ impl Drop for TaskGuard {
     }
 }
 
+/// An item for the application, and what taking it means for the tasks of the consumer.
 struct Taken<T> {
     item: Option<T>,
     /// The application has finished with everything that the membership waited for.
@@ -725,14 +733,16 @@ struct Taken<T> {
     wants_records: bool,
 }
 
-fn taking<T>(
-    take: impl FnOnce(&mut Inbox, Instant) -> Option<T>,
-    now: Instant,
-) -> impl FnOnce(&mut Inbox) -> Taken<T> {
-    move |inbox| {
+impl<T> Taken<T> {
+    fn by(
+        take: impl FnOnce(&mut Inbox, Instant) -> Option<T>,
+        inbox: &mut Inbox,
+        now: Instant,
+    ) -> Taken<T> {
         let was_released = inbox.is_released();
         let had_room = inbox.has_room();
         let item = take(inbox, now);
+
         let wants_records = inbox.take_request() || (!had_room && inbox.has_room());
         Taken {
             item,

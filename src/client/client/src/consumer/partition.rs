@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::vec::IntoIter;
 
+use bytes::Bytes;
 use milena_batch::Record;
 use milena_types::{LeaderEpoch, Offset, TopicId};
 
@@ -56,16 +57,9 @@ pub(super) struct Chunk {
 
 impl Chunk {
     pub(super) fn new(fetched: Fetched, epochs: Epochs, from: Position) -> Chunk {
-        let size = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
-        let header = |header: &milena_batch::Header| header.key.len() + size(&header.value);
-        let record = |record: &Record| {
-            let headers: usize = record.headers.iter().map(header).sum();
-            RECORD_OVERHEAD + size(&record.key) + size(&record.value) + headers
-        };
-
         let epoch = epochs.last().map_or(from.epoch, |(_, epoch)| *epoch);
         Chunk {
-            bytes: fetched.records.iter().map(record).sum(),
+            bytes: fetched.records.iter().map(memory_of).sum(),
             records: fetched.records.into_iter(),
             epochs,
             end: Position {
@@ -82,17 +76,19 @@ impl Chunk {
         Some((record, position))
     }
 
-    /// Up to `most` records and the position after them.
-    pub(super) fn take(&mut self, most: usize) -> (Vec<Record>, Position) {
-        if self.records.len() <= most {
+    /// Up to `max` records and the position after them.
+    pub(super) fn take(&mut self, max: usize) -> (Vec<Record>, Position) {
+        if self.records.len() <= max {
             let all = std::mem::replace(&mut self.records, Vec::new().into_iter());
-            // this reuses the memory if no record was taken before
+            // This reuses the memory if no record was taken before.
             return (all.collect(), self.end);
         }
 
-        let some: Vec<Record> = self.records.by_ref().take(most).collect();
-        let position = some.last().map_or(self.end, |last| self.after(last.offset));
-        (some, position)
+        let records: Vec<Record> = self.records.by_ref().take(max).collect();
+        let position = records
+            .last()
+            .map_or(self.end, |last| self.after(last.offset));
+        (records, position)
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -104,6 +100,7 @@ impl Chunk {
         self.bytes
     }
 
+    /// The position after the record at `offset`, which was just taken.
     fn after(&self, offset: Offset) -> Position {
         if self.is_empty() {
             return self.end;
@@ -115,6 +112,16 @@ impl Chunk {
             epoch: epoch.map_or(LeaderEpoch(-1), |(_, epoch)| *epoch),
         }
     }
+}
+
+fn memory_of(record: &Record) -> usize {
+    let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+
+    let mut bytes = RECORD_OVERHEAD + len(&record.key) + len(&record.value);
+    for header in &record.headers {
+        bytes += header.key.len() + len(&header.value);
+    }
+    bytes
 }
 
 /// The ends of a partition's log at the last fetch.
@@ -178,10 +185,10 @@ impl Partition {
         self.fault = None;
         self.checked = LeaderEpoch(-1);
         self.start = start;
-        self.position = None;
-        if let Start::At(position) = start {
-            self.position = Some(position);
-        }
+        self.position = match start {
+            Start::At(position) => Some(position),
+            _ => None,
+        };
     }
 
     /// The next fetch starts at `position`.
@@ -219,6 +226,11 @@ impl Partition {
 
     pub(super) fn has_records(&self) -> bool {
         !self.chunks.is_empty()
+    }
+
+    /// Whether it has records or an error for the application.
+    pub(super) fn has_items(&self) -> bool {
+        self.has_records() || self.fault.is_some()
     }
 
     /// The memory of the buffered records.

@@ -21,6 +21,7 @@ use super::Inner;
 use super::config::OffsetReset;
 use super::inbox::{Unknown, Wanted};
 use super::partition::{Position, Start};
+use super::protocol::by_topic;
 use crate::metadata::Leader;
 use crate::{Client, ClientError, CommittedOffset, CommittedOffsets, ConsumerError, OffsetSpec};
 
@@ -36,20 +37,22 @@ const EPOCHS_SINCE: i16 = 3;
 /// Looks up the starts of these partitions, as far as possible. Returns an error if it should be
 /// tried again after a pause.
 pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), ClientError> {
-    let asked: BTreeSet<TopicPartition> = unknown
+    let from_group: BTreeSet<TopicPartition> = unknown
         .iter()
-        .filter(|one| one.start == Start::Committed)
-        .map(|one| one.at.clone())
+        .filter(|partition| partition.start == Start::Committed)
+        .map(|partition| partition.at.clone())
         .collect();
 
     let mut committed = CommittedOffsets::new();
-    if !asked.is_empty() {
-        match self::committed(inner, &asked).await {
+    if !from_group.is_empty() {
+        match self::committed(inner, &from_group).await {
             Ok(found) => committed = found,
             Err(ConsumerError::Client(error)) if error.is_retriable() => return Err(error),
             Err(error) => {
-                for one in unknown.iter().filter(|one| asked.contains(&one.at)) {
-                    fault(inner, one, error.clone()).await;
+                for partition in &unknown {
+                    if from_group.contains(&partition.at) {
+                        fault(inner, partition, error.clone()).await;
+                    }
                 }
                 return Ok(());
             }
@@ -57,23 +60,23 @@ pub(super) async fn find(inner: &Inner, unknown: Vec<Unknown>) -> Result<(), Cli
     }
 
     let mut to_find: Vec<(Unknown, OffsetSpec)> = Vec::new();
-    for one in unknown {
-        match (one.start, committed.get(&one.at)) {
+    for partition in unknown {
+        match (partition.start, committed.get(&partition.at)) {
             (Start::Committed, Some(found)) => {
                 let position = Position {
                     offset: found.offset,
                     epoch: found.leader_epoch,
                 };
-                found_at(inner, &one, position, true).await;
+                found_at(inner, &partition, position, true).await;
             }
-            (Start::Find(spec), _) => to_find.push((one, spec)),
+            (Start::Find(spec), _) => to_find.push((partition, spec)),
             _ => match reset(inner) {
-                Some(spec) => to_find.push((one, spec)),
+                Some(spec) => to_find.push((partition, spec)),
                 None => {
                     let error = ConsumerError::NoOffset {
-                        partition: one.at.clone(),
+                        partition: partition.at.clone(),
                     };
-                    fault(inner, &one, error).await;
+                    fault(inner, &partition, error).await;
                 }
             },
         }
@@ -96,47 +99,50 @@ pub(super) fn reset(inner: &Inner) -> Option<OffsetSpec> {
     }
 }
 
+/// Asks the leaders for the offsets, in one round for each kind of offset.
 async fn find_offsets(
     inner: &Inner,
     mut to_find: Vec<(Unknown, OffsetSpec)>,
 ) -> Result<(), ClientError> {
     let mut failed = None;
     while let Some((_, spec)) = to_find.first().cloned() {
-        let (same, others): (Vec<_>, Vec<_>) =
-            to_find.into_iter().partition(|(_, other)| *other == spec);
-        to_find = others;
-        let asked: Vec<TopicPartition> = same.iter().map(|(one, _)| one.at.clone()).collect();
+        let round: Vec<_> = to_find
+            .extract_if(.., |(_, other)| *other == spec)
+            .collect();
+        let partitions: Vec<TopicPartition> = round
+            .iter()
+            .map(|(unknown, _)| unknown.at.clone())
+            .collect();
         let found = inner
             .client
-            .partition_offsets_once(&asked, spec, inner.config.isolation)
+            .partition_offsets_once(&partitions, spec, inner.config.isolation)
             .await?;
 
         let mut found: BTreeMap<_, _> = found.into_iter().collect();
-        for (one, _) in same {
-            match found.remove(&one.at) {
+        for (unknown, _) in round {
+            match found.remove(&unknown.at) {
                 Some(Ok(found)) if found.offset < Offset::ZERO => {
-                    // all records are older, so the first one that is not will come at the end
-                    to_find.push((one, OffsetSpec::Latest));
+                    // All records are older than the timestamp, so the first one that is not will
+                    // come at the end.
+                    to_find.push((unknown, OffsetSpec::Latest));
                 }
                 Some(Ok(found)) => {
                     let position = Position {
                         offset: found.offset,
                         epoch: found.leader_epoch,
                     };
-                    found_at(inner, &one, position, false).await;
+                    found_at(inner, &unknown, position, false).await;
                 }
                 Some(Err(error)) if error.is_retriable() => {
                     if error.is_stale_metadata() {
-                        inner.client.mark_stale(&one.at.topic).await;
+                        inner.client.mark_stale(&unknown.at.topic).await;
                     }
                     failed = Some(error);
                 }
-                Some(Err(error)) => fault(inner, &one, error.into()).await,
+                Some(Err(error)) => fault(inner, &unknown, error.into()).await,
                 None => {
-                    failed = Some(ClientError::Incomplete(format!(
-                        "listing offsets of {}",
-                        one.at
-                    )))
+                    let what = format!("listing offsets of {}", unknown.at);
+                    failed = Some(ClientError::Incomplete(what));
                 }
             }
         }
@@ -145,25 +151,25 @@ async fn find_offsets(
     failed.map_or(Ok(()), Err)
 }
 
-async fn found_at(inner: &Inner, one: &Unknown, position: Position, is_committed: bool) {
+async fn found_at(inner: &Inner, unknown: &Unknown, position: Position, is_committed: bool) {
     inner
         .inbox
         .with(|inbox| {
             if is_committed {
-                inbox.committed(&one.at, position);
+                inbox.committed(&unknown.at, position);
             }
-            inbox.found(&one.at, one.stamp, position);
+            inbox.found(&unknown.at, unknown.stamp, position);
         })
         .await;
 
     inner.progress.raise();
 }
 
-async fn fault(inner: &Inner, one: &Unknown, error: ConsumerError) {
+async fn fault(inner: &Inner, unknown: &Unknown, error: ConsumerError) {
     let now = inner.client.runtime.clock.now();
     inner
         .inbox
-        .with(|inbox| inbox.fault(&one.at, one.stamp, error, now))
+        .with(|inbox| inbox.fault(&unknown.at, unknown.stamp, error, now))
         .await;
     inner.available.notify_one();
 }
@@ -173,7 +179,8 @@ pub(super) async fn committed(
     inner: &Inner,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<CommittedOffsets, ConsumerError> {
-    Ok(ask_committed(&inner.client, inner.config.check_group()?, partitions).await?)
+    let group = inner.config.check_group()?;
+    Ok(ask_committed(&inner.client, group, partitions).await?)
 }
 
 /// The stable offsets of `group` in these partitions. Asks once.
@@ -182,7 +189,7 @@ pub(crate) async fn ask_committed(
     group: &str,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<CommittedOffsets, ClientError> {
-    let answer = async {
+    let attempt = async {
         let connection = client.coordinator(group).await?;
         let version = connection
             .versions()
@@ -192,7 +199,8 @@ pub(crate) async fn ask_committed(
             .await?;
         read(group, &reply, version)
     };
-    let answer = answer.await;
+
+    let answer = attempt.await;
     if let Err(error) = &answer {
         client.coordinator_failed(group, error).await;
     }
@@ -201,39 +209,30 @@ pub(crate) async fn ask_committed(
 }
 
 fn request(group: &str, partitions: &BTreeSet<TopicPartition>, version: i16) -> OffsetFetchRequest {
-    let mut topics: BTreeMap<Str, Vec<i32>> = BTreeMap::new();
-    for at in partitions {
-        topics
-            .entry(Str::from(&at.topic))
-            .or_default()
-            .push(at.partition.get());
-    }
-
+    let topics = by_topic(partitions).into_iter();
     let require_stable = version >= STABLE_SINCE;
     if version < SEVERAL_GROUPS_SINCE {
-        let topic = |(name, partition_indexes)| OffsetFetchRequestTopic {
+        let topics = topics.map(|(name, partition_indexes)| OffsetFetchRequestTopic {
             name,
             partition_indexes,
             ..OffsetFetchRequestTopic::default()
-        };
-        let topics = Some(topics.into_iter().map(topic).collect());
+        });
         return OffsetFetchRequest {
             group_id: Str::copy_from(group),
-            topics,
+            topics: Some(topics.collect()),
             require_stable,
             ..OffsetFetchRequest::default()
         };
     }
 
-    let topic = |(name, partition_indexes)| OffsetFetchRequestTopics {
+    let topics = topics.map(|(name, partition_indexes)| OffsetFetchRequestTopics {
         name,
         partition_indexes,
         ..OffsetFetchRequestTopics::default()
-    };
-    let topics = Some(topics.into_iter().map(topic).collect());
+    });
     let group = OffsetFetchRequestGroup {
         group_id: Str::copy_from(group),
-        topics,
+        topics: Some(topics.collect()),
         ..Default::default()
     };
     OffsetFetchRequest {
@@ -251,81 +250,53 @@ fn read(
 ) -> Result<CommittedOffsets, ClientError> {
     let what = || format!("fetching the committed offsets of group {group:?}");
     let mut found = CommittedOffsets::new();
-    let mut add =
-        |topic: &str, index: i32, offset: i64, epoch: i32, metadata: &Option<Str>, code: i16| {
-            if code != 0 {
-                return Err(ClientError::api(what(), code));
+
+    // The old and the new layout of the response have different types with the same fields.
+    macro_rules! read_topics {
+        ($topics:expr) => {
+            for topic in $topics {
+                for result in &topic.partitions {
+                    if result.error_code != 0 {
+                        return Err(ClientError::api(what(), result.error_code));
+                    }
+                    if result.committed_offset < 0 {
+                        continue;
+                    }
+                    let Ok(topic) = TopicName::new(&topic.name) else {
+                        continue;
+                    };
+
+                    let partition = PartitionIndex(result.partition_index);
+                    let offset = CommittedOffset {
+                        offset: Offset(result.committed_offset),
+                        leader_epoch: LeaderEpoch(result.committed_leader_epoch),
+                        metadata: result.metadata.as_deref().unwrap_or_default().to_owned(),
+                    };
+                    found.insert(TopicPartition { topic, partition }, offset);
+                }
             }
-            let Some(topic) = TopicName::new(topic).ok().filter(|_| offset >= 0) else {
-                return Ok(());
-            };
-
-            let metadata = metadata
-                .as_ref()
-                .map(|text| text.to_string())
-                .unwrap_or_default();
-            let offset = CommittedOffset {
-                offset: Offset(offset),
-                leader_epoch: LeaderEpoch(epoch),
-                metadata,
-            };
-
-            found.insert(
-                TopicPartition {
-                    topic,
-                    partition: PartitionIndex(index),
-                },
-                offset,
-            );
-
-            Ok(())
         };
+    }
 
     if version < SEVERAL_GROUPS_SINCE {
         if reply.error_code != 0 {
             return Err(ClientError::api(what(), reply.error_code));
         }
 
-        for topic in &reply.topics {
-            for one in &topic.partitions {
-                let epoch = one.committed_leader_epoch;
-                add(
-                    &topic.name,
-                    one.partition_index,
-                    one.committed_offset,
-                    epoch,
-                    &one.metadata,
-                    one.error_code,
-                )?;
-            }
-        }
-
+        read_topics!(&reply.topics);
         return Ok(found);
     }
 
     let answer = reply
         .groups
         .iter()
-        .find(|answer| *answer.group_id == *group);
-    let answer = answer.ok_or_else(|| ClientError::Incomplete(what()))?;
+        .find(|answer| *answer.group_id == *group)
+        .ok_or_else(|| ClientError::Incomplete(what()))?;
     if answer.error_code != 0 {
         return Err(ClientError::api(what(), answer.error_code));
     }
 
-    for topic in &answer.topics {
-        for one in &topic.partitions {
-            let epoch = one.committed_leader_epoch;
-            add(
-                &topic.name,
-                one.partition_index,
-                one.committed_offset,
-                epoch,
-                &one.metadata,
-                one.error_code,
-            )?;
-        }
-    }
-
+    read_topics!(&answer.topics);
     Ok(found)
 }
 
@@ -343,30 +314,33 @@ pub(super) async fn check(
         .is_some_and(|versions| *versions.end() >= EPOCHS_SINCE);
 
     if !is_supported {
-        for (one, leader) in wanted {
+        for (wanted, leader) in wanted {
             inner
                 .inbox
-                .with(|inbox| inbox.checked(&one.at, one.stamp, leader.epoch))
+                .with(|inbox| inbox.checked(&wanted.at, wanted.stamp, leader.epoch))
                 .await;
         }
         return Ok(());
     }
 
-    let partition = |(one, leader): &(Wanted, Leader)| OffsetForLeaderPartition {
-        partition: one.at.partition.get(),
-        current_leader_epoch: leader.epoch.get(),
-        leader_epoch: one.from.epoch.get(),
-        ..Default::default()
-    };
-    let topic = |of: &[(Wanted, Leader)]| OffsetForLeaderTopic {
-        topic: Str::from(&of[0].0.at.topic),
-        partitions: of.iter().map(partition).collect(),
-        ..Default::default()
-    };
-    let topics = wanted
-        .chunk_by(|(one, _), (next, _)| one.at.topic == next.at.topic)
-        .map(topic)
-        .collect();
+    let mut topics = Vec::new();
+    for of_topic in wanted.chunk_by(|(left, _), (right, _)| left.at.topic == right.at.topic) {
+        let (first, _) = &of_topic[0];
+        let partitions = of_topic
+            .iter()
+            .map(|(wanted, leader)| OffsetForLeaderPartition {
+                partition: wanted.at.partition.get(),
+                current_leader_epoch: leader.epoch.get(),
+                leader_epoch: wanted.from.epoch.get(),
+                ..Default::default()
+            });
+        topics.push(OffsetForLeaderTopic {
+            topic: Str::from(&first.at.topic),
+            partitions: partitions.collect(),
+            ..Default::default()
+        });
+    }
+
     let request = OffsetForLeaderEpochRequest {
         replica_id: -1,
         topics,
@@ -375,57 +349,56 @@ pub(super) async fn check(
     let reply = connection.call(&request).await?;
 
     let mut failed = None;
-    for (one, leader) in wanted {
+    for (wanted, leader) in wanted {
+        let at = &wanted.at;
+        let what = || format!("checking the position in {at}");
         let topic = reply
             .topics
             .iter()
-            .find(|topic| *topic.topic == *one.at.topic.as_str());
-        let end = topic.and_then(|topic| {
-            topic
-                .partitions
-                .iter()
-                .find(|end| end.partition == one.at.partition.get())
-        });
+            .find(|topic| *topic.topic == *at.topic.as_str());
+        let ends = topic.map_or(&[][..], |topic| &topic.partitions);
 
-        match end {
+        match ends.iter().find(|end| end.partition == at.partition.get()) {
             Some(end) if end.error_code == 0 => {
                 let end = Position {
                     offset: Offset(end.end_offset),
                     epoch: LeaderEpoch(end.leader_epoch),
                 };
-                judge(inner, one, leader.epoch, end).await;
+                compare_with_end(inner, wanted, leader.epoch, end).await;
             }
             Some(end) => {
-                let error = ClientError::api(
-                    format!("checking the position in {}", one.at),
-                    end.error_code,
-                );
+                let error = ClientError::api(what(), end.error_code);
                 if error.is_stale_metadata() {
-                    inner.client.mark_stale(&one.at.topic).await;
+                    inner.client.mark_stale(&at.topic).await;
                 }
                 failed = Some(error);
             }
-            None => {
-                failed = Some(ClientError::Incomplete(format!(
-                    "checking the position in {}",
-                    one.at
-                )))
-            }
+            None => failed = Some(ClientError::Incomplete(what())),
         }
     }
 
     failed.map_or(Ok(()), Err)
 }
 
-/// Compares the position of `one` with the `end` of its epoch at the leader.
-async fn judge(inner: &Inner, one: &Wanted, leader_epoch: LeaderEpoch, end: Position) {
-    // a broker that knows no epochs, because the records are old, does not know of a truncation
-    // either
+/// Compares the position of `wanted` with the `end` of its epoch at the leader.
+async fn compare_with_end(
+    inner: &Inner,
+    wanted: &Wanted,
+    leader_epoch: LeaderEpoch,
+    end: Position,
+) {
+    let Wanted {
+        at, stamp, from, ..
+    } = wanted;
+
+    // A broker that knows no epochs, because the records are old, does not know of a truncation
+    // either.
     let is_known = end.offset >= Offset::ZERO && end.epoch.get() >= 0;
-    if !is_known || (end.offset >= one.from.offset && end.epoch >= one.from.epoch) {
+    let is_truncated = is_known && (end.offset < from.offset || end.epoch < from.epoch);
+    if !is_truncated {
         return inner
             .inbox
-            .with(|inbox| inbox.checked(&one.at, one.stamp, leader_epoch))
+            .with(|inbox| inbox.checked(at, *stamp, leader_epoch))
             .await;
     }
 
@@ -434,33 +407,25 @@ async fn judge(inner: &Inner, one: &Wanted, leader_epoch: LeaderEpoch, end: Posi
         true
     );
     tracing::warn!(
-        "{} was truncated at offset {}, and this consumer has read up to {}",
-        one.at,
+        "{at} was truncated at offset {}, and this consumer has read up to {}",
         end.offset,
-        one.from.offset
+        from.offset
     );
 
     let now = inner.client.runtime.clock.now();
-    let is_none = inner.config.offset_reset == OffsetReset::None;
+    let must_seek = inner.config.offset_reset == OffsetReset::None;
+    let offset = end.offset.min(from.offset);
     inner
         .inbox
         .with(|inbox| {
-            let offset = end.offset.min(one.from.offset);
-            if is_none {
+            if must_seek {
                 let error = ConsumerError::Truncated {
-                    partition: one.at.clone(),
+                    partition: at.clone(),
                     offset,
                 };
-                inbox.fault(&one.at, one.stamp, error, now);
+                inbox.fault(at, *stamp, error, now);
             } else {
-                inbox.truncated(
-                    &one.at,
-                    one.stamp,
-                    Position {
-                        offset,
-                        epoch: end.epoch,
-                    },
-                );
+                inbox.truncated(at, *stamp, Position { offset, ..end });
             }
         })
         .await;

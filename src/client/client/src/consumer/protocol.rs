@@ -35,20 +35,20 @@ impl Subscription {
     /// The bytes for `assignor`.
     pub(super) fn encode(&self, assignor: Assignor) -> Result<Bytes, EncodeError> {
         let user_data = match assignor {
-            // for members that read only old versions of the subscription
+            // This is for members that read only old versions of the subscription.
             Assignor::CooperativeSticky => {
                 Some(Bytes::copy_from_slice(&self.generation.to_be_bytes()))
             }
             Assignor::Range | Assignor::RoundRobin => None,
         };
 
-        let owned = by_topic(&self.owned).into_iter();
+        let owned = by_topic(&self.owned)
+            .into_iter()
+            .map(|(topic, partitions)| OwnedTopic { topic, partitions });
         let message = ConsumerProtocolSubscription {
             topics: self.topics.iter().map(Str::from).collect(),
             user_data,
-            owned_partitions: owned
-                .map(|(topic, partitions)| OwnedTopic { topic, partitions })
-                .collect(),
+            owned_partitions: owned.collect(),
             generation_id: self.generation,
             rack_id: self.rack.as_deref().map(Str::copy_from),
         };
@@ -58,19 +58,17 @@ impl Subscription {
     /// Reads the bytes of any member. `None` if they are not a subscription.
     pub(super) fn decode(bytes: Bytes) -> Option<Subscription> {
         let message: ConsumerProtocolSubscription = without_version(bytes)?;
-        let user_data = message
-            .user_data
-            .filter(|data| data.len() >= 4)
-            .map(|mut data| data.get_i32());
-        let generation = if message.generation_id >= 0 {
-            Some(message.generation_id)
-        } else {
-            user_data
+
+        // Old versions have no field for the generation, and carry it in the user data.
+        let generation = match message.user_data {
+            _ if message.generation_id >= 0 => message.generation_id,
+            Some(mut data) => data.try_get_i32().unwrap_or(NO_GENERATION),
+            None => NO_GENERATION,
         };
         let owned = message
             .owned_partitions
             .iter()
-            .map(|one| (&one.topic, &one.partitions));
+            .map(|owned| (&owned.topic, &owned.partitions));
 
         Some(Subscription {
             topics: message
@@ -79,7 +77,7 @@ impl Subscription {
                 .filter_map(|topic| TopicName::new(topic).ok())
                 .collect(),
             owned: partitions(owned),
-            generation: generation.unwrap_or(NO_GENERATION).max(NO_GENERATION),
+            generation: generation.max(NO_GENERATION),
             rack: message
                 .rack_id
                 .filter(|rack| !rack.is_empty())
@@ -90,11 +88,11 @@ impl Subscription {
 
 /// The bytes of an assignment.
 pub(super) fn encode_assignment(assigned: &BTreeSet<TopicPartition>) -> Result<Bytes, EncodeError> {
-    let topics = by_topic(assigned).into_iter();
+    let topics = by_topic(assigned)
+        .into_iter()
+        .map(|(topic, partitions)| AssignedTopic { topic, partitions });
     with_version(&ConsumerProtocolAssignment {
-        assigned_partitions: topics
-            .map(|(topic, partitions)| AssignedTopic { topic, partitions })
-            .collect(),
+        assigned_partitions: topics.collect(),
         user_data: None,
     })
 }
@@ -103,15 +101,15 @@ pub(super) fn encode_assignment(assigned: &BTreeSet<TopicPartition>) -> Result<B
 /// not know this member.
 pub(super) fn decode_assignment(bytes: Bytes) -> Option<BTreeSet<TopicPartition>> {
     let message: ConsumerProtocolAssignment = without_version(bytes)?;
-    Some(partitions(
-        message
-            .assigned_partitions
-            .iter()
-            .map(|one| (&one.topic, &one.partitions)),
-    ))
+    let topics = message
+        .assigned_partitions
+        .iter()
+        .map(|assigned| (&assigned.topic, &assigned.partitions));
+    Some(partitions(topics))
 }
 
-fn by_topic(all: &BTreeSet<TopicPartition>) -> BTreeMap<Str, Vec<i32>> {
+/// The partition indexes of each topic, as requests carry them.
+pub(super) fn by_topic(all: &BTreeSet<TopicPartition>) -> BTreeMap<Str, Vec<i32>> {
     let mut topics: BTreeMap<Str, Vec<i32>> = BTreeMap::new();
     for at in all {
         topics
@@ -122,6 +120,7 @@ fn by_topic(all: &BTreeSet<TopicPartition>) -> BTreeMap<Str, Vec<i32>> {
     topics
 }
 
+/// The partitions of `topics`, without those whose name or index is invalid.
 fn partitions<'a>(
     topics: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>,
 ) -> BTreeSet<TopicPartition> {
@@ -131,11 +130,12 @@ fn partitions<'a>(
             continue;
         };
 
-        let at = |index: &i32| TopicPartition {
-            topic: topic.clone(),
-            partition: PartitionIndex(*index),
-        };
-        all.extend(partitions.iter().filter(|index| **index >= 0).map(at));
+        for &index in partitions.iter().filter(|index| **index >= 0) {
+            all.insert(TopicPartition {
+                topic: topic.clone(),
+                partition: PartitionIndex(index),
+            });
+        }
     }
 
     all

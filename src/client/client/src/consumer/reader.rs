@@ -26,7 +26,7 @@ use crate::{ClientError, ConsumerError};
 /// The capacity of the queue of ended jobs. The reader takes them at once.
 const ENDED_JOBS_MAX: usize = 16;
 
-/// Something that the reader does in a task of its own. Each job runs once at a time, and rests
+/// Something that the reader does in a task of its own. Each job runs once at a time, and backs off
 /// after an error.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Job {
@@ -45,7 +45,7 @@ struct Ended {
 
 /// How often a job has failed in a row, and when it may start again.
 #[derive(Clone, Copy)]
-struct Rest {
+struct Backoff {
     failures: u32,
     until: Instant,
 }
@@ -53,13 +53,13 @@ struct Rest {
 struct Reader {
     inner: Arc<Inner>,
     running: BTreeSet<Job>,
-    rests: BTreeMap<Job, Rest>,
+    backoffs: BTreeMap<Job, Backoff>,
     sessions: BTreeMap<NodeId, Session>,
     ended: mpsc::Sender<Ended>,
 }
 
 /// The partitions to fetch from a broker, with their leaders.
-type Asked = Vec<(Wanted, Leader)>;
+type Partitions = Vec<(Wanted, Leader)>;
 
 /// Runs until the consumer is closed.
 pub(super) async fn run(inner: Arc<Inner>) {
@@ -67,28 +67,16 @@ pub(super) async fn run(inner: Arc<Inner>) {
     let mut reader = Reader {
         inner: inner.clone(),
         running: BTreeSet::new(),
-        rests: BTreeMap::new(),
+        backoffs: BTreeMap::new(),
         sessions: BTreeMap::new(),
         ended: sender,
     };
 
-    while !inner
-        .control
-        .with(|control| control.close.is_some() || control.is_closed)
-        .await
-    {
+    while !inner.control.with(|control| control.is_closing()).await {
         let now = inner.client.runtime.clock.now();
         reader.start_jobs(now).await;
-        let rested = reader
-            .rests
-            .iter()
-            .filter(|(job, _)| !reader.running.contains(job));
 
-        let timer = match rested
-            .map(|(_, rest)| rest.until)
-            .filter(|until| *until > now)
-            .min()
-        {
+        let timer = match reader.next_retry(now) {
             Some(until) => inner.client.runtime.sleep_until(until),
             None => Box::pin(std::future::pending()),
         };
@@ -102,6 +90,15 @@ pub(super) async fn run(inner: Arc<Inner>) {
 }
 
 impl Reader {
+    /// When the next backoff ends.
+    fn next_retry(&self, now: Instant) -> Option<Instant> {
+        self.backoffs
+            .iter()
+            .filter(|(job, backoff)| backoff.until > now && !self.running.contains(job))
+            .map(|(_, backoff)| backoff.until)
+            .min()
+    }
+
     /// Starts everything that can be done now.
     async fn start_jobs(&mut self, now: Instant) {
         let inner = self.inner.clone();
@@ -117,27 +114,26 @@ impl Reader {
             });
         }
 
-        let partitions: Vec<TopicPartition> = wanted.iter().map(|one| one.at.clone()).collect();
+        let partitions: Vec<TopicPartition> =
+            wanted.iter().map(|wanted| wanted.at.clone()).collect();
         let (leaders, stale) = inner.client.known_leaders(&partitions).await;
         if !stale.is_empty() && self.may_start(Job::RefreshMetadata, now) {
-            self.start(
-                Job::RefreshMetadata,
-                refresh(inner.clone(), stale.into_iter().collect()),
-            );
+            let topics = stale.into_iter().collect();
+            self.start(Job::RefreshMetadata, refresh(inner.clone(), topics));
         }
 
         let (to_fetch, to_check) = self.by_leader(wanted, &leaders).await;
-        for (node, asked) in to_check {
+        for (node, partitions) in to_check {
             if self.may_start(Job::CheckPositions(node), now) {
                 let inner = inner.clone();
-                let check = async move { positions::check(&inner, node, &asked).await };
+                let check = async move { positions::check(&inner, node, &partitions).await };
                 self.start(Job::CheckPositions(node), check);
             }
         }
 
-        for (node, asked) in to_fetch {
+        for (node, partitions) in to_fetch {
             if has_room && self.may_start(Job::Fetch(node), now) {
-                self.start_fetch(node, asked).await;
+                self.start_fetch(node, partitions).await;
             }
         }
     }
@@ -148,38 +144,44 @@ impl Reader {
         &self,
         wanted: Vec<Wanted>,
         leaders: &BTreeMap<TopicPartition, Leader>,
-    ) -> (BTreeMap<NodeId, Asked>, BTreeMap<NodeId, Asked>) {
-        let mut to_fetch = BTreeMap::<_, Asked>::new();
-        let mut to_check = BTreeMap::<_, Asked>::new();
-        let mut changed = Vec::new();
-        for one in wanted {
-            let Some(leader) = leaders.get(&one.at).copied() else {
+    ) -> (BTreeMap<NodeId, Partitions>, BTreeMap<NodeId, Partitions>) {
+        let mut to_fetch = BTreeMap::<_, Partitions>::new();
+        let mut to_check = BTreeMap::<_, Partitions>::new();
+        let mut new_topic_ids = Vec::new();
+        for wanted in wanted {
+            let Some(leader) = leaders.get(&wanted.at).copied() else {
                 continue;
             };
 
-            if one.topic_id != leader.topic_id {
-                changed.push((one.at.clone(), leader.topic_id));
-                if !one.topic_id.is_zero() {
+            if wanted.topic_id != leader.topic_id {
+                new_topic_ids.push((wanted.at.clone(), leader.topic_id));
+
+                // The topic was deleted and created again, so the position belongs to the old one.
+                if !wanted.topic_id.is_zero() {
                     continue;
                 }
             }
 
-            let is_checked = leader.epoch <= one.checked || one.from.epoch.get() < 0;
-            if is_checked || one.from.epoch >= leader.epoch {
-                let (source, _) = self.inner.client.source(&one.at, leader.node).await;
-                to_fetch.entry(source).or_default().push((one, leader));
+            let is_checked = leader.epoch <= wanted.checked || wanted.from.epoch.get() < 0;
+            if is_checked || wanted.from.epoch >= leader.epoch {
+                let (source, _) = self.inner.client.source(&wanted.at, leader.node).await;
+                to_fetch.entry(source).or_default().push((wanted, leader));
             } else {
-                to_check.entry(leader.node).or_default().push((one, leader));
+                to_check
+                    .entry(leader.node)
+                    .or_default()
+                    .push((wanted, leader));
             }
         }
 
-        if !changed.is_empty() {
-            let identify = |(at, id): (TopicPartition, TopicId), inbox: &mut super::Inbox| {
-                inbox.identify(&at, id)
-            };
+        if !new_topic_ids.is_empty() {
             self.inner
                 .inbox
-                .with(|inbox| changed.into_iter().for_each(|one| identify(one, inbox)))
+                .with(|inbox| {
+                    for (partition, topic_id) in new_topic_ids {
+                        inbox.identify(&partition, topic_id);
+                    }
+                })
                 .await;
             self.inner.wanted.notify_one();
         }
@@ -187,7 +189,7 @@ impl Reader {
         (to_fetch, to_check)
     }
 
-    async fn start_fetch(&mut self, node: NodeId, asked: Asked) {
+    async fn start_fetch(&mut self, node: NodeId, partitions: Partitions) {
         let inner = self.inner.clone();
         let ended = self.ended.clone();
         let mut session = self.sessions.remove(&node).unwrap_or_default();
@@ -195,21 +197,24 @@ impl Reader {
         self.running.insert(job);
 
         self.inner.spawn("consumer-fetch", async move {
-            let result = fetch(&inner, node, &mut session, asked).await;
+            let result = fetch(&inner, node, &mut session, partitions).await;
+            let report = Ended {
+                job,
+                result,
+                session: Some(session),
+            };
 
-            // fails only if the reader has ended
-            let _ = ended
-                .send(Ended {
-                    job,
-                    result,
-                    session: Some(session),
-                })
-                .await;
+            // This fails only if the reader has ended.
+            let _ = ended.send(report).await;
         });
     }
 
     fn may_start(&self, job: Job, now: Instant) -> bool {
-        !self.running.contains(&job) && self.rests.get(&job).is_none_or(|rest| rest.until <= now)
+        let is_backing_off = self
+            .backoffs
+            .get(&job)
+            .is_some_and(|backoff| backoff.until > now);
+        !self.running.contains(&job) && !is_backing_off
     }
 
     fn start(
@@ -222,15 +227,14 @@ impl Reader {
 
         self.inner.spawn("consumer-job", async move {
             let result = work.await;
+            let report = Ended {
+                job,
+                result,
+                session: None,
+            };
 
-            // fails only if the reader has ended
-            let _ = ended
-                .send(Ended {
-                    job,
-                    result,
-                    session: None,
-                })
-                .await;
+            // This fails only if the reader has ended.
+            let _ = ended.send(report).await;
         });
     }
 
@@ -246,14 +250,18 @@ impl Reader {
         }
 
         let Err(error) = result else {
-            self.rests.remove(&job);
+            self.backoffs.remove(&job);
             return;
         };
 
         self.inner.report_denial(&error);
+
         let runtime = &self.inner.client.runtime;
         let config = &self.inner.client.config;
-        let failures = self.rests.get(&job).map_or(0, |rest| rest.failures);
+        let failures = self
+            .backoffs
+            .get(&job)
+            .map_or(0, |backoff| backoff.failures);
         let random = runtime.entropy.next_u64();
         let wait = backoff(
             config.retry_backoff,
@@ -263,13 +271,8 @@ impl Reader {
         );
 
         let until = runtime.clock.now().after(wait);
-        self.rests.insert(
-            job,
-            Rest {
-                failures: failures.saturating_add(1),
-                until,
-            },
-        );
+        let failures = failures.saturating_add(1);
+        self.backoffs.insert(job, Backoff { failures, until });
 
         tracing::debug!("{job:?} of a consumer failed, and is tried again in {wait:?}: {error}");
     }
@@ -294,20 +297,18 @@ async fn fetch(
     inner: &Inner,
     node: NodeId,
     session: &mut Session,
-    asked: Asked,
+    partitions: Partitions,
 ) -> Result<(), ClientError> {
-    let positions: BTreeMap<Key, FetchPosition> = asked
-        .iter()
-        .map(|(one, leader)| {
-            let position = FetchPosition {
-                from: one.from.offset,
-                leader_epoch: leader.epoch,
-            };
-            ((leader.topic_id, one.at.clone()), position)
-        })
-        .collect();
+    let mut positions = BTreeMap::<Key, FetchPosition>::new();
+    for (wanted, leader) in &partitions {
+        let position = FetchPosition {
+            from: wanted.from.offset,
+            leader_epoch: leader.epoch,
+        };
+        positions.insert((leader.topic_id, wanted.at.clone()), position);
+    }
 
-    let limits = limits(inner, node, &asked).await;
+    let limits = limits(inner, node, &partitions).await;
     let fetched = async {
         let connection = inner.client.connection_for(node, Purpose::Fetch).await?;
         session_fetch::fetch(&connection, session, &positions, &limits).await
@@ -316,11 +317,13 @@ async fn fetch(
     let reply = match fetched.await {
         Ok(reply) => reply,
         Err(error) => {
-            for (one, leader) in &asked {
+            // If a follower has failed, the next fetch goes to the leader, whose metadata may still
+            // be right.
+            for (wanted, leader) in &partitions {
                 let is_follower =
-                    leader.node != node && inner.client.read_from_leader(&one.at).await;
+                    leader.node != node && inner.client.read_from_leader(&wanted.at).await;
                 if !is_follower && error.is_stale_metadata() {
-                    inner.client.mark_stale(&one.at.topic).await;
+                    inner.client.mark_stale(&wanted.at.topic).await;
                 }
             }
 
@@ -328,14 +331,12 @@ async fn fetch(
         }
     };
 
-    let names: BTreeMap<TopicId, TopicName> = asked
-        .iter()
-        .map(|(one, leader)| (leader.topic_id, one.at.topic.clone()))
-        .collect();
-    let mut asked: BTreeMap<TopicPartition, (Wanted, Leader)> = asked
-        .into_iter()
-        .map(|one| (one.0.at.clone(), one))
-        .collect();
+    let mut names = BTreeMap::<TopicId, TopicName>::new();
+    let mut requested = BTreeMap::new();
+    for (wanted, leader) in partitions {
+        names.insert(leader.topic_id, wanted.at.topic.clone());
+        requested.insert(wanted.at.clone(), (wanted, leader));
+    }
 
     let mut failed = None;
     for topic in reply.responses {
@@ -352,16 +353,15 @@ async fn fetch(
                 partition: PartitionIndex(data.partition_index),
             };
 
-            // ignore partitions that were not requested
-            let Some((wanted, leader)) = asked.remove(&at) else {
+            let Some((wanted, leader)) = requested.remove(&at) else {
                 continue;
             };
 
-            let taken = match data.error_code {
-                0 => take(inner, &wanted, data).await,
+            let result = match data.error_code {
+                0 => store(inner, &wanted, data).await,
                 code => refused(inner, &wanted, leader, code).await,
             };
-            if let Err(error) = taken {
+            if let Err(error) = result {
                 failed = Some(error);
             }
         }
@@ -370,10 +370,17 @@ async fn fetch(
     failed.map_or(Ok(()), Err)
 }
 
-async fn limits(inner: &Inner, node: NodeId, asked: &Asked) -> FetchLimits {
-    let mut may_redirect = inner.client.config.rack.is_some();
-    for (one, leader) in asked.iter().filter(|(_, leader)| leader.node == node) {
-        may_redirect = may_redirect && inner.client.source(&one.at, leader.node).await.1;
+async fn limits(inner: &Inner, node: NodeId, partitions: &Partitions) -> FetchLimits {
+    // A leader names a follower only if the request has a rack. So the rack is left out while one
+    // of its partitions must not be redirected.
+    let mut rack = inner.client.config.rack.as_ref();
+    for (wanted, leader) in partitions {
+        if rack.is_some() && leader.node == node {
+            let (_, may_redirect) = inner.client.source(&wanted.at, leader.node).await;
+            if !may_redirect {
+                rack = None;
+            }
+        }
     }
 
     let config = &inner.config;
@@ -383,23 +390,15 @@ async fn limits(inner: &Inner, node: NodeId, asked: &Asked) -> FetchLimits {
         max_bytes: config.fetch_max_bytes,
         partition_max_bytes: config.partition_max_bytes,
         isolation: config.isolation,
-        rack: inner
-            .client
-            .config
-            .rack
-            .clone()
-            .filter(|_| may_redirect)
-            .unwrap_or_default(),
+        rack: rack.cloned().unwrap_or_default(),
     }
 }
 
-/// Stores the records of a partition. An error means that the broker should rest.
-async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(), ClientError> {
+/// Stores the records of a partition. An error means that fetches from the broker should back off.
+async fn store(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(), ClientError> {
     if data.preferred_read_replica >= 0 {
-        inner
-            .client
-            .set_read_replica(&wanted.at, NodeId(data.preferred_read_replica))
-            .await;
+        let follower = NodeId(data.preferred_read_replica);
+        inner.client.set_read_replica(&wanted.at, follower).await;
         return Ok(());
     }
 
@@ -409,10 +408,11 @@ async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(),
         .is_some_and(|records| !records.is_empty());
 
     if has_records {
-        // the response may be much larger when it is decompressed
+        // Wait for room before decoding, because the records may be much larger when they are
+        // decompressed.
         let is_ready = || {
             inner.inbox.with_now(|inbox| inbox.has_room())
-                || inner.control.with_now(|c| c.close.is_some() || c.is_closed)
+                || inner.control.with_now(|control| control.is_closing())
         };
         inner.progress.until(is_ready).await;
     }
@@ -422,7 +422,9 @@ async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(),
     inner
         .inbox
         .with(|inbox| match decoded {
-            Ok((fetched, epochs)) => drop(inbox.store(wanted, fetched, epochs, now)),
+            Ok((fetched, epochs)) => {
+                inbox.store(wanted, fetched, epochs, now);
+            }
             Err(error) => inbox.fault(&wanted.at, wanted.stamp, error.into(), now),
         })
         .await;
@@ -435,6 +437,8 @@ async fn take(inner: &Inner, wanted: &Wanted, data: PartitionData) -> Result<(),
     Ok(())
 }
 
+/// Handles the error `code` of a partition. An error means that fetches from the broker should back
+/// off.
 async fn refused(
     inner: &Inner,
     wanted: &Wanted,
@@ -446,16 +450,17 @@ async fn refused(
     } = wanted;
     let error = ClientError::api(format!("fetching {at} from offset {}", from.offset), code);
     if inner.client.read_from_leader(at).await {
-        // the follower may only be behind
+        // The follower may only be behind.
         return Ok(());
     }
 
     if error.code() == Some(ErrorCode::OffsetOutOfRange) {
         if from.is_newer_than(leader.epoch) {
-            // a reset would repeat or skip records
+            // The broker is no longer the leader, so a reset would repeat or skip records.
             sometimes!("a consumer keeps its position although a replaced leader lacks it");
             tracing::warn!(
-                "offset {} of {at} is from leader epoch {}, and broker {} is still in {}; looking for the new leader",
+                "offset {} of {at} is from leader epoch {}, and broker {} is still in {}; looking \
+                 for the new leader",
                 from.offset,
                 from.epoch,
                 leader.node,

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_machine::{Now, React, SplitMix64};
+use milena_probe::reachable;
 use milena_types::{ErrorCode, Instant, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
 use milena_wire::Str;
 use milena_wire::messages::consumer_group_heartbeat_request::{
@@ -81,6 +82,7 @@ impl React for Reconciler {
         let now = now.monotonic;
         match event {
             Event::Subscribed(topics) => {
+                // An empty pattern makes the coordinator forget the earlier one.
                 let pattern = self.pattern.as_ref().map(|_| String::new());
                 self.subscribe(topics, pattern, actions);
             }
@@ -94,7 +96,7 @@ impl React for Reconciler {
             },
             Event::ConsumerBeat(_, answer) => self.leave_again(answer.ok(), actions),
             Event::Resolved(names) => self.resolved(names, now, actions),
-            // the answer to a heartbeat tells what has happened
+            // The answer to the next heartbeat tells what has happened.
             Event::CommitRefused(epoch, _) => self.has_news |= epoch == self.epoch,
             Event::Overdue if self.phase == Phase::Active => {
                 self.leave(now, actions);
@@ -118,25 +120,30 @@ impl React for Reconciler {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let resolve = self.resolve_at.filter(|_| self.unnamed().next().is_some());
-        self.beat_at
-            .into_iter()
-            .chain(resolve)
-            .min()
-            .filter(|_| self.phase == Phase::Active)
+        if self.phase != Phase::Active {
+            return None;
+        }
+
+        let resolve_at = if self.has_unnamed() {
+            self.resolve_at
+        } else {
+            None
+        };
+        [self.beat_at, resolve_at].into_iter().flatten().min()
     }
 }
 
 impl Protocol for Reconciler {
     fn standing(&self) -> Standing {
-        let identity = || Identity {
+        let is_member = self.epoch > JOIN;
+        let identity = is_member.then(|| Identity {
             member_id: self.member_id.clone(),
             generation: self.epoch,
             instance: self.settings.instance.clone(),
-        };
-        let is_member = self.epoch > JOIN;
+        });
+
         Standing::Member {
-            identity: is_member.then(identity),
+            identity,
             is_settled: is_member || self.has_left(),
         }
     }
@@ -187,9 +194,12 @@ impl Reconciler {
             return;
         }
 
-        // other members may wait for the news
+        // Other members may wait for the news, so it is sent at once unless heartbeats are failing.
         let is_urgent = self.has_news && self.beat_failures == 0;
-        if self.beat_at.take_if(|at| *at <= now || is_urgent).is_some() {
+        if let Some(beat_at) = self.beat_at
+            && (beat_at <= now || is_urgent)
+        {
+            self.beat_at = None;
             self.attempt += 1;
             let request = if std::mem::take(&mut self.has_news) {
                 self.full_request()
@@ -199,9 +209,14 @@ impl Reconciler {
             actions.push(Action::ConsumerBeat(self.attempt, request));
         }
 
-        if self.unnamed().next().is_some() && self.resolve_at.take_if(|at| *at <= now).is_some() {
+        if self.has_unnamed() && self.resolve_at.is_some_and(|due| due <= now) {
+            self.resolve_at = None;
             actions.push(Action::Resolve(self.unnamed().collect()));
         }
+    }
+
+    fn has_unnamed(&self) -> bool {
+        self.unnamed().next().is_some()
     }
 
     /// The assigned topics whose names are not known.
@@ -228,33 +243,29 @@ impl Reconciler {
         // request is on its way, and the coordinator gives away at once what a member does not
         // report.
         let mut held: BTreeMap<TopicId, BTreeSet<i32>> = BTreeMap::new();
-        for (topic, index) in self
-            .assigned
-            .iter()
-            .chain(self.owned.keys())
-            .chain(self.releasing.keys())
-        {
+        let in_use = self.owned.keys().chain(self.releasing.keys());
+        for (topic, index) in self.assigned.iter().chain(in_use) {
             held.entry(*topic).or_default().insert(index.get());
         }
 
-        let topic = |(topic_id, indexes)| TopicPartitions {
+        let topics = held.into_iter().map(|(topic_id, indexes)| TopicPartitions {
             topic_id,
             partitions: Vec::from_iter(indexes),
             ..Default::default()
-        };
+        });
+        let rack = self
+            .settings
+            .rack
+            .as_deref()
+            .filter(|rack| !rack.is_empty());
 
         ConsumerGroupHeartbeatRequest {
-            rack_id: self
-                .settings
-                .rack
-                .as_deref()
-                .filter(|rack| !rack.is_empty())
-                .map(Str::copy_from),
+            rack_id: rack.map(Str::copy_from),
             rebalance_timeout_ms: millis(self.settings.rebalance_timeout),
             subscribed_topic_names: Some(self.topics.iter().map(Str::from).collect()),
             subscribed_topic_regex: self.pattern.as_deref().map(Str::copy_from),
             server_assignor: self.assignor.as_deref().map(Str::copy_from),
-            topic_partitions: Some(held.into_iter().map(topic).collect()),
+            topic_partitions: Some(topics.collect()),
             ..self.request(&self.member_id, self.epoch)
         }
     }
@@ -269,9 +280,9 @@ impl Reconciler {
             self.phase = Phase::Active;
         }
 
-        if (&topics, &pattern) != (&self.topics, &self.pattern) {
-            // a request for metadata creates missing topics where that is allowed; a heartbeat does
-            // not
+        if topics != self.topics || pattern != self.pattern {
+            // A request for metadata creates missing topics where that is allowed, and a heartbeat
+            // does not.
             actions.push(Action::Count(topics.clone()));
             self.topics = topics;
             self.pattern = pattern;
@@ -305,14 +316,12 @@ impl Reconciler {
             return;
         };
 
-        let assigned: BTreeSet<PartitionId> = (assignment.topic_partitions.iter())
-            .flat_map(|topic| {
-                topic
-                    .partitions
-                    .iter()
-                    .map(|index| (topic.topic_id, PartitionIndex(*index)))
-            })
-            .collect();
+        let mut assigned = BTreeSet::<PartitionId>::new();
+        for topic in &assignment.topic_partitions {
+            for index in &topic.partitions {
+                assigned.insert((topic.topic_id, PartitionIndex(*index)));
+            }
+        }
 
         if assigned != self.assigned {
             let topics: BTreeSet<TopicId> = assigned.iter().map(|(topic, _)| *topic).collect();
@@ -332,18 +341,16 @@ impl Reconciler {
         actions: &mut Vec<Action>,
     ) {
         self.names.extend(names);
-        if self.unnamed().next().is_none() {
+        if self.has_unnamed() {
+            // The broker that was asked may not know a new topic yet.
+            let wait = self
+                .settings
+                .backoff(self.resolve_failures, &mut self.random);
+            self.resolve_at = Some(now.after(wait));
+            self.resolve_failures = self.resolve_failures.saturating_add(1);
+        } else {
             self.resolve_at = Some(now);
             self.resolve_failures = 0;
-        } else {
-            // the broker that was asked may not know a new topic yet
-            self.resolve_at = Some(
-                now.after(
-                    self.settings
-                        .backoff(self.resolve_failures, &mut self.random),
-                ),
-            );
-            self.resolve_failures = self.resolve_failures.saturating_add(1);
         }
 
         self.reconcile(actions);
@@ -361,44 +368,44 @@ impl Reconciler {
             .as_ref()
             .is_some_and(|pattern| !pattern.is_empty());
 
-        let named = |id: &PartitionId| {
-            let topic = self
-                .names
-                .get(&id.0)
-                .filter(|name| has_pattern || self.topics.contains(*name))?;
+        let mut to_add = BTreeMap::new();
+        for &(topic_id, partition) in &self.assigned {
+            if let Some(topic) = self.names.get(&topic_id)
+                && (has_pattern || self.topics.contains(topic))
+            {
+                let topic = topic.clone();
+                to_add.insert((topic_id, partition), TopicPartition { topic, partition });
+            }
+        }
 
-            Some((
-                *id,
-                TopicPartition {
-                    topic: topic.clone(),
-                    partition: id.1,
-                },
-            ))
-        };
-        let mut wanted: BTreeMap<PartitionId, TopicPartition> =
-            self.assigned.iter().filter_map(named).collect();
-        (self.owned, self.releasing) = std::mem::take(&mut self.owned)
-            .into_iter()
-            .partition(|(id, _)| wanted.remove(id).is_some());
+        for (id, partition) in std::mem::take(&mut self.owned) {
+            if to_add.remove(&id).is_some() {
+                self.owned.insert(id, partition);
+            } else {
+                self.releasing.insert(id, partition);
+            }
+        }
 
         if !self.releasing.is_empty() {
             actions.push(Action::Revoke(self.releasing.values().cloned().collect()));
-        } else if !wanted.is_empty() || (!self.is_announced && self.unnamed().next().is_none()) {
+        } else if !to_add.is_empty() || (!self.is_announced && !self.has_unnamed()) {
             self.is_announced = true;
-            actions.push(Action::Assign(wanted.values().cloned().collect()));
-            self.owned.append(&mut wanted);
+            actions.push(Action::Assign(to_add.values().cloned().collect()));
+            self.owned.append(&mut to_add);
         }
     }
 
     fn refused(&mut self, error: ClientError, now: Instant, actions: &mut Vec<Action>) {
-        self.beat_at = Some(now.after(self.settings.backoff(self.beat_failures, &mut self.random)));
+        let wait = self.settings.backoff(self.beat_failures, &mut self.random);
+        self.beat_at = Some(now.after(wait));
         self.beat_failures = self.beat_failures.saturating_add(1);
 
-        // the request or its answer may be lost
+        // The request or its answer may be lost.
         self.has_news = true;
+
         let is_fenced = match error.code() {
             Some(ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch) => true,
-            // after this member's session had ended, the group was deleted or became a classic one
+            // After this member's session had ended, the group was deleted or became a classic one.
             Some(ErrorCode::GroupIdNotFound) => self.epoch != JOIN,
             _ if error.is_retriable() => return,
             _ => false,
@@ -412,7 +419,7 @@ impl Reconciler {
 
         if !is_fenced {
             self.phase = Phase::Paused;
-            actions.push(Action::Fail(self.settings.name(error)));
+            actions.push(Action::Fail(self.settings.consumer_error(error)));
         }
     }
 
@@ -433,7 +440,7 @@ impl Reconciler {
         actions.push(Action::ConsumerLeave(self.request(&self.member_id, epoch)));
 
         if !is_static {
-            // if the request is late, it must not end the next membership
+            // If the request is late, it must not end the next membership.
             self.member_id = new_member_id(&mut self.random);
         }
 
@@ -449,10 +456,11 @@ impl Reconciler {
         answer: Option<ConsumerGroupHeartbeatResponse>,
         actions: &mut Vec<Action>,
     ) {
-        if let Some(id) = answer
-            .and_then(|answer| answer.member_id)
-            .filter(|id| **id != *self.member_id)
+        if let Some(answer) = answer
+            && let Some(id) = answer.member_id
+            && *id != *self.member_id
         {
+            reachable!("a consumer leaves again after a late answer to a heartbeat");
             actions.push(Action::ConsumerLeave(self.request(&id, LEAVE)));
         }
     }

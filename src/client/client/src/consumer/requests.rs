@@ -47,30 +47,32 @@ pub(super) async fn reach(inner: &Inner) -> Result<(), ClientError> {
 /// Joins the group on a new connection.
 pub(super) async fn join(inner: &Inner, attempt: u64, request: JoinGroupRequest) -> Answer {
     let group = request.group_id.to_string();
-    let line = connect(inner, &group).await;
-    let answer = match &line {
-        Ok(line) => wait(inner, &group, line, &request).await,
+    let connection = connect(inner, &group).await;
+    let answer = match &connection {
+        Ok(connection) => wait(inner, &group, connection, &request).await,
         Err(error) => Err(error.clone()),
     };
+
     let code = answer.as_ref().map_or(0, |answer| answer.error_code);
     forget_coordinator(&inner.client, &group, answer.as_ref().err(), code).await;
-    Answer::Joined(Event::Joined(attempt, answer), line.ok())
+    Answer::Joined(Event::Joined(attempt, answer), connection.ok())
 }
 
 /// Gets this member's assignment, on the connection on which it joined.
 pub(super) async fn sync(
     inner: &Inner,
-    line: Option<RpcClient>,
+    connection: Option<RpcClient>,
     attempt: u64,
     request: SyncGroupRequest,
 ) -> Event {
     let group = request.group_id.to_string();
-    let answer = match line {
-        Some(line) => wait(inner, &group, &line, &request).await,
+    let answer = match connection {
+        Some(connection) => wait(inner, &group, &connection, &request).await,
         None => Err(ClientError::Incomplete(
             "the connection to the coordinator".to_owned(),
         )),
     };
+
     let code = answer.as_ref().map_or(0, |answer| answer.error_code);
     forget_coordinator(&inner.client, &group, answer.as_ref().err(), code).await;
     Event::Synced(attempt, answer)
@@ -78,30 +80,29 @@ pub(super) async fn sync(
 
 /// Finds the partitions that the members of `group` own.
 pub(super) async fn describe(inner: &Inner, attempt: u64, group: &str) -> Event {
-    let described = inner.client.describe_groups(&[group]).await;
-    let members = described
-        .ok()
-        .and_then(|mut all| all.remove(group)?.ok())
-        .map(|found| found.members);
-    let owned = members.map(|all| {
-        all.into_iter()
-            .filter_map(|member| member.assignment)
-            .flatten()
-            .collect()
-    });
-    Event::Described(attempt, owned)
+    let Ok(mut groups) = inner.client.describe_groups(&[group]).await else {
+        return Event::Described(attempt, None);
+    };
+    let Some(Ok(description)) = groups.remove(group) else {
+        return Event::Described(attempt, None);
+    };
+
+    let assignments = description
+        .members
+        .into_iter()
+        .filter_map(|member| member.assignment);
+    Event::Described(attempt, Some(assignments.flatten().collect()))
 }
 
+/// Opens a connection to the coordinator on which an answer may take as long as a rebalance.
 async fn connect(inner: &Inner, group: &str) -> Result<RpcClient, ClientError> {
     let client = &inner.client;
     let address = client.find_coordinator(group).await?.address;
 
+    let join_timeout = inner.config.max_poll_interval + JOIN_GRACE;
     let config = RpcConfig {
         connect_timeout: client.config.connect_timeout,
-        request_timeout: client
-            .config
-            .request_timeout
-            .max(inner.config.max_poll_interval + JOIN_GRACE),
+        request_timeout: client.config.request_timeout.max(join_timeout),
         lane: client.config.lane,
         ..RpcConfig::new(&client.config.client_id)
     };
@@ -112,25 +113,23 @@ async fn connect(inner: &Inner, group: &str) -> Result<RpcClient, ClientError> {
 async fn wait<R: Request>(
     inner: &Inner,
     group: &str,
-    line: &RpcClient,
+    connection: &RpcClient,
     request: &R,
 ) -> Result<R::Response, ClientError> {
     let before = inner.client.find_coordinator(group).await?;
-    let mut reply = line.start(line.versions().pick::<R>()?, request).await?;
+    let version = connection.versions().pick::<R>()?;
+    let mut reply = connection.start(version, request).await?;
     loop {
         milena_runtime::select! {
             reply = &mut reply => return Ok(reply?),
             () = inner.client.runtime.sleep(COORDINATOR_CHECK) => {}
         }
+
+        // Forget the coordinator and look it up again, to see whether it has changed.
         let moved = ClientError::api("waiting for the group", ErrorCode::NotCoordinator.code());
         inner.client.coordinator_failed(group, &moved).await;
-
-        if inner
-            .client
-            .find_coordinator(group)
-            .await
-            .is_ok_and(|now| now != before)
-        {
+        let current = inner.client.find_coordinator(group).await;
+        if current.is_ok_and(|current| current != before) {
             return Err(moved);
         }
     }
@@ -141,9 +140,8 @@ async fn forget_coordinator(client: &Client, group: &str, error: Option<&ClientE
     match error {
         Some(error) => client.coordinator_failed(group, error).await,
         None if code != 0 => {
-            client
-                .coordinator_failed(group, &ClientError::api("", code))
-                .await
+            let error = ClientError::api("", code);
+            client.coordinator_failed(group, &error).await;
         }
         None => {}
     }
@@ -153,25 +151,15 @@ async fn forget_coordinator(client: &Client, group: &str, error: Option<&ClientE
 pub(super) async fn beat(inner: &Inner, request: HeartbeatRequest) -> Event {
     let group = request.group_id.to_string();
     let answer = async {
-        let code = inner
-            .client
-            .coordinator(&group)
-            .await?
-            .call(&request)
-            .await?
-            .error_code;
-
-        if code == 0 {
-            Ok(())
-        } else {
-            Err(ClientError::api("sending a heartbeat", code))
+        let connection = inner.client.coordinator(&group).await?;
+        match connection.call(&request).await?.error_code {
+            0 => Ok(()),
+            code => Err(ClientError::api("sending a heartbeat", code)),
         }
     };
 
-    Event::Beat(
-        request.generation_id,
-        wait_for_beat(inner, &group, answer).await,
-    )
+    let answer = wait_for_beat(inner, &group, answer).await;
+    Event::Beat(request.generation_id, answer)
 }
 
 /// Sends a heartbeat to a consumer group.
@@ -183,7 +171,8 @@ pub(super) async fn consumer_beat(
     let answer = async {
         let reply = inner.client.coordinator(group).await?.call(request).await?;
         let what = || format!("sending a heartbeat to group {group:?}");
-        check(what, reply.error_code, reply.error_message.as_ref()).map(|()| reply)
+        check(what, reply.error_code, reply.error_message.as_ref())?;
+        Ok(reply)
     };
     wait_for_beat(inner, group, answer).await
 }
@@ -197,10 +186,10 @@ async fn wait_for_beat<T>(
     let max = inner.config.session_timeout / 3;
     let answer = match inner.client.runtime.timeout(max, answer).await {
         Ok(answer) => answer,
-        Err(_) => Err(RpcError::TimedOut {
-            what: format!("no answer to a heartbeat within {max:?}"),
+        Err(_) => {
+            let what = format!("no answer to a heartbeat within {max:?}");
+            Err(RpcError::TimedOut { what }.into())
         }
-        .into()),
     };
     if let Err(error) = &answer {
         inner.client.coordinator_failed(group, error).await;
@@ -220,13 +209,14 @@ pub(super) async fn consumer_leave(inner: &Inner, request: ConsumerGroupHeartbea
             return;
         }
 
-        // a static member joins again with the same id, and a late request would end that
-        // membership
+        // A static member joins again with the same id, and a late request would end that
+        // membership.
         let outside = Standing::Member {
             identity: None,
             is_settled: true,
         };
-        if request.instance_id.is_some() && inner.standing.with(|now| *now != outside).await {
+        let is_static = request.instance_id.is_some();
+        if is_static && inner.standing.with(|standing| *standing != outside).await {
             return;
         }
     }
@@ -234,38 +224,32 @@ pub(super) async fn consumer_leave(inner: &Inner, request: ConsumerGroupHeartbea
 
 /// Looks up the names of `topics`. Those that the broker does not know are left out.
 pub(super) async fn resolve(inner: &Inner, topics: BTreeSet<TopicId>) -> Event {
-    let by_id = |topic_id| MetadataRequestTopic {
+    let topics = topics.into_iter().map(|topic_id| MetadataRequestTopic {
         topic_id,
         name: None,
         ..Default::default()
-    };
+    });
     let request = MetadataRequest {
-        topics: Some(topics.into_iter().map(by_id).collect()),
+        topics: Some(topics.collect()),
         allow_auto_topic_creation: false,
         ..MetadataRequest::default()
     };
 
-    let found = async {
-        Ok(inner
-            .client
-            .any_connection()
-            .await?
-            .call(&request)
-            .await?
-            .topics)
+    let found = match inner.client.call_any(&request).await {
+        Ok(reply) => reply.topics,
+        Err(error) => {
+            tracing::debug!("a consumer cannot look up the names of its topics: {error}");
+            Vec::new()
+        }
     };
-
-    let found = found.await.unwrap_or_else(|error: ClientError| {
-        tracing::debug!("a consumer cannot look up the names of its topics: {error}");
-        Vec::new()
-    });
 
     let mut names = BTreeMap::new();
     for topic in found {
         let Some(Ok(name)) = topic.name.as_deref().map(TopicName::new) else {
             continue;
         };
-        // the client may know an earlier topic of this name
+
+        // The client may know an earlier topic of this name.
         inner.client.mark_stale(&name).await;
         names.insert(topic.topic_id, name);
     }
@@ -289,14 +273,13 @@ pub(super) async fn leave(inner: &Inner, request: LeaveGroupRequest) {
                 request.member_id = member.map(|member| member.member_id).unwrap_or_default();
             }
 
-            let code = connection.call_at(version, &request).await?.error_code;
-            if code == 0 {
-                Ok(())
-            } else {
-                Err(ClientError::api("leaving the group", code))
+            match connection.call_at(version, &request).await?.error_code {
+                0 => Ok(()),
+                code => Err(ClientError::api("leaving the group", code)),
             }
         };
         let Err(error) = answer.await else { return };
+
         inner.client.coordinator_failed(&group, &error).await;
         if let Err(error) = retry.after(error, None).await {
             tracing::debug!("{error}");
@@ -316,11 +299,9 @@ pub(super) async fn count(inner: &Inner, topics: BTreeSet<TopicName>) -> Event {
             return Event::Counted(topics, counts);
         }
 
-        match client
-            .ask_metadata(Some(&stale), client.config.allow_auto_create_topics)
-            .await
-        {
-            // those that are still unknown do not exist
+        let create = client.config.allow_auto_create_topics;
+        match client.ask_metadata(Some(&stale), create).await {
+            // The topics that are still unknown do not exist.
             Ok(_) => {
                 let (counts, _) = client.partition_counts(&topics).await;
                 return Event::Counted(topics, counts);
@@ -336,12 +317,14 @@ pub(super) async fn count(inner: &Inner, topics: BTreeSet<TopicName>) -> Event {
         }
 
         let random = client.runtime.entropy.next_u64();
-        let first = client.config.retry_backoff;
-        let most = client.config.retry_backoff_max;
-        client
-            .runtime
-            .sleep(backoff(first, most, failures, random))
-            .await;
+        let config = &client.config;
+        let wait = backoff(
+            config.retry_backoff,
+            config.retry_backoff_max,
+            failures,
+            random,
+        );
+        client.runtime.sleep(wait).await;
         failures += 1;
     }
 }
@@ -361,19 +344,26 @@ pub(super) async fn matching_topics(
     inner: &Inner,
     matches: &(dyn Fn(&TopicName) -> bool + Send + Sync),
 ) -> Option<BTreeSet<TopicName>> {
-    match inner.client.ask_metadata(None, false).await {
-        Ok((reply, _)) => {
-            let existing = reply
-                .topics
-                .iter()
-                .filter(|topic| !topic.is_internal && topic.error_code == 0);
-            let names = existing.filter_map(|topic| TopicName::new(topic.name.as_deref()?).ok());
-            Some(names.filter(|name| matches(name)).collect())
-        }
+    let reply = match inner.client.ask_metadata(None, false).await {
+        Ok((reply, _)) => reply,
         Err(error) => {
             inner.report_denial(&error);
             tracing::debug!("a consumer cannot list the topics: {error}");
-            None
+            return None;
+        }
+    };
+
+    let mut topics = BTreeSet::new();
+    for topic in &reply.topics {
+        if topic.is_internal || topic.error_code != 0 {
+            continue;
+        }
+        if let Some(Ok(name)) = topic.name.as_deref().map(TopicName::new)
+            && matches(&name)
+        {
+            topics.insert(name);
         }
     }
+
+    Some(topics)
 }

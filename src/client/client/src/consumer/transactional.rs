@@ -5,6 +5,7 @@ use std::sync::Arc;
 use milena_types::{Isolation, LeaderEpoch, TopicPartition};
 
 use super::partition::Start;
+use super::protocol::NO_GENERATION;
 use super::{Consumer, ConsumerConfig, ConsumerError, GroupMetadata, Inner, OffsetReset};
 
 impl ConsumerConfig {
@@ -30,15 +31,14 @@ impl Source {
         let config = &consumer.inner.config;
         config.check_group()?;
 
-        if config.auto_commit.is_some()
-            || !matches!(
-                config.offset_reset,
-                OffsetReset::Earliest | OffsetReset::None
-            )
-        {
+        let may_skip = !matches!(
+            config.offset_reset,
+            OffsetReset::Earliest | OffsetReset::None
+        );
+        if config.auto_commit.is_some() || may_skip {
             return Err(ConsumerError::InvalidConfig(
-                "with `auto_commit`, or an `offset_reset` that skips records, the records of an aborted \
-                 transaction are not read again: use `ConsumerConfig::transactional`"
+                "with `auto_commit`, or an `offset_reset` that skips records, the records of an \
+                 aborted transaction are not read again: use `ConsumerConfig::transactional`"
                     .to_owned(),
             ));
         }
@@ -55,7 +55,8 @@ impl Source {
     /// after the transaction has ended, so this is right for both outcomes.
     pub(crate) fn rewind<'p>(&self, partitions: impl IntoIterator<Item = &'p TopicPartition>) {
         for at in partitions {
-            // fails only for a partition that has gone to another member, which starts there too
+            // This fails only for a partition that has gone to another member, which starts there
+            // too.
             let _ = self.0.change(|inbox| inbox.seek(at, Start::Committed));
         }
     }
@@ -64,20 +65,15 @@ impl Source {
 impl Consumer {
     /// The leader epoch of the record before its position in `at`; -1: unknown.
     pub(crate) fn epoch_at_position(&self, at: &TopicPartition) -> LeaderEpoch {
-        let position = self.inner.inbox.with_now(|inbox| inbox.position(at));
-        position
-            .ok()
-            .flatten()
-            .map_or(LeaderEpoch(-1), |position| position.epoch)
+        match self.inner.inbox.with_now(|inbox| inbox.position(at)) {
+            Ok(Some(position)) => position.epoch,
+            _ => LeaderEpoch(-1),
+        }
     }
 
     /// The membership under which its offsets are committed now. `None` if it was lost.
     pub(crate) fn committing_member(&self) -> Option<GroupMetadata> {
-        if self
-            .inner
-            .control
-            .with_now(|control| control.subscription.is_shared())
-        {
+        if self.inner.is_subscribed() {
             return self.group_metadata();
         }
 
@@ -85,7 +81,7 @@ impl Consumer {
         Some(GroupMetadata {
             group,
             member_id: String::new(),
-            generation: -1,
+            generation: NO_GENERATION,
             instance: None,
         })
     }
