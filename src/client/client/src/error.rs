@@ -68,7 +68,8 @@ impl ClientError {
 
     /// Whether the same call may succeed later.
     pub fn is_retriable(&self) -> bool {
-        // Kafka does not list it as retriable, because its clients handle it below their calls
+        // Kafka does not list this code as retriable, because its clients handle it below their
+        // calls.
         if self.code() == Some(ErrorCode::RebootstrapRequired) {
             return true;
         }
@@ -147,13 +148,14 @@ pub(crate) fn is_forbidden(code: ErrorCode) -> bool {
 }
 
 fn explanation(code: ErrorCode, message: Option<&str>) -> String {
-    message
-        .or(is_forbidden(code).then_some(NOT_ALLOWED))
-        .map(|text| format!(" ({text})"))
-        .unwrap_or_default()
+    match message {
+        Some(text) => format!(" ({text})"),
+        None if is_forbidden(code) => format!(" ({NOT_ALLOWED})"),
+        None => String::new(),
+    }
 }
 
-/// The first of the topics in an answer to Metadata that the user may not see.
+/// Fails with the first of the topics in an answer to Metadata that the user may not see.
 pub(crate) fn forbidden_topic(errors: &BTreeMap<TopicName, ErrorCode>) -> Result<(), ClientError> {
     match errors.iter().find(|(_, code)| is_forbidden(**code)) {
         Some((topic, code)) => Err(ClientError::api(

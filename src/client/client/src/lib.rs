@@ -4,28 +4,32 @@
 //! In a tokio application, `milena_host::current()` is the runtime for it:
 //!
 //! ```
-//! use milena_client::{Client, ClientConfig, Consumer, ConsumerConfig, NewTopic, OffsetReset, Producer};
-//! use milena_client::{ProducerConfig, ProducerRecord, TopicName};
+//! use milena_client::{Client, ClientConfig, Consumer, ConsumerConfig, NewTopic, OffsetReset};
+//! use milena_client::{Producer, ProducerConfig, ProducerRecord, TopicName};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let host = milena_host::Host::new(milena_host::HostOptions::default())?;
 //! # host.block_on(async {
 //! let server = "localhost:9092";
-//! # // this runs only if a server is given, for example by `MILENA_SERVER=localhost:9092 cargo test --doc`
+//! # // This runs only with a server: `MILENA_SERVER=localhost:9092 cargo test --doc`.
 //! # let Ok(server) = std::env::var("MILENA_SERVER") else { return Ok(()) };
-//! let client = Client::new(&milena_host::current(), vec![server.parse()?], ClientConfig::default());
+//! let runtime = milena_host::current();
+//! let client = Client::new(&runtime, vec![server.parse()?], ClientConfig::default());
 //! client.create_topics(&[NewTopic::new("letters", 3, 1)]).await?;
 //!
 //! let producer = Producer::new(&client, ProducerConfig::default());
 //! let sent = producer.send(ProducerRecord::new(TopicName::new("letters")?, "Dear Milena")).await?;
 //! println!("stored at {:?}", sent.await?.offset);
 //!
-//! let config = ConsumerConfig { offset_reset: OffsetReset::Earliest, ..ConsumerConfig::new("readers") };
+//! let mut config = ConsumerConfig::new("readers");
+//! config.offset_reset = OffsetReset::Earliest;
 //! let mut consumer = Consumer::new(&client, config);
 //! consumer.subscribe(["letters"])?;
 //! let record = consumer.next().await?;
 //! println!("{} {}: {:?}", record.partition, record.offset, record.value);
-//! consumer.close().await?; // commits, so that the next member of the group continues after this record
+//!
+//! // This commits, so that the next member of the group continues after this record.
+//! consumer.close().await?;
 //! # Ok(())
 //! # })
 //! # }
@@ -110,11 +114,20 @@ pub use transaction::{
     TransactionalProducer,
 };
 
-pub use milena_batch::{Compression, Header, Record};
-pub use milena_runtime::Runtime;
+// The types of other crates that the signatures of this one name.
+pub use bytes::Bytes;
+pub use milena_batch::{Batch, BatchError, Compression, Header, Record};
+#[cfg(feature = "security")]
+pub use milena_config::ClientSecuritySettings;
+pub use milena_rpc::{ClientSecurity, RpcClient, RpcConfig, RpcError};
+pub use milena_runtime::{Lane, Runtime};
 pub use milena_security::acl::{
     AclBinding, AclFilter, Operation, PatternType, Permission, ResourceType,
 };
 #[cfg(feature = "security")]
 pub use milena_security::sasl::ScramMechanism;
-pub use milena_types::{Isolation, Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
+pub use milena_types::{
+    ErrorCode, HighWatermark, Isolation, LastStableOffset, LeaderEpoch, LogStartOffset, NodeId,
+    Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, Timestamp, TopicId, TopicName,
+    TopicPartition,
+};

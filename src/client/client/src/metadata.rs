@@ -62,17 +62,14 @@ impl Cluster {
         self.cluster_id = reply.cluster_id.as_ref().map(|id| id.to_string());
         self.controller = NodeId(reply.controller_id);
 
-        self.brokers = reply
-            .brokers
-            .iter()
-            .filter_map(|broker| {
-                let address = HostPort {
-                    host: broker.host.to_string(),
-                    port: u16::try_from(broker.port).ok()?,
-                };
-                Some((NodeId(broker.node_id), address))
-            })
-            .collect();
+        self.brokers.clear();
+        for broker in &reply.brokers {
+            if let Ok(port) = u16::try_from(broker.port) {
+                let host = broker.host.to_string();
+                self.brokers
+                    .insert(NodeId(broker.node_id), HostPort { host, port });
+            }
+        }
 
         let mut errors = BTreeMap::new();
         for topic in &reply.topics {
@@ -103,7 +100,7 @@ impl Cluster {
         let mut partitions = BTreeMap::new();
         for partition in &topic.partitions {
             let index = PartitionIndex(partition.partition_index);
-            let info = PartitionInfo {
+            let mut info = PartitionInfo {
                 leader: NodeId(partition.leader_id),
                 leader_epoch: LeaderEpoch(partition.leader_epoch),
                 replicas: nodes(&partition.replica_nodes),
@@ -111,50 +108,45 @@ impl Cluster {
                 offline: nodes(&partition.offline_replicas),
             };
 
-            // a broker with old metadata must not bring back an earlier leader
-            let newer = known
-                .and_then(|known| known.partitions.get(&index))
-                .filter(|known| {
-                    info.leader_epoch.get() >= 0 && known.leader_epoch > info.leader_epoch
-                });
-            partitions.insert(index, newer.cloned().unwrap_or(info));
+            // A broker with old metadata must not bring back an earlier leader.
+            if let Some(known) = known.and_then(|topic| topic.partitions.get(&index))
+                && info.leader_epoch.get() >= 0
+                && known.leader_epoch > info.leader_epoch
+            {
+                info = known.clone();
+            }
+            partitions.insert(index, info);
         }
 
-        self.topics.insert(
-            name,
-            TopicInfo {
-                id: topic.topic_id,
-                is_internal: topic.is_internal,
-                partitions,
-            },
-        );
+        let info = TopicInfo {
+            id: topic.topic_id,
+            is_internal: topic.is_internal,
+            partitions,
+        };
+        self.topics.insert(name, info);
     }
 
     /// The leader of `partition`.
     pub(crate) fn leader(&self, partition: &TopicPartition) -> Result<Leader, ClientError> {
-        let what = || format!("finding the leader of {partition}");
-        let topic = self.topics.get(&partition.topic);
-        let known =
-            topic.and_then(|topic| Some((topic.id, topic.partitions.get(&partition.partition)?)));
-        match known {
-            None => Err(ClientError::api(
-                what(),
-                ErrorCode::UnknownTopicOrPartition.code(),
-            )),
-            Some((_, info))
-                if info.leader.get() < 0 || !self.brokers.contains_key(&info.leader) =>
-            {
-                Err(ClientError::api(
-                    what(),
-                    ErrorCode::LeaderNotAvailable.code(),
-                ))
-            }
-            Some((topic_id, info)) => Ok(Leader {
-                node: info.leader,
-                epoch: info.leader_epoch,
-                topic_id,
-            }),
+        let error = |code: ErrorCode| {
+            ClientError::api(format!("finding the leader of {partition}"), code.code())
+        };
+
+        let Some(topic) = self.topics.get(&partition.topic) else {
+            return Err(error(ErrorCode::UnknownTopicOrPartition));
+        };
+        let Some(info) = topic.partitions.get(&partition.partition) else {
+            return Err(error(ErrorCode::UnknownTopicOrPartition));
+        };
+        if info.leader.get() < 0 || !self.brokers.contains_key(&info.leader) {
+            return Err(error(ErrorCode::LeaderNotAvailable));
         }
+
+        Ok(Leader {
+            node: info.leader,
+            epoch: info.leader_epoch,
+            topic_id: topic.id,
+        })
     }
 }
 

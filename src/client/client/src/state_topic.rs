@@ -110,9 +110,9 @@ pub fn client_config(client_id: &str) -> ClientConfig {
     ClientConfig {
         client_id: client_id.to_owned(),
         connect_timeout: Duration::from_secs(5),
-        // a leader that is cut off from the controller does not say that it was replaced
+        // A leader that is cut off from the controller does not say that it was replaced.
         metadata_max_age: Duration::from_secs(10),
-        // a topic that a broker creates would not be compacted
+        // A topic that a broker creates would not be compacted.
         allow_auto_create_topics: false,
         ..ClientConfig::default()
     }
@@ -156,21 +156,14 @@ pub async fn replication_factor(client: &Client, chosen: Option<i16>) -> Result<
 
     let cluster = client.describe_cluster().await?;
     let broker = cluster.brokers.into_keys().next().unwrap_or(NodeId::NONE);
-    let factor = setting(
-        client,
-        Configured::Broker(broker),
-        "offsets.topic.replication.factor",
-    )
-    .await?;
+    let key = "offsets.topic.replication.factor";
+    let factor = setting(client, Configured::Broker(broker), key).await?;
     Ok(factor.parse().unwrap_or(-1))
 }
 
 async fn setting(client: &Client, of: Configured<'_>, name: &str) -> Result<String, ClientError> {
-    let found = client
-        .settings(of)
-        .await?
-        .into_iter()
-        .find(|setting| setting.name == name);
+    let settings = client.settings(of).await?;
+    let found = settings.into_iter().find(|setting| setting.name == name);
     Ok(found.and_then(|setting| setting.value).unwrap_or_default())
 }
 

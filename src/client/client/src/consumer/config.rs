@@ -263,7 +263,7 @@ mod tests {
         assert!(
             Assignor::ALL
                 .iter()
-                .all(|one| Assignor::from_name(one.name()) == Some(*one))
+                .all(|assignor| Assignor::from_name(assignor.name()) == Some(*assignor))
         );
     }
 }

@@ -71,8 +71,8 @@ impl Test {
     fn assign(&mut self, partitions: &[i32]) {
         self.inbox
             .assign(set(partitions), Start::Committed, self.now);
-        for one in self.inbox.unknown() {
-            self.inbox.found(&one.at, one.stamp, position(0));
+        for unknown in self.inbox.unknown() {
+            self.inbox.found(&unknown.at, unknown.stamp, position(0));
         }
     }
 
@@ -89,7 +89,7 @@ impl Test {
             .inbox
             .wanted()
             .into_iter()
-            .find(|one| one.at == at(index))
+            .find(|wanted| wanted.at == at(index))
             .unwrap();
         let from = wanted.from.offset.get();
         let epochs = vec![(wanted.from.offset, LeaderEpoch(3))];
@@ -326,7 +326,7 @@ proptest! {
         for step in steps {
             let taken: Vec<(i32, i64)> = match step {
                 Step::Fetch(index, count) => {
-                    if test.inbox.wanted().iter().any(|one| one.at == at(index)) {
+                    if test.inbox.wanted().iter().any(|wanted| wanted.at == at(index)) {
                         test.fetch(index, count, &[]);
                         ends[index as usize] += count;
                     }
@@ -350,7 +350,9 @@ proptest! {
                     continue;
                 }
                 Step::Record => match test.inbox.next_record(test.now) {
-                    Some(Item::Records(record)) => vec![(record.partition.get(), record.offset.get())],
+                    Some(Item::Records(record)) => {
+                        vec![(record.partition.get(), record.offset.get())]
+                    }
                     _ => continue,
                 },
                 Step::Batch(most) => match test.inbox.next_batch(most, test.now) {

@@ -250,10 +250,10 @@ fn the_leader_assigns_the_partitions_of_all_members_and_watches_their_topics() {
     let assigned: Vec<(String, BTreeSet<TopicPartition>)> = request
         .assignments
         .into_iter()
-        .map(|one| {
+        .map(|member| {
             (
-                one.member_id.to_string(),
-                decode_assignment(one.assignment).unwrap(),
+                member.member_id.to_string(),
+                decode_assignment(member.assignment).unwrap(),
             )
         })
         .collect();
@@ -356,7 +356,10 @@ fn a_permanent_error_is_shown_and_the_next_call_tries_again() {
         ..Default::default()
     };
     let actions = test.feed(Event::Joined(attempt, Ok(answer)));
-    let is_fenced = |error: &ConsumerError| matches!(error, ConsumerError::Fenced { instance } if instance == "i");
+    let is_fenced = |error: &ConsumerError| match error {
+        ConsumerError::Fenced { instance } => instance == "i",
+        _ => false,
+    };
     assert!(
         matches!(&actions[..], [Action::Fail(error)] if is_fenced(error)),
         "{actions:?}"

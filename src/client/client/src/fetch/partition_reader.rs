@@ -11,12 +11,12 @@ use milena_types::{
     HighWatermark, Isolation, LastStableOffset, LeaderEpoch, LogStartOffset, NodeId, Offset,
     PartitionIndex, ProducerId, Timestamp, TopicName, TopicPartition,
 };
-use milena_wire::Str;
 use milena_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use milena_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 use milena_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
+use milena_wire::{Str, TOPIC_IDS_SINCE};
 
 use crate::{Client, ClientError};
 
@@ -131,10 +131,9 @@ impl Client {
             timestamp: spec.to_wire(),
             ..ListOffsetsPartition::default()
         };
-        let partitions = vec![partition];
         let topic = ListOffsetsTopic {
             name: Str::from(&at.topic),
-            partitions,
+            partitions: vec![partition],
             ..Default::default()
         };
 
@@ -145,13 +144,16 @@ impl Client {
             timeout_ms: i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX),
             ..ListOffsetsRequest::default()
         };
+
         let reply = connection.call(&request).await?;
+
         let what = || format!("listing offsets of {at}");
-        let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
-        let found = partitions
-            .into_iter()
-            .find(|found| found.partition_index == at.partition.get());
-        let found = found.ok_or_else(|| ClientError::Incomplete(what()))?;
+        let found = reply
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .find(|found| found.partition_index == at.partition.get())
+            .ok_or_else(|| ClientError::Incomplete(what()))?;
         if found.error_code != 0 {
             return Err(ClientError::api(what(), found.error_code));
         }
@@ -181,8 +183,9 @@ impl Client {
         loop {
             match self.fetch_once(&at, offset, options).await {
                 Ok(Some(fetched)) => return Ok(fetched),
-                // throttled, or redirected to a follower in the same rack
+                // The fetch was throttled, or redirected to a follower in the same rack.
                 Ok(None) => {}
+                // A follower has failed, so the leader is asked at once.
                 Err(_) if self.read_from_leader(&at).await => {}
                 Err(error) => retry.after(error, Some(topic)).await?,
             }
@@ -199,12 +202,10 @@ impl Client {
         let leader = self.known_leader(at).await?;
         let (source, may_redirect) = self.source(at, leader.node).await;
         let connection = self.connection(source).await?;
-        let rack = self
-            .config
-            .rack
-            .as_deref()
-            .filter(|_| may_redirect)
-            .unwrap_or_default();
+        let rack = match &self.config.rack {
+            Some(rack) if may_redirect => rack.as_str(),
+            _ => "",
+        };
 
         let partition = FetchPartition {
             partition: at.partition.get(),
@@ -232,37 +233,32 @@ impl Client {
             ..FetchRequest::default()
         };
 
-        // topics are identified by name up to version 12, later by id
         let newest = if leader.topic_id.is_zero() {
-            12
+            TOPIC_IDS_SINCE - 1
         } else {
             i16::MAX
         };
         let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
         let reply = connection.call_at(version, &request).await?;
+
         let what = || format!("fetching {at} from offset {offset}");
         if reply.error_code != 0 {
             return Err(ClientError::api(what(), reply.error_code));
         }
 
-        // a broker withholds the whole response from a consumer that is above its quota
+        // A broker withholds the whole response from a consumer that is above its quota.
         if reply.responses.is_empty() && reply.throttle_time_ms > 0 {
-            self.runtime()
-                .sleep(Duration::from_millis(
-                    reply.throttle_time_ms.unsigned_abs().into(),
-                ))
-                .await;
+            let throttle = Duration::from_millis(reply.throttle_time_ms.unsigned_abs().into());
+            self.runtime().sleep(throttle).await;
             return Ok(None);
         }
 
-        let partitions = reply
+        let found = reply
             .responses
             .into_iter()
-            .flat_map(|topic| topic.partitions);
-        let found = partitions
-            .into_iter()
-            .find(|found| found.partition_index == at.partition.get());
-        let found = found.ok_or_else(|| ClientError::Incomplete(what()))?;
+            .flat_map(|topic| topic.partitions)
+            .find(|found| found.partition_index == at.partition.get())
+            .ok_or_else(|| ClientError::Incomplete(what()))?;
         if found.error_code != 0 {
             return Err(ClientError::api(what(), found.error_code));
         }
@@ -388,7 +384,9 @@ pub(crate) fn visit_batches(
     epochs: &mut Epochs,
     mut visit: impl FnMut(Batch) -> Result<(), ClientError>,
 ) -> Result<Offset, ClientError> {
+    // The aborted transaction that starts first is at the end, from where they are taken.
     aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
+    // The producers whose aborted transaction has begun, but whose marker has not come yet.
     let mut open_aborted = BTreeSet::new();
     let mut next = offset;
 
@@ -397,35 +395,32 @@ pub(crate) fn visit_batches(
     while let Some(batch) = Batch::split_first(&mut bytes)? {
         batch.check_crc()?;
         let header = batch.header;
-        while aborted
-            .last()
-            .is_some_and(|transaction| transaction.first_offset <= header.last_offset().get())
-        {
-            let transaction = aborted.pop().expect("the list is not empty");
-            open_aborted.insert(ProducerId(transaction.producer_id));
+
+        let last_offset = header.last_offset().get();
+        while let Some(begun) = aborted.pop_if(|aborted| aborted.first_offset <= last_offset) {
+            open_aborted.insert(ProducerId(begun.producer_id));
         }
 
-        if header.next_offset() > next {
-            if epochs
-                .last()
-                .is_none_or(|(_, epoch)| *epoch != header.partition_leader_epoch)
-            {
-                epochs.push((header.base_offset, header.partition_leader_epoch));
-            }
-
-            let skipped =
-                header.attributes.is_transactional() && open_aborted.contains(&header.producer_id);
-
-            if header.attributes.is_control() {
-                if is_abort(&batch)? {
-                    open_aborted.remove(&header.producer_id);
-                }
-            } else if !skipped {
-                visit(batch)?;
-            }
-
-            next = header.next_offset();
+        if header.next_offset() <= next {
+            continue;
         }
+
+        let epoch = header.partition_leader_epoch;
+        if epochs.last().is_none_or(|(_, last)| *last != epoch) {
+            epochs.push((header.base_offset, epoch));
+        }
+
+        let is_aborted =
+            header.attributes.is_transactional() && open_aborted.contains(&header.producer_id);
+        if header.attributes.is_control() {
+            if is_abort(&batch)? {
+                open_aborted.remove(&header.producer_id);
+            }
+        } else if !is_aborted {
+            visit(batch)?;
+        }
+
+        next = header.next_offset();
     }
 
     always!(next >= offset, "the next offset never falls");

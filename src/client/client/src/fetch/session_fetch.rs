@@ -50,32 +50,36 @@ impl From<&FetchOptions> for FetchLimits {
     }
 }
 
-/// Fetches all partitions in `asked`, which the broker of `connection` leads. The response has only
-/// those with news. It is empty if the broker has forgotten the session; the next request starts a
-/// new one.
+/// Fetches all partitions in `positions`, which the broker of `connection` leads. The response has
+/// only those with news. It is empty if the broker has forgotten the session; the next request
+/// starts a new one.
 pub(crate) async fn fetch(
     connection: &RpcClient,
     session: &mut Session,
-    asked: &BTreeMap<Key, FetchPosition>,
+    positions: &BTreeMap<Key, FetchPosition>,
     limits: &FetchLimits,
 ) -> Result<FetchResponse, ClientError> {
-    let newest = if asked.keys().any(|(id, _)| id.is_zero()) {
+    let newest = if positions.keys().any(|(id, _)| id.is_zero()) {
         TOPIC_IDS_SINCE - 1
     } else {
         i16::MAX
     };
     let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
-    let wanted = asked
+
+    let wanted = positions
         .iter()
-        .map(|(key, wanted)| (key.clone(), *wanted))
+        .map(|(key, position)| (key.clone(), *position))
         .collect();
     let by_id = version >= TOPIC_IDS_SINCE;
-    let news = if by_id {
+    let changes = if by_id {
         session.next_request(wanted)
     } else {
         SessionRequest::without_session(wanted)
     };
-    let reply = connection.call_at(version, &request(&news, limits)).await?;
+    let reply = connection
+        .call_at(version, &request(&changes, limits))
+        .await?;
+
     let error = ErrorCode::from_wire(reply.error_code).unwrap_or(ErrorCode::UnknownServerError);
     if by_id && !session.handle_response(reply.session_id, error) {
         return Ok(FetchResponse::default());
@@ -89,28 +93,31 @@ pub(crate) async fn fetch(
 }
 
 pub(crate) fn request(
-    news: &SessionRequest<Key, FetchPosition>,
+    changes: &SessionRequest<Key, FetchPosition>,
     limits: &FetchLimits,
 ) -> FetchRequest {
-    let partition = |((_, at), wanted): &(Key, FetchPosition)| FetchPartition {
-        partition: at.partition.get(),
-        current_leader_epoch: wanted.leader_epoch.get(),
-        fetch_offset: wanted.from.get(),
-        partition_max_bytes: limits.partition_max_bytes,
-        ..Default::default()
-    };
+    let mut topics: Vec<FetchTopic> = Vec::new();
+    for ((topic_id, at), position) in &changes.wanted {
+        let partition = FetchPartition {
+            partition: at.partition.get(),
+            current_leader_epoch: position.leader_epoch.get(),
+            fetch_offset: position.from.get(),
+            partition_max_bytes: limits.partition_max_bytes,
+            ..Default::default()
+        };
 
-    let topic = |of: &[(Key, FetchPosition)]| FetchTopic {
-        topic: (&of[0].0.1.topic).into(),
-        topic_id: of[0].0.0,
-        partitions: of.iter().map(partition).collect(),
-        ..Default::default()
-    };
-    let is_same = |((_, one), _): &(Key, FetchPosition), ((_, next), _): &(Key, FetchPosition)| {
-        one.topic == next.topic
-    };
+        match topics.last_mut() {
+            Some(last) if last.topic == at.topic.as_str() => last.partitions.push(partition),
+            _ => topics.push(FetchTopic {
+                topic: Str::from(&at.topic),
+                topic_id: *topic_id,
+                partitions: vec![partition],
+                ..Default::default()
+            }),
+        }
+    }
 
-    let forgotten: Vec<TopicIdPartition> = news
+    let forgotten: Vec<TopicIdPartition> = changes
         .forgotten
         .iter()
         .map(|(topic_id, at)| TopicIdPartition {
@@ -124,10 +131,10 @@ pub(crate) fn request(
         min_bytes: limits.min_bytes,
         max_bytes: limits.max_bytes,
         isolation_level: limits.isolation.code(),
-        session_id: news.id,
-        session_epoch: news.epoch,
+        session_id: changes.id,
+        session_epoch: changes.epoch,
         rack_id: Str::copy_from(&limits.rack),
-        topics: news.wanted.chunk_by(is_same).map(topic).collect(),
+        topics,
         forgotten_topics_data: forgotten_topics(&forgotten),
         ..FetchRequest::default()
     }

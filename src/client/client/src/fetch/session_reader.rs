@@ -55,11 +55,10 @@ impl SessionReader {
     /// request: call this again after a pause.
     pub async fn next(&mut self, options: &FetchOptions) -> Result<Vec<FetchedPart>, ClientError> {
         let mut by_broker = self.by_broker().await?;
+
+        // The brokers take turns, in the order of their ids.
         let later = by_broker.range((Excluded(self.last), Unbounded)).next();
-        let Some(node) = later
-            .or_else(|| by_broker.first_key_value())
-            .map(|(node, _)| *node)
-        else {
+        let Some((&node, _)) = later.or(by_broker.first_key_value()) else {
             return Err(ClientError::api(
                 "fetching partitions",
                 ErrorCode::LeaderNotAvailable.code(),
@@ -67,24 +66,25 @@ impl SessionReader {
         };
 
         self.last = node;
-        let asked = by_broker
+        let positions = by_broker
             .remove(&node)
             .expect("the broker was found in the map");
+
         let connection = self.client.connection(node).await;
         let session = self.sessions.entry(node).or_default();
         let fetched = match connection {
             Ok(connection) => {
-                session_fetch::fetch(&connection, session, &asked, &options.into()).await
+                session_fetch::fetch(&connection, session, &positions, &options.into()).await
             }
             Err(error) => Err(error),
         };
 
         match fetched {
-            Ok(reply) => Ok(self.take(&asked, reply, options).await),
+            Ok(reply) => Ok(self.take(&positions, reply, options).await),
             Err(error) => {
-                // the broker may no longer be the leader
+                // The broker may no longer be the leader.
                 if error.is_stale_metadata() {
-                    for (_, at) in asked.keys() {
+                    for (_, at) in positions.keys() {
                         self.client.mark_stale(&at.topic).await;
                     }
                 }
@@ -96,30 +96,29 @@ impl SessionReader {
     /// Decodes the response and advances the positions.
     async fn take(
         &mut self,
-        asked: &BTreeMap<Key, FetchPosition>,
+        requested: &BTreeMap<Key, FetchPosition>,
         reply: FetchResponse,
         options: &FetchOptions,
     ) -> Vec<FetchedPart> {
         let names: BTreeMap<TopicId, &TopicName> =
-            asked.keys().map(|(id, at)| (*id, &at.topic)).collect();
+            requested.keys().map(|(id, at)| (*id, &at.topic)).collect();
 
         let mut parts = Vec::new();
         for topic in reply.responses {
-            let named = if topic.topic_id.is_zero() {
+            let name = if topic.topic_id.is_zero() {
                 TopicName::new(&topic.topic).ok()
             } else {
                 names.get(&topic.topic_id).map(|name| (*name).clone())
             };
-            let Some(name) = named else { continue };
+            let Some(name) = name else { continue };
 
             for data in topic.partitions {
-                let partition = PartitionIndex(data.partition_index);
                 let at = TopicPartition {
                     topic: name.clone(),
-                    partition,
+                    partition: PartitionIndex(data.partition_index),
                 };
 
-                // ignore partitions that were not requested
+                // Partitions that were not requested are ignored.
                 let Some(from) = self.positions.get(&at).copied() else {
                     continue;
                 };
@@ -133,7 +132,9 @@ impl SessionReader {
                 };
 
                 match &fetched {
-                    Ok(fetched) => drop(self.positions.insert(at.clone(), fetched.next_offset)),
+                    Ok(fetched) => {
+                        self.positions.insert(at.clone(), fetched.next_offset);
+                    }
                     Err(error) if error.is_stale_metadata() => {
                         self.client.mark_stale(&at.topic).await
                     }
@@ -155,12 +156,13 @@ impl SessionReader {
     async fn by_broker(
         &self,
     ) -> Result<BTreeMap<NodeId, BTreeMap<Key, FetchPosition>>, ClientError> {
-        let all: Vec<TopicPartition> = self.positions.keys().cloned().collect();
-        let (mut leaders, ask) = self.client.known_leaders(&all).await;
-        if !ask.is_empty() {
-            let ask: Vec<_> = ask.into_iter().collect();
-            forbidden_topic(&self.client.ask_metadata(Some(&ask), false).await?.1)?;
-            leaders = self.client.known_leaders(&all).await.0;
+        let partitions: Vec<TopicPartition> = self.positions.keys().cloned().collect();
+        let (mut leaders, outdated) = self.client.known_leaders(&partitions).await;
+        if !outdated.is_empty() {
+            let topics: Vec<_> = outdated.into_iter().collect();
+            let (_, errors) = self.client.ask_metadata(Some(&topics), false).await?;
+            forbidden_topic(&errors)?;
+            (leaders, _) = self.client.known_leaders(&partitions).await;
         }
 
         let mut by_broker: BTreeMap<NodeId, BTreeMap<Key, FetchPosition>> = BTreeMap::new();

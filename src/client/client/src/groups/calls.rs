@@ -46,7 +46,7 @@ pub(crate) struct Answers<T> {
 }
 
 /// The answer to the request about a batch of groups.
-pub(crate) type Asked<T> = BoxFuture<'static, Result<PerGroup<T>, ClientError>>;
+pub(crate) type PendingAnswers<T> = BoxFuture<'static, Result<PerGroup<T>, ClientError>>;
 
 impl Client {
     /// Calls `ask` with every batch of `groups`, and again for those whose answer is a retriable
@@ -56,9 +56,9 @@ impl Client {
         &self,
         mut retry: Retry<'_>,
         groups: &[impl AsRef<str>],
-        ask: impl Fn(GroupBatch) -> Asked<T> + Send + Sync,
+        ask: impl Fn(GroupBatch) -> PendingAnswers<T> + Send + Sync,
     ) -> Result<Answers<T>, ClientError> {
-        let mut left: BTreeSet<String> = groups
+        let mut remaining: BTreeSet<String> = groups
             .iter()
             .map(|group| group.as_ref().to_owned())
             .collect();
@@ -67,20 +67,19 @@ impl Client {
             repeated: BTreeSet::new(),
         };
 
-        while !left.is_empty() {
-            let asked: Vec<String> = left.iter().cloned().collect();
+        while !remaining.is_empty() {
+            let groups: Vec<String> = remaining.iter().cloned().collect();
             let mut failed = None;
-            match self.find_coordinators(&asked).await {
+            match self.find_coordinators(&groups).await {
                 Err(error) => failed = Some(error),
                 Ok(found) => {
                     let (coordinators, unknown) = by_coordinator(found);
                     let answered = self.ask_batches(&coordinators, &ask).await;
-                    let uncertain = answered
-                        .iter()
-                        .filter(|(_, answer)| may_have_taken_effect(answer));
-                    answers
-                        .repeated
-                        .extend(uncertain.map(|(group, _)| group.clone()));
+                    for (group, answer) in &answered {
+                        if may_have_taken_effect(answer) {
+                            answers.repeated.insert(group.clone());
+                        }
+                    }
 
                     for (group, answer) in answered.into_iter().chain(unknown) {
                         match answer {
@@ -89,7 +88,7 @@ impl Client {
                                 failed = Some(error);
                             }
                             answer => {
-                                left.remove(&group);
+                                remaining.remove(&group);
                                 answers.by_group.insert(group, answer);
                             }
                         }
@@ -103,9 +102,9 @@ impl Client {
                     return Err(error);
                 }
 
-                answers
-                    .by_group
-                    .extend(left.into_iter().map(|group| (group, Err(error.clone()))));
+                for group in remaining {
+                    answers.by_group.insert(group, Err(error.clone()));
+                }
                 break;
             }
         }
@@ -121,14 +120,15 @@ impl Client {
         what: &str,
         ask: impl Fn(RpcClient) -> BoxFuture<'static, Result<T, ClientError>> + Send + Sync,
     ) -> Result<T, ClientError> {
-        let asked = [group];
-        let answers = self.ask_coordinators(self.retry_change(what), &asked, |batch| {
+        let groups = [group];
+        let answers = self.ask_coordinators(self.retry_change(what), &groups, |batch| {
             let answer = ask(batch.connection);
             Box::pin(async move {
                 let answer = answer.await;
-                Ok(batch.groups.into_iter().zip([answer]).collect())
+                Ok(answer_for_only_group(batch.groups, answer))
             })
         });
+
         let answer = answers.await?.by_group.remove(group);
         answer.unwrap_or_else(|| Err(ClientError::Incomplete(what.to_owned())))
     }
@@ -137,7 +137,7 @@ impl Client {
     async fn ask_batches<T: Send>(
         &self,
         coordinators: &Coordinators,
-        ask: &(impl Fn(GroupBatch) -> Asked<T> + Send + Sync),
+        ask: &(impl Fn(GroupBatch) -> PendingAnswers<T> + Send + Sync),
     ) -> PerGroup<T> {
         let mut batches: Vec<BoxFuture<'_, PerGroup<T>>> = Vec::new();
         for (coordinator, groups) in coordinators.values() {
@@ -152,19 +152,19 @@ impl Client {
         &self,
         coordinator: &Coordinator,
         groups: &[String],
-        ask: &(impl Fn(GroupBatch) -> Asked<T> + Send + Sync),
+        ask: &(impl Fn(GroupBatch) -> PendingAnswers<T> + Send + Sync),
     ) -> PerGroup<T> {
-        let asked = async {
+        let attempt = async {
             let connection = self.coordinator_connection(coordinator).await?;
-            ask(GroupBatch {
+            let batch = GroupBatch {
                 coordinator: coordinator.node,
                 connection,
                 groups: groups.to_vec(),
-            })
-            .await
+            };
+            ask(batch).await
         };
 
-        let mut answers = match asked.await {
+        let mut answers = match attempt.await {
             Ok(answers) => answers,
             Err(error) => groups
                 .iter()
@@ -173,16 +173,26 @@ impl Client {
         };
 
         for group in groups {
-            let missing = || {
-                Err(ClientError::Incomplete(format!(
-                    "a request about group {group:?}"
-                )))
-            };
-            answers.entry(group.clone()).or_insert_with(missing);
+            answers
+                .entry(group.clone())
+                .or_insert_with(|| Err(no_answer(group)));
         }
 
         answers
     }
+}
+
+/// The error for a group that a response leaves out.
+pub(crate) fn no_answer(group: &str) -> ClientError {
+    ClientError::Incomplete(format!("a request about group {group:?}"))
+}
+
+/// The answers for a batch that has a single group.
+pub(crate) fn answer_for_only_group<T>(
+    groups: Vec<String>,
+    answer: Result<T, ClientError>,
+) -> PerGroup<T> {
+    groups.into_iter().zip([answer]).collect()
 }
 
 /// The groups of each coordinator, by its address.
@@ -196,12 +206,14 @@ fn by_coordinator<T>(
     let mut unknown = PerGroup::new();
     for (group, found) in found {
         match found {
-            Ok(at) => coordinators
-                .entry(at.address.clone())
-                .or_insert((at, Vec::new()))
-                .1
-                .push(group),
-            Err(error) => drop(unknown.insert(group, Err(error))),
+            Ok(coordinator) => {
+                let entry = coordinators.entry(coordinator.address.clone());
+                let (_, groups) = entry.or_insert((coordinator, Vec::new()));
+                groups.push(group);
+            }
+            Err(error) => {
+                unknown.insert(group, Err(error));
+            }
         }
     }
 

@@ -1,6 +1,6 @@
 //! Describes groups: their state, their members, and the partitions of each member.
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use milena_rpc::RpcError;
 use milena_types::{ErrorCode, NodeId, PartitionIndex, TopicName, TopicPartition};
 use milena_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
@@ -70,22 +70,28 @@ impl Client {
                     ..Default::default()
                 };
                 let reply = batch.connection.call(&request).await?;
-                let described = reply.groups.iter();
-                Ok(described
-                    .map(|one| (one.group_id.to_string(), of_classic(one, batch.coordinator)))
-                    .collect())
+
+                let mut described = PerGroup::new();
+                for group in &reply.groups {
+                    described.insert(
+                        group.group_id.to_string(),
+                        of_classic(group, batch.coordinator),
+                    );
+                }
+                Ok(described)
             })
         });
         let mut all = answers.await?.by_group;
+
+        // Each type of group has a request of its own, which reports the other types as missing.
         let consumers = self.describe_consumer_groups(&missing(&all)).await?;
         all.extend(consumers);
 
         let streams = self.describe_streams_groups(&missing(&all)).await?;
-        all.extend(
-            streams
-                .into_iter()
-                .map(|(id, found)| (id, found.map(|found| found.group))),
-        );
+        for (id, description) in streams {
+            all.insert(id, description.map(|description| description.group));
+        }
+
         Ok(all)
     }
 
@@ -103,7 +109,7 @@ impl Client {
                 };
 
                 let reply = match batch.connection.call(&request).await {
-                    // this broker has no groups of this type, so the groups do not exist
+                    // This broker has no groups of this type, so the groups do not exist.
                     Err(RpcError::Unsupported { .. }) => {
                         let missing = batch
                             .groups
@@ -114,15 +120,14 @@ impl Client {
                     reply => reply?,
                 };
 
-                let described = reply.groups.iter();
-                Ok(described
-                    .map(|one| {
-                        (
-                            one.group_id.to_string(),
-                            of_consumer(one, batch.coordinator),
-                        )
-                    })
-                    .collect())
+                let mut described = PerGroup::new();
+                for group in &reply.groups {
+                    described.insert(
+                        group.group_id.to_string(),
+                        of_consumer(group, batch.coordinator),
+                    );
+                }
+                Ok(described)
             })
         });
         Ok(answers.await?.by_group)
@@ -131,13 +136,15 @@ impl Client {
 
 /// The groups that were not found. They may have another type.
 fn missing(all: &PerGroup<GroupDescription>) -> Vec<String> {
-    let errors = all
-        .iter()
-        .filter_map(|(group, found)| Some((group, found.as_ref().err()?.code()?)));
-    errors
-        .filter(|(_, code)| *code == ErrorCode::GroupIdNotFound)
-        .map(|(group, _)| group.clone())
-        .collect()
+    let mut missing = Vec::new();
+    for (group, result) in all {
+        if let Err(error) = result
+            && error.code() == Some(ErrorCode::GroupIdNotFound)
+        {
+            missing.push(group.clone());
+        }
+    }
+    missing
 }
 
 pub(crate) fn what(group: &str) -> String {
@@ -160,21 +167,23 @@ fn of_classic(
 
     let state = GroupState::from_wire(&group.group_state);
     if state == GroupState::Dead {
-        // up to version 5 there is no error for a missing group
+        // Up to version 5 there is no error for a missing group.
         return Err(not_found(&group.group_id));
     }
 
     let is_consumer = *group.protocol_type == *CONSUMER;
-    let member = |member: &classic::DescribedGroupMember| GroupMember {
+    let members = group.members.iter().map(|member| GroupMember {
         id: member.member_id.to_string(),
         instance_id: member.group_instance_id.as_ref().map(|id| id.to_string()),
         client_id: member.client_id.to_string(),
         host: address(&member.client_host),
         epoch: None,
-        assignment: is_consumer
-            .then(|| read_assignment(member.member_assignment.clone()))
-            .flatten(),
-    };
+        assignment: if is_consumer {
+            read_assignment(member.member_assignment.clone())
+        } else {
+            None
+        },
+    });
 
     Ok(GroupDescription {
         group_type: GroupType::Classic,
@@ -183,7 +192,7 @@ fn of_classic(
         assignor: group.protocol_data.to_string(),
         epoch: None,
         coordinator,
-        members: sorted(group.members.iter().map(member)),
+        members: sorted(members),
     })
 }
 
@@ -192,7 +201,7 @@ fn of_consumer(
     coordinator: NodeId,
 ) -> Result<GroupDescription, ClientError> {
     if group.error_code == ErrorCode::UnsupportedVersion.code() {
-        // the cluster has switched consumer groups off
+        // The cluster has switched consumer groups off.
         return Err(not_found(&group.group_id));
     }
 
@@ -202,20 +211,18 @@ fn of_consumer(
         group.error_message.as_ref(),
     )?;
 
-    let member = |member: &consumer::Member| GroupMember {
-        id: member.member_id.to_string(),
-        instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
-        client_id: member.client_id.to_string(),
-        host: address(&member.client_host),
-        epoch: Some(member.member_epoch),
-        assignment: Some(partitions(
-            member
-                .assignment
-                .topic_partitions
-                .iter()
-                .map(|topic| (&topic.topic_name, &topic.partitions)),
-        )),
-    };
+    let members = group.members.iter().map(|member| {
+        let topics = member.assignment.topic_partitions.iter();
+        let assignment = partitions(topics.map(|topic| (&topic.topic_name, &topic.partitions)));
+        GroupMember {
+            id: member.member_id.to_string(),
+            instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
+            client_id: member.client_id.to_string(),
+            host: address(&member.client_host),
+            epoch: Some(member.member_epoch),
+            assignment: Some(assignment),
+        }
+    });
 
     Ok(GroupDescription {
         group_type: GroupType::Consumer,
@@ -224,13 +231,13 @@ fn of_consumer(
         assignor: group.assignor_name.to_string(),
         epoch: Some(group.group_epoch),
         coordinator,
-        members: sorted(group.members.iter().map(member)),
+        members: sorted(members),
     })
 }
 
 pub(crate) fn sorted(members: impl Iterator<Item = GroupMember>) -> Vec<GroupMember> {
     let mut members: Vec<GroupMember> = members.collect();
-    members.sort_by(|one, other| one.id.cmp(&other.id));
+    members.sort_by(|left, right| left.id.cmp(&right.id));
     members
 }
 
@@ -246,19 +253,17 @@ fn read_assignment(mut bytes: Bytes) -> Option<Vec<TopicPartition>> {
         return Some(Vec::new());
     }
 
-    let version = i16::from_be_bytes(bytes.get(..2)?.try_into().ok()?);
+    let version = bytes.try_get_i16().ok()?;
     let (oldest, newest) = ConsumerProtocolAssignment::VERSIONS.into_inner();
-    let mut fields = bytes.split_off(2);
-    let assignment: ConsumerProtocolAssignment = decode_prefix(
-        &mut fields,
-        Some(version.min(newest)).filter(|version| *version >= oldest)?,
-    )
-    .ok()?;
+    if version < oldest {
+        return None;
+    }
+
+    let assignment: ConsumerProtocolAssignment =
+        decode_prefix(&mut bytes, version.min(newest)).ok()?;
+    let topics = assignment.assigned_partitions.iter();
     Some(partitions(
-        assignment
-            .assigned_partitions
-            .iter()
-            .map(|topic| (&topic.topic, &topic.partitions)),
+        topics.map(|topic| (&topic.topic, &topic.partitions)),
     ))
 }
 
@@ -270,11 +275,10 @@ fn partitions<'a>(topics: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>) -> Vec<
             continue;
         };
 
-        let partition = |index: &i32| TopicPartition {
+        all.extend(indexes.iter().map(|index| TopicPartition {
             topic: topic.clone(),
             partition: PartitionIndex(*index),
-        };
-        all.extend(indexes.iter().map(partition));
+        }));
     }
 
     all.sort();

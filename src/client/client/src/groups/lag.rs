@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use milena_types::{Isolation, Offset, TopicPartition};
 
-use super::calls::PerGroup;
+use super::calls::{PerGroup, no_answer};
 use super::offsets::CommittedOffsets;
 use crate::admin::partition_offsets::PerPartition;
 use crate::{Client, ClientError, CommittedOffset, GroupDescription, OffsetAt, OffsetSpec};
@@ -62,18 +62,17 @@ impl Client {
             .map(|(id, _)| id)
             .collect();
 
-        // the offsets must be known before the ends of the logs, or a busy group would seem to be
-        // past the end
+        // The offsets must be known before the ends of the logs, or a busy group would seem to be
+        // past the end.
         let mut offsets = self.committed_offsets(&found).await?;
         let mut read = BTreeSet::new();
         for (id, group) in &groups {
-            let committed = offsets.get(id).and_then(|offsets| offsets.as_ref().ok());
-            read.extend(
-                committed
-                    .into_iter()
-                    .flat_map(|offsets| offsets.keys().cloned()),
-            );
-            read.extend(group.iter().flat_map(assigned).cloned());
+            if let Some(Ok(committed)) = offsets.get(id) {
+                read.extend(committed.keys().cloned());
+            }
+            if let Ok(group) = group {
+                read.extend(assigned(group).cloned());
+            }
         }
 
         let starts = self
@@ -85,14 +84,12 @@ impl Client {
 
         let mut all = PerGroup::new();
         for (id, group) in groups {
-            let missing = || {
-                Err(ClientError::Incomplete(format!(
-                    "a request about group {id:?}"
-                )))
-            };
             let lag = group.and_then(|group| {
-                let committed = offsets.remove(&id).unwrap_or_else(missing)?;
-                let partitions = of_partitions(&group, committed, (&starts, &ends), isolation);
+                let committed = offsets
+                    .remove(&id)
+                    .ok_or_else(|| no_answer(&id))
+                    .flatten()?;
+                let partitions = of_partitions(&group, committed, &starts, &ends, isolation);
                 Ok(GroupLag { group, partitions })
             });
             all.insert(id, lag);
@@ -113,57 +110,63 @@ fn assigned(group: &GroupDescription) -> impl Iterator<Item = &TopicPartition> {
 fn of_partitions(
     group: &GroupDescription,
     mut committed: CommittedOffsets,
-    (starts, ends): (&PerPartition<OffsetAt>, &PerPartition<OffsetAt>),
+    starts: &PerPartition<OffsetAt>,
+    ends: &PerPartition<OffsetAt>,
     isolation: Isolation,
 ) -> BTreeMap<TopicPartition, PartitionLag> {
     let partitions: BTreeSet<TopicPartition> =
         committed.keys().chain(assigned(group)).cloned().collect();
 
-    let offset = |found: Option<&Result<OffsetAt, ClientError>>| {
-        found?.as_ref().ok().map(|found| found.offset)
-    };
-    let lag = |at: TopicPartition| {
-        let committed = committed.remove(&at);
-        let start = starts.get(&at);
-        let end = ends.get(&at);
-        let log_start = offset(start);
-        let log_end = offset(end);
-        let lag = match (&committed, log_start, log_end) {
+    let mut lags = BTreeMap::new();
+    for partition in partitions {
+        let committed = committed.remove(&partition);
+        let start = offset_in(starts, &partition);
+        let end = offset_in(ends, &partition);
+        let lag = match (&committed, start, end) {
             (None, ..) => Lag::NoCommit,
-            (Some(committed), Some(start), Some(end)) => {
+            (Some(committed), Ok(start), Ok(end)) => {
                 compare(committed.offset, start, end, isolation)
             }
-            _ => {
-                let mut errors = [start, end]
-                    .into_iter()
-                    .flatten()
-                    .filter_map(|found| found.as_ref().err());
-                let incomplete = || ClientError::Incomplete(format!("listing offsets of {at}"));
-                Lag::Unknown(errors.next().cloned().unwrap_or_else(incomplete))
-            }
+            (_, Err(Some(error)), _) | (_, _, Err(Some(error))) => Lag::Unknown(error.clone()),
+            _ => Lag::Unknown(ClientError::Incomplete(format!(
+                "listing offsets of {partition}"
+            ))),
         };
 
-        (
-            at,
-            PartitionLag {
-                committed,
-                log_start,
-                log_end,
-                lag,
-            },
-        )
-    };
-    partitions.into_iter().map(lag).collect()
+        let partition_lag = PartitionLag {
+            committed,
+            log_start: start.ok(),
+            log_end: end.ok(),
+            lag,
+        };
+        lags.insert(partition, partition_lag);
+    }
+
+    lags
+}
+
+/// The offset of `partition`, or the reason why it is missing, if there is one.
+fn offset_in<'a>(
+    offsets: &'a PerPartition<OffsetAt>,
+    partition: &TopicPartition,
+) -> Result<Offset, Option<&'a ClientError>> {
+    match offsets.get(partition) {
+        Some(Ok(found)) => Ok(found.offset),
+        Some(Err(error)) => Err(Some(error)),
+        None => Err(None),
+    }
 }
 
 /// The lag at `committed` in a log from `start` to `end`.
 fn compare(committed: Offset, start: Offset, end: Offset, isolation: Isolation) -> Lag {
-    // with read_committed, `end` is the last stable offset, and other consumers may read further
+    // With `read_committed`, `end` is the last stable offset, and other consumers may read further.
     let is_past_end = committed > end && isolation == Isolation::ReadUncommitted;
     if committed < start || is_past_end {
         return Lag::OutOfRange;
     }
-    Lag::Records(u64::try_from(end.get().saturating_sub(committed.get())).unwrap_or(0))
+
+    let records = end.get().saturating_sub(committed.get());
+    Lag::Records(u64::try_from(records).unwrap_or(0))
 }
 
 #[cfg(test)]

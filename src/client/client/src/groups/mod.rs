@@ -17,9 +17,9 @@ use milena_wire::Str;
 use milena_wire::messages::delete_groups_request::DeleteGroupsRequest;
 use milena_wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
 use milena_wire::messages::list_groups_request::ListGroupsRequest;
-use milena_wire::messages::list_groups_response::{ListGroupsResponse, ListedGroup};
+use milena_wire::messages::list_groups_response::ListedGroup;
 
-use self::calls::PerGroup;
+use self::calls::{PerGroup, answer_for_only_group};
 use crate::{Client, ClientError};
 
 /// The first version of LeaveGroup with a reason (KIP-800).
@@ -65,10 +65,16 @@ macro_rules! named {
 
             /// Ignores the case of letters, as Kafka does.
             fn from_str(text: &str) -> Result<$name, UnknownName> {
-                let found = $name::ALL.iter().find(|value| value.name().eq_ignore_ascii_case(text));
-                found.copied().ok_or_else(|| UnknownName {
+                for value in $name::ALL {
+                    if value.name().eq_ignore_ascii_case(text) {
+                        return Ok(*value);
+                    }
+                }
+
+                let names: Vec<&str> = $name::ALL.iter().map(|value| value.name()).collect();
+                Err(UnknownName {
                     text: text.to_owned(),
-                    known: $name::ALL.iter().map(|value| value.name()).collect::<Vec<_>>().join(", "),
+                    known: names.join(", "),
                 })
             }
         }
@@ -189,21 +195,18 @@ impl Client {
         request: &ListGroupsRequest,
     ) -> Result<Vec<GroupListing>, ClientError> {
         let (reply, _) = self.ask_metadata(Some(&[]), false).await?;
-        let ask =
-            |node: NodeId| -> BoxFuture<'_, Result<(NodeId, ListGroupsResponse), ClientError>> {
-                Box::pin(
-                    async move { Ok((node, self.connection(node).await?.call(request).await?)) },
-                )
-            };
-        let asked: Vec<_> = reply
-            .brokers
-            .iter()
-            .map(|broker| ask(NodeId(broker.node_id)))
-            .collect();
+        let mut requests: Vec<BoxFuture<'_, Result<_, ClientError>>> = Vec::new();
+        for broker in &reply.brokers {
+            let node = NodeId(broker.node_id);
+            requests.push(Box::pin(async move {
+                let connection = self.connection(node).await?;
+                Ok((node, connection.call(request).await?))
+            }));
+        }
 
-        // a group that moves in the meantime may be listed twice
+        // A group that moves in the meantime may be listed twice.
         let mut groups = BTreeMap::new();
-        for answer in join_all(asked).await {
+        for answer in join_all(requests).await {
             let (node, answer) = answer?;
             if answer.error_code != 0 {
                 return Err(ClientError::api(
@@ -212,8 +215,9 @@ impl Client {
                 ));
             }
 
-            let listed = answer.groups.iter().map(|group| listing(group, node));
-            groups.extend(listed.map(|group| (group.id.clone(), group)));
+            for group in &answer.groups {
+                groups.insert(group.group_id.to_string(), listing(group, node));
+            }
         }
 
         Ok(groups.into_values().collect())
@@ -226,25 +230,24 @@ impl Client {
         &self,
         groups: &[impl AsRef<str>],
     ) -> Result<PerGroup<()>, ClientError> {
-        let answers =
-            self.ask_coordinators(self.retry_change("deleting groups"), groups, |batch| {
-                Box::pin(async move {
-                    let request = DeleteGroupsRequest {
-                        groups_names: batch.ids(),
-                        ..Default::default()
-                    };
+        let retry = self.retry_change("deleting groups");
+        let answers = self.ask_coordinators(retry, groups, |batch| {
+            Box::pin(async move {
+                let request = DeleteGroupsRequest {
+                    groups_names: batch.ids(),
+                    ..Default::default()
+                };
+                let reply = batch.connection.call(&request).await?;
 
-                    let reply = batch.connection.call(&request).await?;
-                    let results = reply.results.iter().map(|one| {
-                        let what = || format!("deleting group {:?}", &*one.group_id);
-                        (
-                            one.group_id.to_string(),
-                            check(what, one.error_code, one.error_message.as_ref()),
-                        )
-                    });
-                    Ok(results.collect())
-                })
-            });
+                let mut results = PerGroup::new();
+                for result in &reply.results {
+                    let what = || format!("deleting group {:?}", &*result.group_id);
+                    let deleted = check(what, result.error_code, result.error_message.as_ref());
+                    results.insert(result.group_id.to_string(), deleted);
+                }
+                Ok(results)
+            })
+        });
 
         let mut answers = answers.await?;
         for (group, result) in &mut answers.by_group {
@@ -274,16 +277,17 @@ impl Client {
             reason: reason.to_owned(),
         };
 
-        let asked = [group];
-        let answers = self.ask_coordinators(self.retry_change(what.clone()), &asked, |batch| {
+        let groups = [group];
+        let answers = self.ask_coordinators(self.retry_change(what.clone()), &groups, |batch| {
             let leave = leave.clone();
             let what = what.clone();
             Box::pin(async move {
                 let refused = leave.send(&batch.connection, &what).await;
-                Ok(batch.groups.into_iter().zip([refused]).collect())
+                Ok(answer_for_only_group(batch.groups, refused))
             })
         });
         let mut answers = answers.await?;
+
         let refused = answers.by_group.remove(group);
         let mut refused = refused.unwrap_or(Err(ClientError::Incomplete(what)))?;
         if answers.repeated.contains(group) {
@@ -310,23 +314,25 @@ impl Leave {
         what: &str,
     ) -> Result<Vec<(MemberRef, ClientError)>, ClientError> {
         let version = connection.versions().pick::<LeaveGroupRequest>()?;
-        let identity = |member: &MemberRef| {
+
+        let mut members = Vec::new();
+        for member in &self.members {
             let (member_id, group_instance_id) = match member {
                 MemberRef::Id(id) => (Str::copy_from(id), None),
                 MemberRef::Instance(id) => (Str::new(), Some(Str::copy_from(id))),
             };
             let reason = (version >= REASON_SINCE).then(|| Str::copy_from(&self.reason));
-            MemberIdentity {
+            members.push(MemberIdentity {
                 member_id,
                 group_instance_id,
                 reason,
                 ..Default::default()
-            }
-        };
+            });
+        }
 
         let request = LeaveGroupRequest {
             group_id: Str::copy_from(&self.group),
-            members: self.members.iter().map(identity).collect(),
+            members,
             ..LeaveGroupRequest::default()
         };
         let reply = connection.call_at(version, &request).await?;

@@ -74,7 +74,7 @@ impl Client {
         group: &str,
         offsets: &CommittedOffsets,
     ) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
-        // an administrator is no member
+        // An administrator is not a member, so it has no member id and no epoch.
         self.commit_as(group, ("", -1), offsets).await
     }
 
@@ -99,13 +99,19 @@ impl Client {
                         .versions()
                         .pick_up_to::<OffsetCommitRequest>(LAST_WITH_NAMES)?;
                     let reply = connection.call_at(version, &request).await?;
-                    let codes = reply.topics.iter().flat_map(|topic| {
-                        topic
-                            .partitions
-                            .iter()
-                            .map(|one| (&topic.name, one.partition_index, one.error_code))
-                    });
-                    refused_partitions(codes, &what)
+
+                    let mut refused = Vec::new();
+                    for topic in &reply.topics {
+                        for result in &topic.partitions {
+                            refused.extend(refusal(
+                                &what,
+                                &topic.name,
+                                result.partition_index,
+                                result.error_code,
+                            )?);
+                        }
+                    }
+                    Ok(refused)
                 })
             });
             refused.extend(answer.await?);
@@ -133,13 +139,19 @@ impl Client {
                 Box::pin(async move {
                     let reply = connection.call(&request).await?;
                     check(|| what.clone(), reply.error_code, None)?;
-                    let codes = reply.topics.iter().flat_map(|topic| {
-                        topic
-                            .partitions
-                            .iter()
-                            .map(|one| (&topic.name, one.partition_index, one.error_code))
-                    });
-                    refused_partitions(codes, &what)
+
+                    let mut refused = Vec::new();
+                    for topic in &reply.topics {
+                        for result in &topic.partitions {
+                            refused.extend(refusal(
+                                &what,
+                                &topic.name,
+                                result.partition_index,
+                                result.error_code,
+                            )?);
+                        }
+                    }
+                    Ok(refused)
                 })
             });
             refused.extend(answer.await?);
@@ -156,36 +168,33 @@ async fn fetch_batch(batch: GroupBatch) -> Result<PerGroup<CommittedOffsets>, Cl
     let version = connection
         .versions()
         .pick_up_to::<OffsetFetchRequest>(LAST_WITH_NAMES)?;
+
     if version >= SEVERAL_GROUPS_SINCE {
-        let group = |group_id| OffsetFetchRequestGroup {
-            group_id,
-            topics: None,
+        let groups = batch
+            .ids()
+            .into_iter()
+            .map(|group_id| OffsetFetchRequestGroup {
+                group_id,
+                topics: None,
+                ..Default::default()
+            });
+        let request = OffsetFetchRequest {
+            groups: groups.collect(),
             ..Default::default()
         };
+        let reply = connection.call_at(version, &request).await?;
 
-        let groups = batch.ids().into_iter().map(group).collect();
-        let reply = connection
-            .call_at(
-                version,
-                &OffsetFetchRequest {
-                    groups,
-                    ..Default::default()
-                },
-            )
-            .await?;
-
-        return Ok(reply
-            .groups
-            .iter()
-            .map(|one| (one.group_id.to_string(), of_group(one)))
-            .collect());
+        let mut found = PerGroup::new();
+        for group in &reply.groups {
+            found.insert(group.group_id.to_string(), of_group(group));
+        }
+        return Ok(found);
     }
 
     let mut pending = Vec::with_capacity(batch.groups.len());
     for group in &batch.groups {
-        let group_id = Str::copy_from(group);
         let request = OffsetFetchRequest {
-            group_id,
+            group_id: Str::copy_from(group),
             topics: None,
             ..Default::default()
         };
@@ -202,13 +211,13 @@ async fn fetch_batch(batch: GroupBatch) -> Result<PerGroup<CommittedOffsets>, Cl
 
 fn of_group(group: &OffsetFetchResponseGroup) -> Result<CommittedOffsets, ClientError> {
     let offsets = group.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|one| {
-            let committed = (
-                one.committed_offset,
-                one.committed_leader_epoch,
-                one.metadata.as_ref(),
-            );
-            (&topic.name, one.partition_index, one.error_code, committed)
+        topic.partitions.iter().map(|result| WireOffset {
+            topic: &topic.name,
+            partition: result.partition_index,
+            error_code: result.error_code,
+            offset: result.committed_offset,
+            leader_epoch: result.committed_leader_epoch,
+            metadata: result.metadata.as_deref(),
         })
     });
     committed(&group.group_id, group.error_code, offsets)
@@ -219,25 +228,33 @@ fn of_single_group(
     reply: &OffsetFetchResponse,
 ) -> Result<CommittedOffsets, ClientError> {
     let offsets = reply.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|one| {
-            let committed = (
-                one.committed_offset,
-                one.committed_leader_epoch,
-                one.metadata.as_ref(),
-            );
-            (&topic.name, one.partition_index, one.error_code, committed)
+        topic.partitions.iter().map(|result| WireOffset {
+            topic: &topic.name,
+            partition: result.partition_index,
+            error_code: result.error_code,
+            offset: result.committed_offset,
+            leader_epoch: result.committed_leader_epoch,
+            metadata: result.metadata.as_deref(),
         })
     });
     committed(group, reply.error_code, offsets)
 }
 
-/// The topic, partition and error code of an offset, and the offset, leader epoch and metadata.
-type OnWire<'a> = (&'a Str, i32, i16, (i64, i32, Option<&'a Str>));
+/// A partition in an answer to OffsetFetch, in the layout for one group or in that for several.
+struct WireOffset<'a> {
+    topic: &'a str,
+    partition: i32,
+    error_code: i16,
+    /// -1 if nothing is committed.
+    offset: i64,
+    leader_epoch: i32,
+    metadata: Option<&'a str>,
+}
 
 fn committed<'a>(
     group: &str,
     error_code: i16,
-    offsets: impl Iterator<Item = OnWire<'a>>,
+    offsets: impl Iterator<Item = WireOffset<'a>>,
 ) -> Result<CommittedOffsets, ClientError> {
     let what = || format!("fetching the offsets of group {group:?}");
     if error_code == ErrorCode::GroupIdNotFound.code() {
@@ -247,33 +264,31 @@ fn committed<'a>(
     check(what, error_code, None)?;
     let mut found = CommittedOffsets::new();
 
-    // the partitions of a topic share its name
+    // The partitions of a topic share the memory of its name.
     let mut topic: Option<TopicName> = None;
-    for (name, partition, error_code, (offset, leader_epoch, metadata)) in offsets {
-        check(what, error_code, None)?;
-        if topic.as_ref().is_none_or(|topic| *topic.as_str() != **name) {
-            topic = TopicName::new(name).ok();
+    for wire in offsets {
+        check(what, wire.error_code, None)?;
+        if topic
+            .as_ref()
+            .is_none_or(|topic| topic.as_str() != wire.topic)
+        {
+            topic = TopicName::new(wire.topic).ok();
         }
 
-        let Some(topic) = topic.clone().filter(|_| offset >= 0) else {
-            continue;
-        };
-
-        let metadata = metadata.map(|text| text.to_string()).unwrap_or_default();
-        let leader_epoch = LeaderEpoch(leader_epoch);
-        let offset = CommittedOffset {
-            offset: Offset(offset),
-            leader_epoch,
-            metadata,
-        };
-
-        found.insert(
-            TopicPartition {
-                topic,
-                partition: PartitionIndex(partition),
-            },
-            offset,
-        );
+        if let Some(topic) = &topic
+            && wire.offset >= 0
+        {
+            let partition = TopicPartition {
+                topic: topic.clone(),
+                partition: PartitionIndex(wire.partition),
+            };
+            let offset = CommittedOffset {
+                offset: Offset(wire.offset),
+                leader_epoch: LeaderEpoch(wire.leader_epoch),
+                metadata: wire.metadata.unwrap_or_default().to_owned(),
+            };
+            found.insert(partition, offset);
+        }
     }
 
     Ok(found)
@@ -284,83 +299,82 @@ fn commit_request(
     (member_id, epoch): (&str, i32),
     offsets: &[(&TopicPartition, &CommittedOffset)],
 ) -> OffsetCommitRequest {
-    let partition =
-        |(at, committed): &(&TopicPartition, &CommittedOffset)| OffsetCommitRequestPartition {
-            partition_index: at.partition.get(),
-            committed_offset: committed.offset.get(),
-            committed_leader_epoch: committed.leader_epoch.get(),
-            committed_metadata: Some(Str::copy_from(&committed.metadata)),
+    let mut topics = Vec::new();
+    for of_topic in offsets.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
+        let (first, _) = of_topic[0];
+        let partitions = of_topic
+            .iter()
+            .map(|(at, committed)| OffsetCommitRequestPartition {
+                partition_index: at.partition.get(),
+                committed_offset: committed.offset.get(),
+                committed_leader_epoch: committed.leader_epoch.get(),
+                committed_metadata: Some(Str::copy_from(&committed.metadata)),
+                ..Default::default()
+            });
+        topics.push(OffsetCommitRequestTopic {
+            name: Str::from(&first.topic),
+            partitions: partitions.collect(),
             ..Default::default()
-        };
-
-    let topics = offsets.chunk_by(|(one, _), (next, _)| one.topic == next.topic);
-    let topic = |offsets: &[(&TopicPartition, &CommittedOffset)]| OffsetCommitRequestTopic {
-        name: Str::from(&offsets[0].0.topic),
-        partitions: offsets.iter().map(partition).collect(),
-        ..Default::default()
-    };
+        });
+    }
 
     OffsetCommitRequest {
         group_id: Str::copy_from(group),
         member_id: Str::copy_from(member_id),
         generation_id_or_member_epoch: epoch,
-        topics: topics.map(topic).collect(),
+        topics,
         ..OffsetCommitRequest::default()
     }
 }
 
 fn delete_request(group: &str, partitions: &[&TopicPartition]) -> OffsetDeleteRequest {
-    let topic = |partitions: &[&TopicPartition]| OffsetDeleteRequestTopic {
-        name: Str::from(&partitions[0].topic),
-        partitions: partitions
-            .iter()
-            .map(|at| OffsetDeleteRequestPartition {
-                partition_index: at.partition.get(),
-            })
-            .collect(),
-    };
+    let mut topics = Vec::new();
+    for of_topic in partitions.chunk_by(|left, right| left.topic == right.topic) {
+        let partitions = of_topic.iter().map(|at| OffsetDeleteRequestPartition {
+            partition_index: at.partition.get(),
+        });
+        topics.push(OffsetDeleteRequestTopic {
+            name: Str::from(&of_topic[0].topic),
+            partitions: partitions.collect(),
+        });
+    }
 
-    let topics = partitions.chunk_by(|one, next| one.topic == next.topic);
     OffsetDeleteRequest {
         group_id: Str::copy_from(group),
-        topics: topics.map(topic).collect(),
+        topics,
     }
 }
 
-/// The partitions with an error of their own. An error that concerns the group fails the whole
-/// request.
-fn refused_partitions<'a>(
-    codes: impl Iterator<Item = (&'a Str, i32, i16)>,
+/// The partition with its error, if `code` is an error of its own. An error that concerns the group
+/// fails the whole request.
+fn refusal(
     what: &str,
-) -> Result<Vec<(TopicPartition, ClientError)>, ClientError> {
-    let mut refused = Vec::new();
-    for (topic, partition, code) in codes.filter(|(.., code)| *code != 0) {
-        let error = ClientError::api(what, code);
-        let concerns_partition = matches!(
-            error.code(),
-            Some(
-                ErrorCode::UnknownTopicOrPartition
-                    | ErrorCode::TopicAuthorizationFailed
-                    | ErrorCode::OffsetMetadataTooLarge
-                    | ErrorCode::GroupSubscribedToTopic
-            )
-        );
-
-        match TopicName::new(topic) {
-            Ok(topic) if concerns_partition => {
-                refused.push((
-                    TopicPartition {
-                        topic,
-                        partition: PartitionIndex(partition),
-                    },
-                    error,
-                ));
-            }
-            _ => return Err(error),
-        }
+    topic: &str,
+    partition: i32,
+    code: i16,
+) -> Result<Option<(TopicPartition, ClientError)>, ClientError> {
+    if code == 0 {
+        return Ok(None);
     }
 
-    Ok(refused)
+    let error = ClientError::api(what, code);
+    let concerns_partition = matches!(
+        error.code(),
+        Some(
+            ErrorCode::UnknownTopicOrPartition
+                | ErrorCode::TopicAuthorizationFailed
+                | ErrorCode::OffsetMetadataTooLarge
+                | ErrorCode::GroupSubscribedToTopic
+        )
+    );
+
+    match TopicName::new(topic) {
+        Ok(topic) if concerns_partition => {
+            let partition = PartitionIndex(partition);
+            Ok(Some((TopicPartition { topic, partition }, error)))
+        }
+        _ => Err(error),
+    }
 }
 
 #[cfg(test)]
@@ -369,13 +383,13 @@ mod tests {
 
     #[test]
     fn errors_of_partitions_and_of_the_group_are_told_apart() {
-        let orders = Str::from("orders");
         let unknown = ErrorCode::UnknownTopicOrPartition.code();
         let refused = |codes: &[i16]| {
-            let codes = (0..)
-                .zip(codes)
-                .map(|(partition, code)| (&orders, partition, *code));
-            refused_partitions(codes, "committing")
+            let mut refused = Vec::new();
+            for (partition, code) in (0..).zip(codes) {
+                refused.extend(refusal("committing", "orders", partition, *code)?);
+            }
+            Ok::<_, ClientError>(refused)
         };
         let partitions: Vec<String> = refused(&[0, unknown, 0, unknown])
             .unwrap()
@@ -389,12 +403,21 @@ mod tests {
 
     #[test]
     fn partitions_without_a_commit_are_left_out() {
-        let orders = Str::from("orders");
-        let metadata = Str::from("mine");
-        let offsets = [
-            (&orders, 0, 0, (7, 2, Some(&metadata))),
-            (&orders, 1, 0, (-1, -1, None)),
-        ];
+        let none = |partition, error_code| WireOffset {
+            topic: "orders",
+            partition,
+            error_code,
+            offset: -1,
+            leader_epoch: -1,
+            metadata: None,
+        };
+        let stored = WireOffset {
+            offset: 7,
+            leader_epoch: 2,
+            metadata: Some("mine"),
+            ..none(0, 0)
+        };
+        let offsets = [stored, none(1, 0)];
         let found = committed("g", 0, offsets.into_iter()).unwrap();
         let expected = CommittedOffset {
             offset: Offset(7),
@@ -402,7 +425,7 @@ mod tests {
             metadata: "mine".to_owned(),
         };
         assert_eq!(found.into_values().collect::<Vec<_>>(), [expected]);
-        let error = committed("g", 0, [(&orders, 0, 88, (-1, -1, None))].into_iter()).unwrap_err();
+        let error = committed("g", 0, [none(0, 88)].into_iter()).unwrap_err();
         assert_eq!(error.code(), Some(ErrorCode::UnstableOffsetCommit));
     }
 }

@@ -28,13 +28,13 @@ pub struct Payload {
 impl Payload {
     /// The maximum size in a batch, before compression.
     pub fn size_max(&self) -> usize {
-        let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
-        let headers = self
-            .headers
-            .iter()
-            .map(|h| HEADER_OVERHEAD + h.key.len() + of(&h.value))
-            .sum::<usize>();
-        RECORD_OVERHEAD + of(&self.key) + of(&self.value) + headers
+        let len = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+
+        let mut size = RECORD_OVERHEAD + len(&self.key) + len(&self.value);
+        for header in &self.headers {
+            size += HEADER_OVERHEAD + header.key.len() + len(&header.value);
+        }
+        size
     }
 }
 
@@ -63,6 +63,7 @@ pub(super) struct Batch<T> {
     pub(super) bytes: usize,
     pub(super) stamp: Option<Stamp>,
     pub(super) attempts: u32,
+    /// When the backoff after the last attempt ends.
     pub(super) not_before: Instant,
     /// Whether an attempt may have been appended.
     pub(super) ambiguous: bool,
@@ -106,6 +107,7 @@ impl<T> Batch<T> {
         self.attempts == 0 && self.stamp.is_none() && !self.held
     }
 
+    /// Whether its callers were told about a timeout while it was in flight.
     pub(super) fn is_expired(&self) -> bool {
         self.tokens.is_empty()
     }
@@ -114,48 +116,29 @@ impl<T> Batch<T> {
     /// numbers.
     pub(super) fn split(mut self) -> [Batch<T>; 2] {
         always!(self.records.len() > 1 && self.tokens.len() == self.records.len());
-        let at = self.records.len() / 2;
-        let second_tokens = self.tokens.split_off(at);
+        let middle = self.records.len() / 2;
 
-        let half = |number, records: &[Payload], tokens, stamp| {
-            let bytes = BATCH_OVERHEAD + records.iter().map(Payload::size_max).sum::<usize>();
-            let records = Arc::new(records.to_vec());
-            let created = self.created;
-            Batch {
-                number,
-                records,
-                tokens,
-                bytes,
-                stamp,
-                held: false,
-                created,
-                ..Batch::new(number, created)
-            }
-        };
-
-        let later = |stamp: Stamp| Stamp {
-            base: stamp.base.plus(at as i32),
-            ..stamp
-        };
-
-        let mut halves = [
-            half(self.number, &self.records[..at], self.tokens, self.stamp),
-            half(
-                self.number + at as u64,
-                &self.records[at..],
-                second_tokens,
-                self.stamp.map(later),
-            ),
-        ];
-
-        for half in &mut halves {
-            half.attempts = self.attempts;
-            half.not_before = self.not_before;
-            half.ambiguous = self.ambiguous;
-            half.refusal = self.refusal;
+        let mut second = self.part(&self.records[middle..]);
+        second.number += middle as u64;
+        second.tokens = self.tokens.split_off(middle);
+        if let Some(stamp) = &mut second.stamp {
+            stamp.base = stamp.base.plus(middle as i32);
         }
 
-        halves
+        let mut first = self.part(&self.records[..middle]);
+        first.tokens = self.tokens;
+        [first, second]
+    }
+
+    /// A batch of `records` without tokens, with the number, stamp and history of this one.
+    fn part(&self, records: &[Payload]) -> Batch<T> {
+        Batch {
+            records: Arc::new(records.to_vec()),
+            tokens: Vec::new(),
+            bytes: BATCH_OVERHEAD + records.iter().map(Payload::size_max).sum::<usize>(),
+            held: false,
+            ..*self
+        }
     }
 }
 

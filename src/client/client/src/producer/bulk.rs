@@ -17,11 +17,8 @@ impl Producer {
     ) -> Result<Option<Delivery>, ProduceError> {
         let inner = &self.0.0;
         let max = inner.config.max_request_bytes;
-        if let Some(size) = records
-            .iter()
-            .map(Payload::size_max)
-            .find(|size| *size > max)
-        {
+        let mut sizes = records.iter().map(Payload::size_max);
+        if let Some(size) = sizes.find(|size| *size > max) {
             return Err(ProduceError::TooLarge { size, max });
         }
 
@@ -44,19 +41,14 @@ impl Producer {
             }
 
             let append = |core: &mut Core<Option<Token>>| {
-                while !core.has_ended()
-                    && records
-                        .as_slice()
-                        .first()
-                        .is_some_and(|next| core.has_room(next.size_max()))
-                    && let Some(record) = records.next()
+                while let Some(next) = records.as_slice().first()
+                    && !core.has_ended()
+                    && core.has_room(next.size_max())
                 {
-                    core.append(
-                        at.clone(),
-                        record,
-                        token.take_if(|_| records.len() == 0),
-                        now,
-                    );
+                    let record = records.next().expect("there is a next record");
+                    let is_last = records.len() == 0;
+                    let token = if is_last { token.take() } else { None };
+                    core.append(at.clone(), record, token, now);
                 }
             };
             inner.core.with(append).await;
@@ -68,7 +60,7 @@ impl Producer {
 
             let room = inner.ended.until(|| {
                 inner.core.with_now(|core| core.has_room(size))
-                    || inner.status.with_now(|s| s.closed)
+                    || inner.status.with_now(|status| status.closed)
             });
             let limit = inner.config.max_block;
             let waited = inner.client.runtime.timeout(limit, room).await;

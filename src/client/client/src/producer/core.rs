@@ -80,7 +80,7 @@ pub struct Answer {
 
 /// The state of the producer id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum IdentityState {
+pub(super) enum IdentityState {
     /// The producer is not idempotent.
     NotNeeded,
     /// It must be requested.
@@ -91,19 +91,37 @@ enum IdentityState {
     Ready(Identity),
 }
 
+/// A request that has not ended.
+#[derive(Debug)]
+struct InFlight {
+    node: NodeId,
+    /// The partition and the number of each of its batches.
+    batches: Vec<(TopicPartition, u64)>,
+}
+
+/// The partitions with a batch that may be sent to a broker.
+#[derive(Default)]
+struct Sendable {
+    partitions: Vec<TopicPartition>,
+    /// Whether one of the batches should not wait any longer. The others are then sent with it.
+    is_due: bool,
+}
+
 /// The state machine.
 #[derive(Debug)]
 pub struct Core<T> {
     config: ProducerConfig,
     partitions: BTreeMap<TopicPartition, Partition<T>>,
-    requests: BTreeMap<u64, (NodeId, Vec<(TopicPartition, u64)>)>,
+    requests: BTreeMap<u64, InFlight>,
     identity: IdentityState,
     next_request: u64,
     next_record: u64,
     /// The last partition that was sent to. The next request starts after it, so that every
     /// partition gets its turn.
     cursor: Option<TopicPartition>,
+    /// The bytes of all records that are queued or in flight.
     buffered: usize,
+    /// The number of flushes in progress.
     flushing: usize,
     has_ended: bool,
     /// The records belong to a transaction, so only its coordinator may raise the epoch.
@@ -159,10 +177,11 @@ impl<T> Core<T> {
     /// Whether all records so far were acknowledged. `None` while some are pending and none has
     /// failed.
     pub fn outcome(&self) -> Option<Result<(), ProduceError>> {
-        self.failure
-            .clone()
-            .map(Err)
-            .or_else(|| self.is_idle().then_some(Ok(())))
+        match &self.failure {
+            Some(error) => Some(Err(error.clone())),
+            None if self.is_idle() => Some(Ok(())),
+            None => None,
+        }
     }
 
     /// Fails the queued batches, and does not retry those in flight.
@@ -225,20 +244,17 @@ impl<T> Core<T> {
         self.buffered += size;
         let partition = self.partitions.entry(at).or_default();
 
-        // batches may end anywhere, because order and sequences do not depend on it
-        let fits = |batch: &&mut Batch<T>| {
-            batch.is_open()
-                && batch.bytes + size <= self.config.batch_bytes
-                && !buggify!("producer: a batch is closed early")
-        };
-
-        match partition.queue.back_mut().filter(fits) {
-            Some(batch) => batch.push(payload, token),
-            None => {
-                let mut batch = Batch::new(number, now);
-                batch.push(payload, token);
-                partition.enqueue(batch);
-            }
+        // Batches may end anywhere, because order and sequences do not depend on it.
+        if let Some(batch) = partition.queue.back_mut()
+            && batch.is_open()
+            && batch.bytes + size <= self.config.batch_bytes
+            && !buggify!("producer: a batch is closed early")
+        {
+            batch.push(payload, token);
+        } else {
+            let mut batch = Batch::new(number, now);
+            batch.push(payload, token);
+            partition.enqueue(batch);
         }
     }
 
@@ -267,56 +283,65 @@ impl<T> Core<T> {
         leader: impl Fn(&TopicPartition) -> Option<NodeId>,
     ) -> Vec<Outgoing> {
         let mut order: Vec<TopicPartition> = self.waiting().cloned().collect();
-        let start =
-            order.partition_point(|at| self.cursor.as_ref().is_some_and(|cursor| at <= cursor));
-        order.rotate_left(start);
+        if let Some(cursor) = &self.cursor {
+            let start = order.partition_point(|at| at <= cursor);
+            order.rotate_left(start);
+        }
 
-        let mut by_node: BTreeMap<NodeId, (bool, Vec<TopicPartition>)> = BTreeMap::new();
+        let mut by_node: BTreeMap<NodeId, Sendable> = BTreeMap::new();
         for at in order {
-            if let (Some(node), Some(ready)) = (leader(&at), self.sendable(&at, now)) {
-                let (any, all) = by_node.entry(node).or_default();
-                *any |= ready;
-                all.push(at);
+            if let Some(node) = leader(&at)
+                && let Some(batch) = self.sendable(&at, now)
+            {
+                let sendable = by_node.entry(node).or_default();
+                sendable.is_due |= self.is_due(&at, batch, now);
+                sendable.partitions.push(at);
             }
         }
 
         let mut outgoing = Vec::new();
-        for (node, (ready, partitions)) in by_node {
-            let in_flight = self.requests.values().filter(|(to, _)| *to == node).count();
-            if ready && in_flight < self.config.max_in_flight {
-                outgoing.push(self.send(node, partitions, now));
+        for (node, sendable) in by_node {
+            let in_flight = self
+                .requests
+                .values()
+                .filter(|request| request.node == node)
+                .count();
+            if sendable.is_due && in_flight < self.config.max_in_flight {
+                outgoing.push(self.send(node, sendable.partitions, now));
             }
         }
 
         outgoing
     }
 
-    /// Whether `at` has a batch that may be sent. `Some(false)` means that it may still wait to be
-    /// filled.
-    fn sendable(&self, at: &TopicPartition, now: Instant) -> Option<bool> {
+    /// The batch of `at` that may be sent now.
+    fn sendable(&self, at: &TopicPartition, now: Instant) -> Option<&Batch<T>> {
         let partition = &self.partitions[at];
-        let found = partition.sendable(now, self.idempotence(), self.sends_one_at_a_time())?;
-        let batch = &partition.queue[found];
-        let full = partition.queue.len() > 1 || batch.bytes >= self.config.batch_bytes;
-        let lingered = now >= batch.created.after(self.config.linger);
-        let pressed = !self.has_room(1) || self.flushing > 0 || batch.attempts > 0;
-        Some(full || lingered || pressed)
+        let index = partition.sendable(now, self.identity, self.sends_one_at_a_time())?;
+        Some(&partition.queue[index])
     }
 
-    fn idempotence(&self) -> Option<Option<Identity>> {
-        match self.identity {
-            IdentityState::NotNeeded => None,
-            IdentityState::Missing | IdentityState::Requested => Some(None),
-            IdentityState::Ready(identity) => Some(Some(identity)),
-        }
+    /// Whether `batch` of partition `at` should not wait for more records.
+    fn is_due(&self, at: &TopicPartition, batch: &Batch<T>, now: Instant) -> bool {
+        let is_full = self.partitions[at].queue.len() > 1 || batch.bytes >= self.config.batch_bytes;
+        let has_lingered = now >= batch.created.after(self.config.linger);
+        let is_urgent = !self.has_room(1) || self.flushing > 0 || batch.attempts > 0;
+        is_full || has_lingered || is_urgent
+    }
+
+    /// The partition of a batch that was just taken from its queue or its request.
+    fn partition_mut(&mut self, at: &TopicPartition) -> &mut Partition<T> {
+        self.partitions
+            .get_mut(at)
+            .expect("a partition with a batch is kept")
     }
 
     fn sends_one_at_a_time(&self) -> bool {
         self.config.max_in_flight == 1
     }
 
+    /// Makes a request with one batch of each of `partitions`, as far as they fit.
     fn send(&mut self, node: NodeId, partitions: Vec<TopicPartition>, now: Instant) -> Outgoing {
-        let idempotence = self.idempotence();
         let ordered = self.sends_one_at_a_time();
 
         let mut batches = Vec::new();
@@ -327,27 +352,27 @@ impl<T> Core<T> {
                 .partitions
                 .get_mut(&at)
                 .expect("the partition has a queued batch");
-            let found = partition
-                .sendable(now, idempotence, ordered)
+            let index = partition
+                .sendable(now, self.identity, ordered)
                 .expect("the batch is still sendable");
-            if bytes > 0 && bytes + partition.queue[found].bytes > self.config.max_request_bytes {
+            if bytes > 0 && bytes + partition.queue[index].bytes > self.config.max_request_bytes {
                 break;
             }
 
-            let mut batch = partition.queue.remove(found).expect("the index is valid");
-            if let (Some(Some(identity)), None) = (idempotence, batch.stamp) {
+            let mut batch = partition.queue.remove(index).expect("the index is valid");
+            if let IdentityState::Ready(identity) = self.identity
+                && batch.stamp.is_none()
+            {
                 partition.stamp(&mut batch, identity);
             }
 
             batch.attempts += 1;
             bytes += batch.bytes;
             in_flight.push((at.clone(), batch.number));
-            let stamp = batch.stamp;
-            let records = batch.records.clone();
             batches.push(OutgoingBatch {
                 partition: at.clone(),
-                stamp,
-                records,
+                stamp: batch.stamp,
+                records: batch.records.clone(),
             });
 
             let other = partition.in_flight.insert(batch.number, batch);
@@ -358,7 +383,13 @@ impl<T> Core<T> {
         always!(!batches.is_empty(), "a request has at least one batch");
         let request = self.next_request;
         self.next_request += 1;
-        self.requests.insert(request, (node, in_flight));
+        self.requests.insert(
+            request,
+            InFlight {
+                node,
+                batches: in_flight,
+            },
+        );
         Outgoing {
             request,
             node,
@@ -408,18 +439,15 @@ impl<T> Core<T> {
     }
 
     fn end_request(&mut self, request: u64) -> Vec<(TopicPartition, Batch<T>)> {
-        let (_, in_flight) = self
+        let request = self
             .requests
             .remove(&request)
             .expect("each request ends once");
 
         let mut ended = Vec::new();
-        for (at, number) in in_flight {
-            let partition = self
-                .partitions
-                .get_mut(&at)
-                .expect("a partition with a batch in flight is kept");
-            let batch = partition
+        for (at, number) in request.batches {
+            let batch = self
+                .partition_mut(&at)
                 .in_flight
                 .remove(&number)
                 .expect("a batch is in flight until its request ends");
@@ -444,24 +472,16 @@ impl<T> Core<T> {
         };
 
         match answer.code {
-            ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
-                let (base, append_time) = match answer.code {
-                    ErrorCode::None => (answer.base_offset, answer.append_time),
-                    _ => (-1, -1),
-                };
-                self.accept(at, batch, base, append_time, done);
-            }
+            ErrorCode::None => self.accept(at, batch, answer.base_offset, answer.append_time, done),
+            // An earlier attempt was appended, but the broker no longer knows where and when.
+            ErrorCode::DuplicateSequenceNumber => self.accept(at, batch, -1, -1, done),
             ErrorCode::MessageTooLarge if batch.records.len() > 1 && !batch.is_expired() => {
                 sometimes!("a batch is split because it is too large");
                 batch.not_before = now;
-                let partition = self
-                    .partitions
-                    .get_mut(&at)
-                    .expect("the partition had a batch in flight");
-                batch
-                    .split()
-                    .into_iter()
-                    .for_each(|half| partition.enqueue(half));
+                let partition = self.partition_mut(&at);
+                for half in batch.split() {
+                    partition.enqueue(half);
+                }
             }
             ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId
                 if batch.stamp.is_some() =>
@@ -472,15 +492,15 @@ impl<T> Core<T> {
                 // A leader that loses its leadership while it waits for replicas answers with the
                 // same code as for a rejection. Only these codes guarantee that nothing was
                 // appended.
-                let appended = !matches!(
+                let maybe_appended = !matches!(
                     code,
                     ErrorCode::NotEnoughReplicas
                         | ErrorCode::CorruptMessage
                         | ErrorCode::LeaderNotAvailable
                 );
-                let error = refused(batch.ambiguous || appended);
+                let error = refused(batch.ambiguous || maybe_appended);
                 batch.refusal = Some(code);
-                self.retry_or_fail(at, batch, error, appended, now, done);
+                self.retry_or_fail(at, batch, error, maybe_appended, now, done);
             }
             _ => {
                 let error =
@@ -498,22 +518,16 @@ impl<T> Core<T> {
         append_time: i64,
         done: &mut Vec<Completion<T>>,
     ) {
-        let partition = self
-            .partitions
-            .get_mut(&at)
-            .expect("the partition had a batch in flight");
-        partition.accepted(&batch);
+        self.partition_mut(&at).accepted(&batch);
         self.release(&batch);
 
         for (index, token) in batch.tokens.into_iter().enumerate() {
             let offset = if base < 0 { -1 } else { base + index as i64 };
-            done.push((
-                token,
-                Ok(Acknowledged {
-                    offset,
-                    append_time,
-                }),
-            ));
+            let acknowledged = Acknowledged {
+                offset,
+                append_time,
+            };
+            done.push((token, Ok(acknowledged)));
         }
 
         self.close_gap(&at);
@@ -528,28 +542,26 @@ impl<T> Core<T> {
         now: Instant,
         done: &mut Vec<Completion<T>>,
     ) {
-        let again = now.after(self.wait(batch.attempts));
-        let partition = self
-            .partitions
-            .get_mut(&at)
-            .expect("the partition had a batch in flight");
+        let retry_at = now.after(self.backoff(batch.attempts));
+        let is_transactional = self.is_transactional;
+        let partition = self.partition_mut(&at);
 
-        if partition
+        // While an earlier batch is unresolved, its retry may still fill the gap.
+        let follows_unresolved = partition
             .first_unresolved()
-            .is_some_and(|first| first < batch.number)
-        {
-            // an earlier batch is still unresolved
-            batch.not_before = again;
-            if !batch.is_expired() {
-                return partition.enqueue(batch);
-            }
+            .is_some_and(|first| first < batch.number);
+        if follows_unresolved && !batch.is_expired() {
+            batch.not_before = retry_at;
+            return partition.enqueue(batch);
         }
 
         sometimes!("a broker lacks sequences that come before a batch");
-        if batch.ambiguous || batch.is_expired() || self.is_transactional {
+        if batch.ambiguous || batch.is_expired() || is_transactional {
             return self.fail(at, batch, error, done);
         }
 
+        // The batch was certainly not appended, so it can wait for new sequences under the next
+        // epoch.
         partition.gap = true;
         batch.held = true;
         partition.enqueue(batch);
@@ -572,15 +584,11 @@ impl<T> Core<T> {
             return self.fail(at, batch, error, done);
         }
 
-        batch.not_before = now.after(self.wait(batch.attempts));
-        let partition = self
-            .partitions
-            .get_mut(&at)
-            .expect("the partition had a batch in flight");
-        partition.enqueue(batch);
+        batch.not_before = now.after(self.backoff(batch.attempts));
+        self.partition_mut(&at).enqueue(batch);
     }
 
-    fn wait(&self, attempts: u32) -> Duration {
+    fn backoff(&self, attempts: u32) -> Duration {
         exponential_backoff(
             self.config.retry_backoff,
             self.config.retry_backoff_max,
@@ -595,19 +603,14 @@ impl<T> Core<T> {
         error: ProduceError,
         done: &mut Vec<Completion<T>>,
     ) {
-        let partition = self
-            .partitions
-            .get_mut(&at)
-            .expect("a batch belongs to a partition");
-        partition.gap |= batch.stamp.is_some();
+        self.partition_mut(&at).gap |= batch.stamp.is_some();
         self.failure.get_or_insert_with(|| error.clone());
         self.release(&batch);
-        done.extend(
-            batch
-                .tokens
-                .into_iter()
-                .map(|token| (token, Err(error.clone()))),
-        );
+
+        for token in batch.tokens {
+            done.push((token, Err(error.clone())));
+        }
+
         self.close_gap(&at);
     }
 
@@ -620,7 +623,7 @@ impl<T> Core<T> {
     /// When `at` has a gap and no unresolved batch, raises the epoch.
     fn close_gap(&mut self, at: &TopicPartition) {
         if self.is_transactional {
-            // the gap stays: the transaction can only be aborted
+            // The gap stays, so the transaction can only be aborted.
             return;
         }
 
@@ -629,21 +632,24 @@ impl<T> Core<T> {
             .get_mut(at)
             .expect("the partition had a batch");
 
-        if partition.resolve() == Some(true) {
-            sometimes!("an idempotent producer raises its epoch");
-            if let IdentityState::Ready((id, epoch)) = self.identity
-                && partition.uses((id, epoch))
-            {
-                self.identity = match epoch.get().checked_add(1) {
-                    Some(next) if next < i16::MAX => {
-                        IdentityState::Ready((id, ProducerEpoch(next)))
-                    }
-                    _ => IdentityState::Missing,
-                };
-            }
-
-            partition.reset_sequences();
+        if !partition.needs_new_epoch() {
+            return;
         }
+
+        sometimes!("an idempotent producer raises its epoch");
+
+        // Another partition may have raised the epoch already. When the epochs run out, the
+        // producer asks for a new id.
+        if let IdentityState::Ready((id, epoch)) = self.identity
+            && partition.uses((id, epoch))
+        {
+            self.identity = match epoch.get().checked_add(1) {
+                Some(next) if next < i16::MAX => IdentityState::Ready((id, ProducerEpoch(next))),
+                _ => IdentityState::Missing,
+            };
+        }
+
+        partition.reset_sequences();
     }
 
     /// Drops idle partitions, except for an idempotent producer, which needs their sequences.
@@ -669,19 +675,13 @@ impl<T> Core<T> {
                     refusal: batch.refusal,
                 };
                 self.failure.get_or_insert_with(|| error.clone());
-                done.extend(
-                    batch
-                        .tokens
-                        .drain(..)
-                        .map(|token| (token, Err(error.clone()))),
-                );
+                for token in batch.tokens.drain(..) {
+                    done.push((token, Err(error.clone())));
+                }
             }
 
-            while let Some(at_queue) = partition.queue.iter().position(due) {
-                let batch = partition
-                    .queue
-                    .remove(at_queue)
-                    .expect("the index is valid");
+            while let Some(index) = partition.queue.iter().position(due) {
+                let batch = partition.queue.remove(index).expect("the index is valid");
                 failed.push((at.clone(), batch));
             }
         }
@@ -705,12 +705,7 @@ impl<T> Core<T> {
     /// Fails all queued batches with `error`, because the producer cannot continue.
     pub fn fail_queued(&mut self, error: &ProduceError) -> Vec<Completion<T>> {
         let mut done = Vec::new();
-        let queued: Vec<_> = self
-            .partitions
-            .iter_mut()
-            .flat_map(|(at, partition)| partition.queue.drain(..).map(|batch| (at.clone(), batch)))
-            .collect();
-        for (at, batch) in queued {
+        for (at, batch) in self.take_queued(|_| true) {
             self.fail(at, batch, error.clone(), &mut done);
         }
         done
@@ -719,19 +714,26 @@ impl<T> Core<T> {
     /// Fails the queued batches of `topic`, which the user may not send.
     pub fn deny_queued(&mut self, topic: &TopicName, denial: &ClientError) -> Vec<Completion<T>> {
         let mut done = Vec::new();
-        let queued: Vec<_> = self
-            .partitions
-            .iter_mut()
-            .filter(|(at, _)| at.topic == *topic)
-            .flat_map(|(at, partition)| partition.queue.drain(..).map(|batch| (at.clone(), batch)))
-            .collect();
-
-        for (at, batch) in queued {
+        for (at, batch) in self.take_queued(|at| at.topic == *topic) {
             let error = denial.to_refusal(batch.ambiguous);
             self.fail(at, batch, error, &mut done);
         }
 
         done
+    }
+
+    /// Empties the queues of the selected partitions.
+    fn take_queued(
+        &mut self,
+        is_selected: impl Fn(&TopicPartition) -> bool,
+    ) -> Vec<(TopicPartition, Batch<T>)> {
+        let mut queued = Vec::new();
+        for (at, partition) in &mut self.partitions {
+            if is_selected(at) {
+                queued.extend(partition.queue.drain(..).map(|batch| (at.clone(), batch)));
+            }
+        }
+        queued
     }
 
     /// Fails the queued batches of a partition that does not exist.
@@ -756,32 +758,35 @@ impl<T> Core<T> {
     /// When time alone gives `drain` or `expire` something to do.
     pub fn next_deadline(&self, now: Instant) -> Option<Instant> {
         let timeout = self.config.delivery_timeout;
-        let mut first: Option<Instant> = None;
-        let mut at =
-            |instant: Instant| first = Some(first.map_or(instant, |first| first.min(instant)));
+        let mut earliest: Option<Instant> = None;
+        let mut consider = |deadline: Instant| {
+            if earliest.is_none_or(|earliest| deadline < earliest) {
+                earliest = Some(deadline);
+            }
+        };
+
         for partition in self.partitions.values() {
-            let in_flight = partition
-                .in_flight
-                .values()
-                .filter(|batch| !batch.is_expired());
-            in_flight.for_each(|batch| at(batch.created.after(timeout)));
+            for batch in partition.in_flight.values() {
+                if !batch.is_expired() {
+                    consider(batch.created.after(timeout));
+                }
+            }
 
             for batch in &partition.queue {
-                at(batch.created.after(timeout));
-                let sent = batch
-                    .not_before
-                    .max(batch.created.after(self.config.linger));
-                if sent > now {
-                    at(sent);
-                }
+                consider(batch.created.after(timeout));
 
+                let linger_end = batch.created.after(self.config.linger);
+                let due = batch.not_before.max(linger_end);
+                if due > now {
+                    consider(due);
+                }
                 if batch.not_before > now {
-                    at(batch.not_before);
+                    consider(batch.not_before);
                 }
             }
         }
 
-        first
+        earliest
     }
 }
 

@@ -407,7 +407,8 @@ impl Broker {
             if base != 0 && self.next.is_some() {
                 return answer(ErrorCode::OutOfOrderSequenceNumber, -1);
             }
-            (self.epoch, self.next) = (epoch, self.next.map(|_| 0));
+            self.epoch = epoch;
+            self.next = self.next.map(|_| 0);
             self.recent.clear();
         }
 
@@ -524,13 +525,19 @@ proptest! {
                         broker.append(batch);
                         core.lost(request, &lost, true, now)
                     }
-                    Outcome::Refused => core.answered(request, &answer(ErrorCode::InvalidRecord, -1), now),
-                    Outcome::NotLeader => core.answered(request, &answer(ErrorCode::NotLeaderOrFollower, -1), now),
+                    Outcome::Refused => {
+                        core.answered(request, &answer(ErrorCode::InvalidRecord, -1), now)
+                    }
+                    Outcome::NotLeader => {
+                        core.answered(request, &answer(ErrorCode::NotLeaderOrFollower, -1), now)
+                    }
                 });
             }
             for (id, result) in done {
                 match result {
-                    Ok(acknowledged) => prop_assert!(acked.insert(id, acknowledged.offset).is_none()),
+                    Ok(acknowledged) => {
+                        prop_assert!(acked.insert(id, acknowledged.offset).is_none())
+                    }
                     Err(error) => prop_assert!(failed.insert(id, error).is_none()),
                 }
             }
@@ -542,7 +549,8 @@ proptest! {
             prop_assert_eq!(broker.log.get(*offset as usize), Some(id));
         }
         for (id, error) in &failed {
-            prop_assert!(!(denies_append(error) && broker.log.contains(id)), "{id} is in the log after {error:?}");
+            let is_wrongly_denied = denies_append(error) && broker.log.contains(id);
+            prop_assert!(!is_wrongly_denied, "{id} is in the log after {error:?}");
         }
         prop_assert!(core.has_room(usize::MAX / 2), "all buffer memory is released");
     }

@@ -129,14 +129,24 @@ struct Inner {
 
 #[derive(Default)]
 struct Status {
+    /// Whether it accepts no more records.
     closed: bool,
+    /// Whether the sender task has ended.
     finished: bool,
+    /// Whether a task is requesting metadata, or pauses after that.
     refreshing: bool,
     /// Whether a record has named its partition. Such a record is queued without a look at the
     /// metadata, so the sender task must create its topic, or find out that the partition does not
     /// exist.
     has_named_partitions: bool,
     missing: MissingPartitions,
+}
+
+impl Status {
+    /// Returns whether the caller should request metadata, which one task at a time does.
+    fn begin_refresh(&mut self) -> bool {
+        !std::mem::replace(&mut self.refreshing, true)
+    }
 }
 
 impl Drop for Handle {
@@ -221,16 +231,11 @@ impl Producer {
             Ok(Delivery(receiver))
         };
 
-        match inner
-            .client
-            .runtime
-            .timeout(inner.config.max_block, queued)
-            .await
-        {
+        let limit = inner.config.max_block;
+        match inner.client.runtime.timeout(limit, queued).await {
             Ok(result) => result,
             Err(_) => Err(ProduceError::Blocked(format!(
-                "max_block ({:?}) passed",
-                inner.config.max_block
+                "max_block ({limit:?}) passed"
             ))),
         }
     }
@@ -262,10 +267,11 @@ impl Producer {
 
 impl Inner {
     fn close(&self) {
-        let first = self
+        let was_closed = self
             .status
-            .with_now(|status| !std::mem::replace(&mut status.closed, true));
-        if first {
+            .with_now(|status| std::mem::replace(&mut status.closed, true));
+        if !was_closed {
+            // This flush never ends, so no batch waits to be filled any more.
             self.core.with_now(Core::flush_begins);
         }
         self.changed.notify_one();
@@ -286,31 +292,32 @@ impl Inner {
 
         let mut retry = self.client.retry(format!("asking about topic {topic}"));
         while let Err(error) = self.client.ensure_topic(topic).await {
-            let waited = retry.after(error, Some(topic)).await;
-            waited.map_err(|error: ClientError| {
-                if error.is_denied() {
-                    error.to_refusal(false)
-                } else {
-                    ProduceError::Blocked(error.to_string())
-                }
-            })?;
+            match retry.after(error, Some(topic)).await {
+                Ok(()) => {}
+                Err(error) if error.is_denied() => return Err(error.to_refusal(false)),
+                Err(error) => return Err(ProduceError::Blocked(error.to_string())),
+            }
         }
 
-        let cluster = self.client.partitions(topic).await;
-        let all = i32::try_from(cluster.len()).unwrap_or(i32::MAX);
-        if all == 0 {
+        let partitions = self.client.partitions(topic).await;
+        let count = i32::try_from(partitions.len()).unwrap_or(i32::MAX);
+        if count == 0 {
             return Err(ProduceError::Blocked(format!(
                 "topic {topic} has no partitions"
             )));
         }
         if let Some(key) = &payload.key {
-            return Ok(partition_of_key(key, all));
+            return Ok(partition_of_key(key, count));
         }
 
-        let led = cluster.iter().filter(|(_, led)| *led).map(|(at, _)| *at);
-        let mut available: Vec<PartitionIndex> = led.collect();
+        // A record without a key goes to a partition that has a leader, if there is one.
+        let mut available: Vec<PartitionIndex> = partitions
+            .iter()
+            .filter(|(_, has_leader)| *has_leader)
+            .map(|(index, _)| *index)
+            .collect();
         if available.is_empty() {
-            available = cluster.iter().map(|(at, _)| *at).collect();
+            available = partitions.iter().map(|(index, _)| *index).collect();
         }
 
         let size = payload.size_max();
@@ -323,6 +330,7 @@ impl Inner {
         Ok(self.sticky.with(select_partition).await)
     }
 
+    /// Waits for room in the buffer, and queues the record.
     async fn enqueue(
         &self,
         at: TopicPartition,
@@ -359,7 +367,7 @@ impl Inner {
             self.ended
                 .until(|| {
                     self.core.with_now(|core| core.has_room(size))
-                        || self.status.with_now(|s| s.closed)
+                        || self.status.with_now(|status| status.closed)
                 })
                 .await;
         }
@@ -378,7 +386,7 @@ impl Inner {
                 },
             });
 
-            // fails only if the caller dropped its `Delivery`
+            // This fails only if the caller has dropped its `Delivery`.
             let _ = token.sender.send(delivered);
         }
 

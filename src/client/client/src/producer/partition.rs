@@ -7,6 +7,7 @@ use milena_probe::{always, expensive};
 use milena_types::{Instant, ProducerEpoch, ProducerId, Sequence};
 
 use super::batch::{Batch, Stamp};
+use super::core::IdentityState;
 
 /// A broker remembers the last five batches of a producer, so it cannot recognize duplicates among
 /// more unresolved ones.
@@ -23,6 +24,7 @@ pub(super) struct Partition<T> {
     pub(super) in_flight: BTreeMap<u64, Batch<T>>,
     /// The identity that the current sequences belong to; `None` before the first batch.
     identity: Option<Identity>,
+    /// The sequence of the next record.
     next: Sequence,
     /// The sequence after the last acknowledged record.
     acked: Sequence,
@@ -54,10 +56,10 @@ impl<T> Partition<T> {
 
     /// Inserts a batch at the position of its number.
     pub(super) fn enqueue(&mut self, batch: Batch<T>) {
-        let at = self
+        let index = self
             .queue
             .partition_point(|other| other.number < batch.number);
-        self.queue.insert(at, batch);
+        self.queue.insert(index, batch);
         expensive!(
             self.queue.iter().is_sorted_by_key(|batch| batch.number),
             "the queue is sorted"
@@ -83,32 +85,36 @@ impl<T> Partition<T> {
     pub(super) fn sendable(
         &self,
         now: Instant,
-        idempotent: Option<Option<Identity>>,
+        identity: IdentityState,
         ordered: bool,
     ) -> Option<usize> {
         if ordered && !self.in_flight.is_empty() {
             return None;
         }
 
-        let at = self.queue.iter().position(|batch| !batch.held)?;
-        let batch = &self.queue[at];
+        let index = self.queue.iter().position(|batch| !batch.held)?;
+        let batch = &self.queue[index];
         if batch.not_before > now {
             return None;
         }
-        let Some(identity) = idempotent else {
-            return Some(at);
-        };
-        if batch.stamp.is_some() {
-            return (self.first_unresolved() == Some(batch.number)).then_some(at);
+        if identity == IdentityState::NotNeeded {
+            return Some(index);
         }
 
-        let may_start = identity.is_some() && !self.gap && self.unresolved() < UNRESOLVED_MAX;
+        if batch.stamp.is_some() {
+            let is_first = self.first_unresolved() == Some(batch.number);
+            return is_first.then_some(index);
+        }
+
+        let IdentityState::Ready(identity) = identity else {
+            return None;
+        };
+        let may_start = !self.gap && self.unresolved() < UNRESOLVED_MAX;
 
         // Sequences of two identities must not be unresolved at the same time. And if the first
         // batch under an identity got lost, the leader would accept the second as the first.
-        let may_follow =
-            (self.identity == identity && self.is_known_to_leader) || self.unresolved() == 0;
-        (may_start && may_follow).then_some(at)
+        let may_follow = (self.uses(identity) && self.is_known_to_leader) || self.unresolved() == 0;
+        (may_start && may_follow).then_some(index)
     }
 
     /// Assigns sequences to `batch` under `identity`.
@@ -133,9 +139,11 @@ impl<T> Partition<T> {
             self.is_known_to_leader || self.unresolved() == 0,
             "the first batch under an identity is sent alone"
         );
+
+        let (id, epoch) = identity;
         batch.stamp = Some(Stamp {
-            id: identity.0,
-            epoch: identity.1,
+            id,
+            epoch,
             base: self.next,
         });
         self.next = self.next.plus(batch.count());
@@ -151,27 +159,27 @@ impl<T> Partition<T> {
         self.is_known_to_leader = true;
         let end = stamp.base.plus(batch.count());
 
-        // sequences wrap around, so compare their distance
+        // Sequences wrap around, so their distance tells which one is later.
         let ahead = (i64::from(end.get()) - i64::from(self.acked.get())).rem_euclid(1 << 31);
         if ahead < 1 << 30 {
             self.acked = end;
         }
     }
 
-    /// Once every batch with sequences is resolved: whether the broker lacks sequences, so that a
-    /// new epoch is needed. `None` while batches are unresolved, or if there was no gap.
-    pub(super) fn resolve(&mut self) -> Option<bool> {
+    /// Whether the broker lacks sequences. That is decided once every batch with sequences is
+    /// resolved. If the broker turns out to have them all, the gap is closed.
+    pub(super) fn needs_new_epoch(&mut self) -> bool {
         if !self.gap || !self.in_flight.is_empty() || self.first_unresolved().is_some() {
-            return None;
+            return false;
         }
 
-        let held = self.queue.iter().any(|batch| batch.held);
-        if held || self.acked != self.next {
-            return Some(true);
+        let has_held = self.queue.iter().any(|batch| batch.held);
+        if has_held || self.acked != self.next {
+            return true;
         }
 
         self.gap = false;
-        Some(false)
+        false
     }
 
     /// Whether the current sequences belong to `identity`.

@@ -51,13 +51,15 @@ impl Sticky {
         random_below: impl FnOnce(u64) -> u64,
     ) -> PartitionIndex {
         always!(!available.is_empty(), "a topic has partitions");
-        let usable = self
-            .current
-            .filter(|current| self.bytes < batch_bytes && available.contains(current));
-        let partition = usable.unwrap_or_else(|| {
-            self.bytes = 0;
-            available[random_below(available.len() as u64) as usize]
-        });
+
+        let partition = match self.current {
+            Some(current) if self.bytes < batch_bytes && available.contains(&current) => current,
+            _ => {
+                self.bytes = 0;
+                available[random_below(available.len() as u64) as usize]
+            }
+        };
+
         self.current = Some(partition);
         self.bytes += size;
         partition

@@ -5,10 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use milena_rpc::{Pending, RpcError};
+use milena_probe::always;
+use milena_rpc::{Pending, RpcClient, RpcError};
 use milena_runtime::sync::mpsc;
 use milena_types::{
-    ErrorCode, Instant, NodeId, ProducerEpoch, ProducerId, TopicId, TopicName, TopicPartition,
+    ErrorCode, Instant, NodeId, PartitionIndex, ProducerEpoch, ProducerId, TopicId, TopicName,
+    TopicPartition,
 };
 use milena_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use milena_wire::messages::produce_request::{
@@ -17,9 +19,9 @@ use milena_wire::messages::produce_request::{
 use milena_wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse};
 use milena_wire::{Records, Str};
 
-use super::Inner;
 use super::batch::encode;
 use super::core::{Answer, Core, Outgoing};
+use super::{Inner, Status};
 use crate::client::Question;
 use crate::error::{is_forbidden, is_stale_metadata};
 use crate::metadata::Leader;
@@ -27,6 +29,9 @@ use crate::{Acks, ClientError, ProduceError};
 
 /// The maximum number of rejected records in an error message.
 const MAX_RECORD_ERRORS: usize = 3;
+
+/// The last version of Produce that identifies topics by name.
+const LAST_WITH_NAMES: i16 = 12;
 
 /// A request and the ids of its topics.
 struct Ready {
@@ -38,6 +43,29 @@ struct Ready {
 struct Sent {
     ready: Ready,
     pending: Pending<ProduceRequest>,
+}
+
+/// Why a request has ended without a response.
+struct Failure {
+    message: String,
+    /// Whether its batches may have been appended.
+    ambiguous: bool,
+}
+
+impl Failure {
+    fn unsent(error: impl ToString) -> Failure {
+        Failure {
+            message: error.to_string(),
+            ambiguous: false,
+        }
+    }
+
+    fn of_sending(error: RpcError) -> Failure {
+        Failure {
+            message: error.to_string(),
+            ambiguous: !error.is_unsent(),
+        }
+    }
 }
 
 pub(super) async fn run(inner: Arc<Inner>) {
@@ -58,35 +86,35 @@ pub(super) async fn run(inner: Arc<Inner>) {
             .with(|core| core.waiting().cloned().collect())
             .await;
 
-        let (leaders, ask) = inner.client.known_leaders(&waiting).await;
-        if !ask.is_empty()
-            && inner
-                .status
-                .with(|s| !std::mem::replace(&mut s.refreshing, true))
-                .await
-        {
-            spawn(&inner, "producer-metadata", refresh(inner.clone(), ask));
+        let (leaders, outdated) = inner.client.known_leaders(&waiting).await;
+        if !outdated.is_empty() && inner.status.with(Status::begin_refresh).await {
+            spawn(
+                &inner,
+                "producer-metadata",
+                refresh(inner.clone(), outdated),
+            );
         }
 
         let node = |at: &TopicPartition| leaders.get(at).map(|leader| leader.node);
         for outgoing in inner.core.with(|core| core.drain(now, node)).await {
             let topic_ids = topic_ids(&outgoing, &leaders);
-            let lane = brokers
+            let broker = brokers
                 .entry(outgoing.node)
                 .or_insert_with(|| start_broker_tasks(&inner, outgoing.node));
-            let sent = lane
+            let sent = broker
                 .send(Ready {
                     outgoing,
                     topic_ids,
                 })
                 .await;
-            milena_probe::always!(
+            always!(
                 sent.is_ok(),
                 "the sending task lives as long as its channel"
             );
         }
 
-        // check `closed` first, so that records queued before the close are still sent
+        // `closed` is checked first, so that records that were queued before the close are still
+        // sent.
         if inner.status.with(|status| status.closed).await
             && inner.core.with(Core::end_if_idle).await
         {
@@ -110,9 +138,9 @@ fn spawn(inner: &Arc<Inner>, name: &'static str, task: impl Future<Output = ()> 
 async fn wait(inner: &Inner, now: Instant) {
     match inner.core.with(|core| core.next_deadline(now)).await {
         None => inner.changed.notified().await,
-        Some(at) => milena_runtime::select! {
+        Some(deadline) => milena_runtime::select! {
             () = inner.changed.notified() => {}
-            () = inner.client.runtime.sleep_until(at) => {}
+            () = inner.client.runtime.sleep_until(deadline) => {}
         },
     }
 }
@@ -121,13 +149,13 @@ fn topic_ids(
     outgoing: &Outgoing,
     leaders: &BTreeMap<TopicPartition, Leader>,
 ) -> BTreeMap<TopicName, TopicId> {
-    let id = |at: &TopicPartition| {
-        leaders
-            .get(at)
-            .map_or(TopicId::ZERO, |leader| leader.topic_id)
-    };
-    let partitions = outgoing.batches.iter().map(|batch| &batch.partition);
-    partitions.map(|at| (at.topic.clone(), id(at))).collect()
+    let mut ids = BTreeMap::new();
+    for batch in &outgoing.batches {
+        let leader = leaders.get(&batch.partition);
+        let id = leader.map_or(TopicId::ZERO, |leader| leader.topic_id);
+        ids.insert(batch.partition.topic.clone(), id);
+    }
+    ids
 }
 
 /// Requests the metadata of `topics`, at most once per retry backoff.
@@ -142,12 +170,7 @@ async fn refresh(inner: Arc<Inner>, topics: BTreeSet<TopicName>) {
                 if is_forbidden(*code) {
                     let error =
                         ClientError::api(format!("asking about topic {topic}"), code.code());
-                    inner.complete(
-                        inner
-                            .core
-                            .with(|core| core.deny_queued(topic, &error))
-                            .await,
-                    );
+                    deny_queued(&inner, topic, &error).await;
                 }
             }
 
@@ -157,12 +180,7 @@ async fn refresh(inner: Arc<Inner>, topics: BTreeSet<TopicName>) {
         }
         Err(error) if error.is_denied() => {
             for topic in &topics {
-                inner.complete(
-                    inner
-                        .core
-                        .with(|core| core.deny_queued(topic, &error))
-                        .await,
-                );
+                deny_queued(&inner, topic, &error).await;
             }
         }
         Err(error) => tracing::debug!("metadata of {topics:?}: {error}"),
@@ -174,11 +192,19 @@ async fn refresh(inner: Arc<Inner>, topics: BTreeSet<TopicName>) {
     inner.changed.notify_one();
 }
 
-/// Fails the records that wait for a partition that does not exist. `asked` and `errors` belong to
-/// the newest answer to Metadata.
+async fn deny_queued(inner: &Inner, topic: &TopicName, denial: &ClientError) {
+    let failed = inner
+        .core
+        .with(|core| core.deny_queued(topic, denial))
+        .await;
+    inner.complete(failed);
+}
+
+/// Fails the records that wait for a partition that does not exist. `requested` and `errors` belong
+/// to the newest answer to Metadata.
 async fn refuse_missing_partitions(
     inner: &Inner,
-    asked: &[TopicName],
+    requested: &[TopicName],
     errors: &BTreeMap<TopicName, ErrorCode>,
 ) {
     let waiting: Vec<TopicPartition> = inner
@@ -189,7 +215,7 @@ async fn refuse_missing_partitions(
     for at in waiting {
         let is_missing = match errors.get(&at.topic) {
             Some(code) => *code == ErrorCode::UnknownTopicOrPartition,
-            None => asked.binary_search(&at.topic).is_ok() && inner.client.lacks_partition(&at),
+            None => requested.binary_search(&at.topic).is_ok() && inner.client.lacks_partition(&at),
         };
         if is_missing {
             missing.push(at);
@@ -197,10 +223,10 @@ async fn refuse_missing_partitions(
     }
 
     let now = inner.client.runtime.clock.now();
-    for at in inner
+    let overdue = inner
         .status
-        .with_now(|status| status.missing.observe(missing, now))
-    {
+        .with_now(|status| status.missing.observe(missing, now));
+    for at in overdue {
         let topic = &at.topic;
         let message = match inner.client.partitions(topic).await.len() {
             0 => format!("topic {topic} does not exist"),
@@ -211,12 +237,11 @@ async fn refuse_missing_partitions(
             ),
         };
 
-        inner.complete(
-            inner
-                .core
-                .with(|core| core.refuse_missing(&at, &message))
-                .await,
-        );
+        let failed = inner
+            .core
+            .with(|core| core.refuse_missing(&at, &message))
+            .await;
+        inner.complete(failed);
     }
 }
 
@@ -244,7 +269,7 @@ async fn request_producer_id(inner: Arc<Inner>) {
                     ProducerId(reply.producer_id),
                     ProducerEpoch(reply.producer_epoch),
                 )),
-                // the code names the cluster, although Write on any topic is enough
+                // The code names the cluster, although Write on any topic is enough.
                 code if code == ErrorCode::ClusterAuthorizationFailed.code() => {
                     Err(ClientError::Api {
                         what: "asking for a producer id".to_owned(),
@@ -310,73 +335,73 @@ async fn send_all(
     sent: mpsc::Sender<Sent>,
 ) {
     while let Some(ready) = to_send.recv().await {
-        if let Err((ready, error, ambiguous)) = send(&inner, node, ready, &sent).await {
-            request_failed(&inner, ready, &error, ambiguous).await;
+        let connection = match inner.client.connection(node).await {
+            Ok(connection) => connection,
+            Err(error) => {
+                request_failed(&inner, ready, Failure::unsent(error)).await;
+                continue;
+            }
+        };
+
+        match send(&inner, &connection, &ready).await {
+            Ok(Some(pending)) => {
+                let handed = sent.send(Sent { ready, pending }).await;
+                always!(
+                    handed.is_ok(),
+                    "the receiving task outlives the sending one"
+                );
+            }
+            Ok(None) => {}
+            Err(failure) => {
+                drop(connection);
+                request_failed(&inner, ready, failure).await;
+            }
         }
     }
 }
 
+/// Sends a request, and returns its pending response. With `acks=0` there is none, and its records
+/// count as delivered.
 async fn send(
     inner: &Inner,
-    node: NodeId,
-    ready: Ready,
-    sent: &mpsc::Sender<Sent>,
-) -> Result<(), (Ready, String, bool)> {
-    let connection = match inner.client.connection(node).await {
-        Ok(connection) => connection,
-        Err(error) => return Err((ready, error.to_string(), false)),
+    connection: &RpcClient,
+    ready: &Ready,
+) -> Result<Option<Pending<ProduceRequest>>, Failure> {
+    let mut newest = match &inner.transaction {
+        Some(transaction) => transaction.newest_produce,
+        None => i16::MAX,
     };
-
-    // topics are identified by name up to version 12, later by id
-    let named = ready.topic_ids.values().any(|id| id.is_zero());
-    let failed = |error: RpcError| (error.to_string(), !error.is_unsent());
-    let newest = inner
-        .transaction
-        .as_ref()
-        .map_or(i16::MAX, |transaction| transaction.newest_produce);
-
-    let version = match connection
+    if ready.topic_ids.values().any(|id| id.is_zero()) {
+        newest = newest.min(LAST_WITH_NAMES);
+    }
+    let version = connection
         .versions()
-        .pick_up_to::<ProduceRequest>(if named { newest.min(12) } else { newest })
-    {
-        Ok(version) => version,
-        Err(error) => return Err((ready, error.to_string(), false)),
-    };
+        .pick_up_to::<ProduceRequest>(newest)
+        .map_err(Failure::unsent)?;
 
-    let request = to_wire(inner, &ready);
-    if inner.config.acks == Acks::None {
-        return match connection.send(version, &request).await.map_err(failed) {
-            Err((error, ambiguous)) => Err((ready, error, ambiguous)),
-            Ok(()) => {
-                let taken = Answer {
-                    code: ErrorCode::None,
-                    message: None,
-                    base_offset: -1,
-                    append_time: -1,
-                };
-                let partitions = ready
-                    .outgoing
-                    .batches
-                    .iter()
-                    .map(|batch| batch.partition.clone());
-                let answers = partitions.map(|at| (at, taken.clone())).collect();
-                request_answered(inner, ready.outgoing.request, &answers).await;
-                Ok(())
-            }
+    let request = to_wire(inner, ready);
+    if inner.config.acks != Acks::None {
+        let pending = connection.start(version, &request).await;
+        return pending.map(Some).map_err(Failure::of_sending);
+    }
+
+    connection
+        .send(version, &request)
+        .await
+        .map_err(Failure::of_sending)?;
+
+    let mut answers = BTreeMap::new();
+    for batch in &ready.outgoing.batches {
+        let success = Answer {
+            code: ErrorCode::None,
+            message: None,
+            base_offset: -1,
+            append_time: -1,
         };
+        answers.insert(batch.partition.clone(), success);
     }
-
-    match connection.start(version, &request).await.map_err(failed) {
-        Err((error, ambiguous)) => Err((ready, error, ambiguous)),
-        Ok(pending) => {
-            let handed = sent.send(Sent { ready, pending }).await;
-            milena_probe::always!(
-                handed.is_ok(),
-                "the receiving task outlives the sending one"
-            );
-            Ok(())
-        }
-    }
+    request_answered(inner, ready.outgoing.request, &answers).await;
+    Ok(None)
 }
 
 fn to_wire(inner: &Inner, ready: &Ready) -> ProduceRequest {
@@ -388,21 +413,22 @@ fn to_wire(inner: &Inner, ready: &Ready) -> ProduceRequest {
             inner.config.compression,
             inner.transaction.is_some(),
         );
-        let index = batch.partition.partition.get();
         let data = PartitionProduceData {
-            index,
+            index: batch.partition.partition.get(),
             records: Some(Records::from(bytes)),
             ..Default::default()
         };
         topics.entry(&batch.partition.topic).or_default().push(data);
     }
 
-    let topic = |(name, partition_data): (&TopicName, _)| TopicProduceData {
-        name: Str::from(name),
-        topic_id: ready.topic_ids[name],
-        partition_data,
-        ..TopicProduceData::default()
-    };
+    let topics = topics
+        .into_iter()
+        .map(|(name, partition_data)| TopicProduceData {
+            name: Str::from(name),
+            topic_id: ready.topic_ids[name],
+            partition_data,
+            ..TopicProduceData::default()
+        });
 
     ProduceRequest {
         transactional_id: inner
@@ -411,7 +437,7 @@ fn to_wire(inner: &Inner, ready: &Ready) -> ProduceRequest {
             .map(|transaction| transaction.id.clone()),
         acks: inner.config.acks.to_wire(),
         timeout_ms: i32::try_from(inner.config.request_timeout.as_millis()).unwrap_or(i32::MAX),
-        topic_data: topics.into_iter().map(topic).collect(),
+        topic_data: topics.collect(),
         ..ProduceRequest::default()
     }
 }
@@ -428,7 +454,13 @@ async fn receive_all(inner: Arc<Inner>, mut to_receive: mpsc::Receiver<Sent>) {
                 }
                 request_answered(&inner, ready.outgoing.request, &answers).await;
             }
-            Err(error) => request_failed(&inner, ready, &error.to_string(), true).await,
+            Err(error) => {
+                let failure = Failure {
+                    message: error.to_string(),
+                    ambiguous: true,
+                };
+                request_failed(&inner, ready, failure).await;
+            }
         }
     }
 }
@@ -436,23 +468,21 @@ async fn receive_all(inner: Arc<Inner>, mut to_receive: mpsc::Receiver<Sent>) {
 fn answers(ready: &Ready, reply: &ProduceResponse) -> BTreeMap<TopicPartition, Answer> {
     let mut answers = BTreeMap::new();
     for topic in &reply.responses {
-        let mut names = ready.topic_ids.iter();
-        let by_id = !topic.topic_id.is_zero();
-        let same = |(name, id): &(&TopicName, &TopicId)| {
-            if by_id {
-                **id == topic.topic_id
-            } else {
+        let requested = ready.topic_ids.iter().find(|(name, id)| {
+            if topic.topic_id.is_zero() {
                 topic.name == name.as_str()
+            } else {
+                **id == topic.topic_id
             }
-        };
-        let Some((name, _)) = names.find(same) else {
+        });
+        let Some((name, _)) = requested else {
             continue;
         };
 
         for partition in &topic.partition_responses {
             let at = TopicPartition {
                 topic: name.clone(),
-                partition: milena_types::PartitionIndex(partition.index),
+                partition: PartitionIndex(partition.index),
             };
 
             let answer = Answer {
@@ -500,16 +530,16 @@ async fn request_answered(inner: &Inner, request: u64, answers: &BTreeMap<TopicP
     inner.complete(done);
 }
 
-async fn request_failed(inner: &Inner, ready: Ready, error: &str, ambiguous: bool) {
+async fn request_failed(inner: &Inner, ready: Ready, failure: Failure) {
     for topic in ready.topic_ids.keys() {
         inner.client.mark_stale(topic).await;
     }
 
     let now = inner.client.runtime.clock.now();
-    let error = ProduceError::Disconnected(error.to_owned());
+    let error = ProduceError::Disconnected(failure.message);
     let done = inner
         .core
-        .with(|core| core.lost(ready.outgoing.request, &error, ambiguous, now))
+        .with(|core| core.lost(ready.outgoing.request, &error, failure.ambiguous, now))
         .await;
     inner.complete(done);
 }

@@ -22,25 +22,17 @@ impl Producer {
         &self,
         record: &mut ProducerRecord,
     ) -> Result<TopicPartition, ProduceError> {
-        let ProducerRecord {
-            topic,
-            partition,
-            key,
-            value,
-            headers,
-            ..
-        } = record.clone();
-
+        let inner = &self.0.0;
         let payload = Payload {
             timestamp: Timestamp::NONE,
-            key,
-            value,
-            headers,
+            key: record.key.clone(),
+            value: record.value.clone(),
+            headers: record.headers.clone(),
         };
-        let partition = self
-            .0
-            .0
-            .select_partition(&topic, partition, &payload)
+
+        let topic = record.topic.clone();
+        let partition = inner
+            .select_partition(&topic, record.partition, &payload)
             .await?;
         record.partition = Some(partition);
         Ok(TopicPartition { topic, partition })

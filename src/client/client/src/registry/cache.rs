@@ -29,7 +29,7 @@ impl<T: Clone + Send> Cache<T> {
         let loaded = load.await?;
         self.0.with_now(|entries| {
             if entries.len() >= ENTRIES_MAX {
-                // the lowest id is the oldest schema
+                // The lowest id is the oldest schema.
                 entries.pop_first();
             }
             entries.insert(id, loaded.clone());

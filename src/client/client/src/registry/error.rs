@@ -39,13 +39,8 @@ impl RegistryError {
             RegistryError::Unavailable(error) => {
                 !matches!(error, milena_http::HttpError::Insecure(..))
             }
-            other => matches!(
-                other,
-                RegistryError::Refused {
-                    status: 408 | 429 | 500..,
-                    ..
-                }
-            ),
+            RegistryError::Refused { status, .. } => matches!(status, 408 | 429 | 500..),
+            _ => false,
         }
     }
 

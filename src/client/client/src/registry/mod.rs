@@ -13,8 +13,13 @@
 //! # #[cfg(feature = "registry")]
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let registry = Registry::new(&milena_host::current(), "http://localhost:8081".parse()?);
-//! let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}]}"#;
-//! let serializer = Serializer::register(&registry, "orders-value", &SchemaSource::new(Format::Avro, schema)).await?;
+//! let schema = r#"{
+//!     "type": "record",
+//!     "name": "Order",
+//!     "fields": [{"name": "id", "type": "long"}]
+//! }"#;
+//! let source = SchemaSource::new(Format::Avro, schema);
+//! let serializer = Serializer::register(&registry, "orders-value", &source).await?;
 //! let value = serializer.serialize(&Order { id: 7 })?; // the value of a `ProducerRecord`
 //!
 //! let order: Order = Deserializer::new(&registry).deserialize(&value).await?;
@@ -30,7 +35,7 @@ mod rest;
 mod serializer;
 
 pub use error::RegistryError;
-pub use milena_http::{InvalidUrl, Url};
+pub use milena_http::{HttpError, InvalidUrl, Url};
 pub use milena_schema::{Format, Level, Policy, Schema, SchemaId};
 pub use part::RecordPart;
 pub use rest::{Reference, Registry, SchemaSource, SubjectVersion, Version};

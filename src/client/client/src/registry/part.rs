@@ -22,22 +22,19 @@ impl RecordPart {
         data: &'a [u8],
         headers: &[Header],
     ) -> Option<(SchemaId, Cow<'a, [u8]>)> {
-        let name = if self == RecordPart::Key {
-            "__key_schema_id"
-        } else {
-            "__value_schema_id"
+        let name = match self {
+            RecordPart::Key => "__key_schema_id",
+            RecordPart::Value => "__value_schema_id",
         };
+        let header = headers.iter().rfind(|header| header.key == name);
 
-        match headers
-            .iter()
-            .rfind(|header| header.key == name)
-            .and_then(|header| header.value.as_deref())
-        {
-            // Protobuf's message indexes follow the id, wherever that is
-            Some(header) => {
-                SchemaId::split(header).map(|(id, indexes)| (id, [indexes, data].concat().into()))
-            }
-            None => SchemaId::split(data).map(|(id, payload)| (id, payload.into())),
+        if let Some(value) = header.and_then(|header| header.value.as_deref()) {
+            // Protobuf's message indexes follow the id, wherever that is.
+            let (id, indexes) = SchemaId::split(value)?;
+            return Some((id, [indexes, data].concat().into()));
         }
+
+        let (id, payload) = SchemaId::split(data)?;
+        Some((id, payload.into()))
     }
 }

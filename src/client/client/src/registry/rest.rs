@@ -105,10 +105,9 @@ impl Registry {
     /// A client of the registry at `url`, which may contain a user and a password. It connects on
     /// first use.
     pub fn new(runtime: &Runtime, url: Url) -> Registry {
-        let http = HttpClient::new(runtime, url, TIMEOUT);
         Registry {
             runtime: runtime.clone(),
-            http,
+            http: HttpClient::new(runtime, url, TIMEOUT),
             normalize: false,
             schemas: Cache::new(runtime),
         }
@@ -125,19 +124,18 @@ impl Registry {
         let mut all = Vec::new();
         let mut seen = BTreeSet::new();
 
-        // a registry may return fewer than asked for, so only a page without a new subject is the
-        // last
+        // A registry may return fewer than asked for, so only a page without a new subject is the
+        // last.
         loop {
             let offset = all.len();
-            let page: Vec<SubjectVersion> = self
-                .get(&format!(
-                    "/schemas?latestOnly=true&limit=1000&offset={offset}"
-                ))
-                .await?;
-            all.extend(
-                page.into_iter()
-                    .filter(|found| seen.insert(found.subject.clone())),
-            );
+            let target = format!("/schemas?latestOnly=true&limit=1000&offset={offset}");
+            let page: Vec<SubjectVersion> = self.get(&target).await?;
+            for version in page {
+                if seen.insert(version.subject.clone()) {
+                    all.push(version);
+                }
+            }
+
             if all.len() == offset {
                 return Ok(all);
             }
@@ -169,14 +167,11 @@ impl Registry {
         subject: &str,
         version: Version,
     ) -> Result<Reference, RegistryError> {
-        let version = self
-            .version(&in_context_of(user, subject), version)
-            .await?
-            .version;
+        let found = self.version(&in_context_of(user, subject), version).await?;
         Ok(Reference {
             name: name.into(),
             subject: subject.into(),
-            version,
+            version: found.version,
         })
     }
 
@@ -222,28 +217,20 @@ impl Registry {
             messages: Vec<String>,
         }
 
-        match self
-            .post(
-                &format!(
-                    "/compatibility/subjects/{}/versions?verbose=true&",
-                    encode(subject)
-                ),
-                source,
-            )
-            .await
-        {
-            Ok(Answer {
-                is_compatible: true,
-                ..
-            })
-            | Err(RegistryError::Refused {
+        let subject = encode(subject);
+        let target = format!("/compatibility/subjects/{subject}/versions?verbose=true&");
+        match self.post::<Answer>(&target, source).await {
+            Ok(answer) if answer.is_compatible => Ok(Vec::new()),
+            Ok(answer) if answer.messages.is_empty() => {
+                Ok(vec!["the registry gives no reason".into()])
+            }
+            Ok(answer) => Ok(answer.messages),
+            // Any schema can be the first version of a subject.
+            Err(RegistryError::Refused {
                 code: SUBJECT_NOT_FOUND,
                 ..
             }) => Ok(Vec::new()),
-            Ok(Answer { messages, .. }) if messages.is_empty() => {
-                Ok(vec!["the registry gives no reason".into()])
-            }
-            other => other.map(|answer| answer.messages),
+            Err(error) => Err(error),
         }
     }
 
@@ -255,14 +242,15 @@ impl Registry {
         version: Option<Version>,
         permanent: bool,
     ) -> Result<Vec<i32>, RegistryError> {
-        let one = version
-            .map(|version| format!("/versions/{version}"))
-            .unwrap_or_default();
-        let target = format!("/subjects/{}{one}?permanent={permanent}", encode(subject));
-        match version {
-            Some(_) => Ok(vec![self.send(Method::DELETE, &target, None).await?]),
-            None => self.send(Method::DELETE, &target, None).await,
-        }
+        let subject = encode(subject);
+        let Some(version) = version else {
+            let target = format!("/subjects/{subject}?permanent={permanent}");
+            return self.send(Method::DELETE, &target, None).await;
+        };
+
+        let target = format!("/subjects/{subject}/versions/{version}?permanent={permanent}");
+        let deleted = self.send(Method::DELETE, &target, None).await?;
+        Ok(vec![deleted])
     }
 
     /// The schema that has this id or GUID.
@@ -314,35 +302,43 @@ impl Registry {
         subject: &str,
         source: &SchemaSource,
     ) -> Result<Schema, RegistryError> {
+        /// A schema whose references are being fetched.
+        struct Open {
+            subject: String,
+            /// The references that were not looked at yet.
+            references: std::vec::IntoIter<Reference>,
+            /// `None` for `source` itself.
+            dependency: Option<Dependency>,
+        }
+
         let mut dependencies = Vec::new();
         let mut seen = BTreeSet::new();
         let mut bytes = 0;
 
-        // each entry waits for the references that it has left
-        let mut open = vec![(
-            subject.to_owned(),
-            source.references.clone().into_iter(),
-            None,
-        )];
-
-        while let Some((user, references, _)) = open.last_mut() {
-            let Some(Reference {
-                name,
-                subject,
-                version,
-            }) = references.find(|next| seen.insert(next.name.clone()))
-            else {
-                dependencies.extend(open.pop().and_then(|(.., finished)| finished));
+        // The search is depth-first, so that each dependency comes after those that it refers to.
+        let mut stack = vec![Open {
+            subject: subject.to_owned(),
+            references: source.references.clone().into_iter(),
+            dependency: None,
+        }];
+        while let Some(open) = stack.last_mut() {
+            let unseen = open
+                .references
+                .find(|reference| seen.insert(reference.name.clone()));
+            let Some(reference) = unseen else {
+                dependencies.extend(open.dependency.take());
+                stack.pop();
                 continue;
             };
 
-            let subject = in_context_of(user, &subject);
-            let found: SchemaSource = self
-                .get(&format!(
-                    "/subjects/{}/versions/{version}?deleted=true",
-                    encode(&subject)
-                ))
-                .await?;
+            let subject = in_context_of(&open.subject, &reference.subject);
+            let target = format!(
+                "/subjects/{}/versions/{}?deleted=true",
+                encode(&subject),
+                reference.version
+            );
+            let found: SchemaSource = self.get(&target).await?;
+
             bytes += found.text.len();
             if seen.len() > MAX_DEPENDENCIES || bytes > MAX_TOTAL_BYTES {
                 let limit = format!("{MAX_DEPENDENCIES} schemas or {MAX_TOTAL_BYTES} bytes");
@@ -351,14 +347,14 @@ impl Registry {
                 )));
             }
 
-            open.push((
+            stack.push(Open {
                 subject,
-                found.references.into_iter(),
-                Some(Dependency {
-                    name,
+                references: found.references.into_iter(),
+                dependency: Some(Dependency {
+                    name: reference.name,
                     text: found.text,
                 }),
-            ));
+            });
         }
 
         Schema::parse(source.format, &source.text, &dependencies).map_err(RegistryError::schema)
@@ -375,12 +371,8 @@ impl Registry {
         source: &SchemaSource,
     ) -> Result<T, RegistryError> {
         let body = serde_json::to_vec(source).map_err(RegistryError::schema)?;
-        self.retry(
-            Method::POST,
-            &format!("{target}normalize={}", self.normalize),
-            Some(body.into()),
-        )
-        .await
+        let target = format!("{target}normalize={}", self.normalize);
+        self.retry(Method::POST, &target, Some(body.into())).await
     }
 
     async fn retry<T: DeserializeOwned>(
@@ -412,10 +404,8 @@ impl Registry {
             message: String,
         }
 
-        let response = self
-            .http
-            .send(method, target, body.map(|body| (MEDIA_TYPE, body)))
-            .await?;
+        let body = body.map(|body| (MEDIA_TYPE, body));
+        let response = self.http.send(method, target, body).await?;
         if response.status().is_success() {
             return serde_json::from_slice(response.body())
                 .map_err(|error| RegistryError::Answer(error.to_string()));
@@ -436,10 +426,8 @@ impl Registry {
 
 /// A subject without `:.context:` is in the context of the subject that refers to it.
 fn in_context_of(user: &str, subject: &str) -> String {
-    match user
-        .strip_prefix(":.")
-        .and_then(|rest| rest.split_once(':'))
-    {
+    let qualified = user.strip_prefix(":.");
+    match qualified.and_then(|rest| rest.split_once(':')) {
         Some((context, _)) if !subject.starts_with(":.") => format!(":.{context}:{subject}"),
         _ => subject.to_owned(),
     }

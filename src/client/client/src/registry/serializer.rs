@@ -20,9 +20,10 @@ enum Codec {
 impl Codec {
     fn new(schema: Schema) -> Result<Codec, RegistryError> {
         match schema.format() {
-            Format::Avro => Ok(Codec::Avro(Arc::new(
-                AvroCodec::new(&schema).map_err(RegistryError::schema)?,
-            ))),
+            Format::Avro => {
+                let codec = AvroCodec::new(&schema).map_err(RegistryError::schema)?;
+                Ok(Codec::Avro(Arc::new(codec)))
+            }
             Format::Json => Ok(Codec::Json(schema)),
             Format::Protobuf => Err(RegistryError::schema(
                 "serde types need Avro or JSON Schema, not Protobuf",
@@ -51,10 +52,8 @@ impl Serializer {
         source: &SchemaSource,
     ) -> Result<Serializer, RegistryError> {
         let codec = Codec::new(registry.parse(subject, source).await?)?;
-        Ok(Serializer {
-            id: registry.register(subject, source).await?,
-            codec,
-        })
+        let id = registry.register(subject, source).await?;
+        Ok(Serializer { id, codec })
     }
 
     /// Uses a version that is already registered; [`Registry::look_up`] finds that of a given
@@ -65,9 +64,10 @@ impl Serializer {
         version: Version,
     ) -> Result<Serializer, RegistryError> {
         let found = registry.version(subject, version).await?;
+        let schema = registry.parse(subject, &found.source).await?;
         Ok(Serializer {
             id: found.id,
-            codec: Codec::new(registry.parse(subject, &found.source).await?)?,
+            codec: Codec::new(schema)?,
         })
     }
 

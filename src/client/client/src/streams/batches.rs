@@ -37,22 +37,17 @@ impl Client {
         &self,
         partitions: &[TopicPartition],
     ) -> (BTreeMap<TopicPartition, NodeId>, bool) {
-        let (leaders, ask) = self.known_leaders(partitions).await;
-        (
-            leaders
-                .into_iter()
-                .map(|(at, leader)| (at, leader.node))
-                .collect(),
-            !ask.is_empty(),
-        )
+        let (leaders, outdated) = self.known_leaders(partitions).await;
+        let nodes = leaders.into_iter().map(|(at, leader)| (at, leader.node));
+        (nodes.collect(), !outdated.is_empty())
     }
 
     /// Asks a broker once for the metadata of `partitions`.
     pub async fn refresh_metadata(&self, partitions: &[TopicPartition]) -> Result<(), ClientError> {
         let topics: BTreeSet<_> = partitions.iter().map(|at| at.topic.clone()).collect();
         self.ask_metadata(Some(&Vec::from_iter(topics)), false)
-            .await
-            .map(drop)
+            .await?;
+        Ok(())
     }
 
     /// Sends one fetch to broker `node`, for each partition from its offset on. `options.max_bytes`
@@ -67,9 +62,10 @@ impl Client {
     ) -> Result<PerPartition<FetchedBatches>, ClientError> {
         let fetched = self.fetch_batches_once(node, wanted, options).await;
         for (at, _) in wanted {
-            let error = fetched
-                .as_ref()
-                .map_or_else(Some, |all| all.get(at)?.as_ref().err());
+            let error = match &fetched {
+                Ok(results) => results.get(at).and_then(|result| result.as_ref().err()),
+                Err(error) => Some(error),
+            };
             if error.is_some_and(ClientError::is_stale_metadata) {
                 self.mark_stale(&at.topic).await;
             }
@@ -85,7 +81,7 @@ impl Client {
         options: &FetchOptions,
     ) -> Result<PerPartition<FetchedBatches>, ClientError> {
         let connection = self.connection_for(node, Purpose::Fetch).await?;
-        let mut news = SessionRequest::without_session(Vec::new());
+        let mut full = SessionRequest::without_session(Vec::new());
         for (at, from) in wanted {
             let Ok(leader) = self.known_leader(at).await else {
                 continue;
@@ -95,10 +91,10 @@ impl Client {
                 from: *from,
                 leader_epoch: leader.epoch,
             };
-            news.wanted.push(((leader.topic_id, at.clone()), position));
+            full.wanted.push(((leader.topic_id, at.clone()), position));
         }
 
-        let by_name = news.wanted.iter().any(|((id, _), _)| id.is_zero());
+        let by_name = full.wanted.iter().any(|((id, _), _)| id.is_zero());
         let newest = if by_name {
             TOPIC_IDS_SINCE - 1
         } else {
@@ -106,16 +102,12 @@ impl Client {
         };
         let version = connection.versions().pick_up_to::<FetchRequest>(newest)?;
 
-        let max_bytes = options
-            .max_bytes
-            .saturating_mul(i32::try_from(wanted.len()).unwrap_or(i32::MAX));
-        let request = session_fetch::request(
-            &news,
-            &FetchLimits {
-                max_bytes,
-                ..options.into()
-            },
-        );
+        let partition_count = i32::try_from(wanted.len()).unwrap_or(i32::MAX);
+        let limits = FetchLimits {
+            max_bytes: options.max_bytes.saturating_mul(partition_count),
+            ..options.into()
+        };
+        let request = session_fetch::request(&full, &limits);
         let reply = connection.call_at(version, &request).await?;
         if reply.error_code != ErrorCode::None.code() {
             return Err(ClientError::api("fetching partitions", reply.error_code));
@@ -123,20 +115,20 @@ impl Client {
 
         let mut found = PerPartition::new();
         for topic in reply.responses {
-            let is_topic = |(id, at): &session_fetch::Key| {
-                if topic.topic_id.is_zero() {
+            let mut requested = BTreeMap::new();
+            for ((id, at), position) in &full.wanted {
+                let is_of_topic = if topic.topic_id.is_zero() {
                     *at.topic.as_str() == *topic.topic
                 } else {
                     *id == topic.topic_id
+                };
+                if is_of_topic {
+                    requested.insert(at.partition.get(), (at, position.from));
                 }
-            };
-            let asked = news.wanted.iter().filter(|(key, _)| is_topic(key));
-            let asked: BTreeMap<_, _> = asked
-                .map(|((_, at), position)| (at.partition.get(), (at, position.from)))
-                .collect();
+            }
 
             for data in topic.partitions {
-                let Some(&(at, from)) = asked.get(&data.partition_index) else {
+                let Some(&(at, from)) = requested.get(&data.partition_index) else {
                     continue;
                 };
 
@@ -155,6 +147,7 @@ impl Client {
     }
 }
 
+/// With `copy`, each batch gets its own memory, so that it does not keep the whole response alive.
 fn read(
     data: PartitionData,
     from: Offset,

@@ -7,7 +7,7 @@ use milena_types::{ErrorCode, NodeId, TopicName, TopicPartition};
 use milena_wire::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
 use milena_wire::messages::streams_group_describe_response::{self as described, DescribedGroup};
 
-use super::{InternalTopic, StreamsTopology, Subtopology, TaskId, Tasks};
+use super::{InternalTopic, StreamsTopology, Subtopology, Tasks};
 use crate::groups::check;
 use crate::groups::description::{address, not_found, sorted, what};
 use crate::{
@@ -56,31 +56,31 @@ impl Client {
                 };
 
                 let reply = match batch.connection.call(&request).await {
-                    // this broker has no groups of this type
+                    // This broker has no groups of this type.
                     Err(RpcError::Unsupported { .. }) => {
-                        return Ok(batch
+                        let missing = batch
                             .groups
                             .iter()
-                            .map(|id| (id.clone(), Err(not_found(id))))
-                            .collect());
+                            .map(|id| (id.clone(), Err(not_found(id))));
+                        return Ok(missing.collect());
                     }
                     reply => reply?,
                 };
 
-                Ok(reply
-                    .groups
-                    .iter()
-                    .map(|one| (one.group_id.to_string(), read(one, batch.coordinator)))
-                    .collect())
+                let mut described = PerGroup::new();
+                for group in &reply.groups {
+                    described.insert(group.group_id.to_string(), read(group, batch.coordinator));
+                }
+                Ok(described)
             })
         });
         let mut all = answers.await?.by_group;
-        let parts = all
-            .values()
-            .flatten()
-            .flat_map(|group| group.topology.values());
 
-        let topics: BTreeSet<TopicName> = parts.flat_map(inputs).collect();
+        // Which partitions a task reads depends on how many its topics have.
+        let mut topics = BTreeSet::<TopicName>::new();
+        for group in all.values().flatten() {
+            topics.extend(group.topology.values().flat_map(inputs));
+        }
         if !topics.is_empty() {
             let mut retry = self.retry("describing groups");
             let names = Vec::from_iter(topics.clone());
@@ -90,9 +90,9 @@ impl Client {
         }
 
         let (counts, _) = self.partition_counts(&topics).await;
-        all.values_mut()
-            .flatten()
-            .for_each(|group| group.add_partitions(&counts));
+        for group in all.values_mut().flatten() {
+            group.add_partitions(&counts);
+        }
         Ok(all)
     }
 }
@@ -102,21 +102,20 @@ impl StreamsGroupDescription {
     fn add_partitions(&mut self, counts: &BTreeMap<TopicName, i32>) {
         for member in &mut self.group.members {
             let mut read = BTreeSet::new();
-            for TaskId {
-                subtopology,
-                partition,
-            } in &self.members[&member.id].tasks.active
-            {
-                let topics = self.topology.get(subtopology).into_iter().flat_map(inputs);
-                let topics = topics.filter(|topic| {
-                    counts
-                        .get(topic)
+            for task in &self.members[&member.id].tasks.active {
+                let Some(subtopology) = self.topology.get(&task.subtopology) else {
+                    continue;
+                };
+
+                let partition = task.partition;
+                for topic in inputs(subtopology) {
+                    if counts
+                        .get(&topic)
                         .is_some_and(|count| partition.get() < *count)
-                });
-                read.extend(topics.map(|topic| TopicPartition {
-                    topic,
-                    partition: *partition,
-                }));
+                    {
+                        read.insert(TopicPartition { topic, partition });
+                    }
+                }
             }
 
             member.assignment = Some(Vec::from_iter(read));
@@ -124,10 +123,12 @@ impl StreamsGroupDescription {
     }
 }
 
-fn inputs(part: &Subtopology) -> Vec<TopicName> {
-    part.sources
+/// The topics that `subtopology` reads.
+fn inputs(subtopology: &Subtopology) -> Vec<TopicName> {
+    subtopology
+        .sources
         .iter()
-        .chain(part.repartition_sources.keys())
+        .chain(subtopology.repartition_sources.keys())
         .filter_map(|name| TopicName::new(name).ok())
         .collect()
 }
@@ -137,7 +138,7 @@ fn read(
     coordinator: NodeId,
 ) -> Result<StreamsGroupDescription, ClientError> {
     if group.error_code == ErrorCode::UnsupportedVersion.code() {
-        // the cluster has switched streams groups off
+        // The cluster has switched streams groups off.
         return Err(not_found(&group.group_id));
     }
 
@@ -147,34 +148,17 @@ fn read(
         group.error_message.as_ref(),
     )?;
 
-    let common = |member: &described::Member| GroupMember {
-        id: member.member_id.to_string(),
-        instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
-        client_id: member.client_id.to_string(),
-        host: address(&member.client_host),
-        epoch: Some(member.member_epoch),
-        assignment: None,
-    };
+    let mut topology = StreamsTopology::new();
+    if let Some(described) = &group.topology {
+        for part in described.subtopologies.iter().flatten() {
+            topology.insert(part.subtopology_id.to_string(), subtopology(part));
+        }
+    }
 
-    let tasks = |of: &described::Assignment| {
-        let lists = [&of.active_tasks[..], &of.standby_tasks, &of.warmup_tasks];
-        Tasks::from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions))
-    };
-
-    let special = |member: &described::Member| StreamsGroupMember {
-        process: member.process_id.to_string(),
-        endpoint: member.user_endpoint.as_ref().map(|at| HostPort {
-            host: at.host.to_string(),
-            port: at.port,
-        }),
-        tasks: tasks(&member.assignment),
-        target: tasks(&member.target_assignment),
-    };
-
-    let parts = group
-        .topology
-        .iter()
-        .flat_map(|topology| topology.subtopologies.iter().flatten());
+    let mut members = BTreeMap::new();
+    for member in &group.members {
+        members.insert(member.member_id.to_string(), streams_member(member));
+    }
 
     Ok(StreamsGroupDescription {
         group: GroupDescription {
@@ -188,42 +172,72 @@ fn read(
                 .to_owned(),
             epoch: Some(group.group_epoch),
             coordinator,
-            members: sorted(group.members.iter().map(common)),
+            members: sorted(group.members.iter().map(group_member)),
         },
-        topology: parts
-            .map(|part| (part.subtopology_id.to_string(), subtopology(part)))
-            .collect(),
-        members: group
-            .members
-            .iter()
-            .map(|member| (member.member_id.to_string(), special(member)))
-            .collect(),
+        topology,
+        members,
     })
 }
 
+fn group_member(member: &described::Member) -> GroupMember {
+    GroupMember {
+        id: member.member_id.to_string(),
+        instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
+        client_id: member.client_id.to_string(),
+        host: address(&member.client_host),
+        epoch: Some(member.member_epoch),
+        assignment: None,
+    }
+}
+
+fn streams_member(member: &described::Member) -> StreamsGroupMember {
+    StreamsGroupMember {
+        process: member.process_id.to_string(),
+        endpoint: member.user_endpoint.as_ref().map(|endpoint| HostPort {
+            host: endpoint.host.to_string(),
+            port: endpoint.port,
+        }),
+        tasks: tasks(&member.assignment),
+        target: tasks(&member.target_assignment),
+    }
+}
+
+fn tasks(assignment: &described::Assignment) -> Tasks {
+    let lists = [
+        &assignment.active_tasks[..],
+        &assignment.standby_tasks,
+        &assignment.warmup_tasks,
+    ];
+    Tasks::from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions))
+}
+
 fn subtopology(part: &described::Subtopology) -> Subtopology {
-    let topic = |topic: &described::TopicInfo| {
+    Subtopology {
+        sources: part.source_topics.iter().map(ToString::to_string).collect(),
+        repartition_sources: internal_topics(&part.repartition_source_topics),
+        repartition_sinks: part
+            .repartition_sink_topics
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
+        changelogs: internal_topics(&part.state_changelog_topics),
+        copartitioned: Vec::new(),
+    }
+}
+
+fn internal_topics(topics: &[described::TopicInfo]) -> BTreeMap<String, InternalTopic> {
+    let mut by_name = BTreeMap::new();
+    for topic in topics {
         let internal = InternalTopic {
             partitions: Some(topic.partitions).filter(|count| *count > 0),
             replication_factor: Some(topic.replication_factor).filter(|count| *count > 0),
             configs: topic
                 .topic_configs
                 .iter()
-                .map(|one| (one.key.to_string(), one.value.to_string()))
+                .map(|config| (config.key.to_string(), config.value.to_string()))
                 .collect(),
         };
-        (topic.name.to_string(), internal)
-    };
-
-    Subtopology {
-        sources: part.source_topics.iter().map(ToString::to_string).collect(),
-        repartition_sources: part.repartition_source_topics.iter().map(topic).collect(),
-        repartition_sinks: part
-            .repartition_sink_topics
-            .iter()
-            .map(ToString::to_string)
-            .collect(),
-        changelogs: part.state_changelog_topics.iter().map(topic).collect(),
-        copartitioned: Vec::new(),
+        by_name.insert(topic.name.to_string(), internal);
     }
+    by_name
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use milena_probe::reachable;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::streams_group_heartbeat_request::{
@@ -45,17 +46,14 @@ pub struct StreamsMemberConfig {
 impl StreamsMemberConfig {
     /// Kafka's defaults for all other settings.
     pub fn new(group: &str, process: &str, topology: StreamsTopology) -> StreamsMemberConfig {
-        let group = group.to_owned();
-        let process = process.to_owned();
-        let rebalance_timeout = Duration::from_secs(300);
         StreamsMemberConfig {
-            group,
-            process,
+            group: group.to_owned(),
+            process: process.to_owned(),
             topology,
             instance: None,
             member_id: None,
             endpoint: None,
-            rebalance_timeout,
+            rebalance_timeout: Duration::from_secs(300),
         }
     }
 }
@@ -110,14 +108,16 @@ pub struct StreamsAssignment {
 /// Milena, or Apache Kafka 4.2 or newer.
 ///
 /// ```no_run
-/// # use milena_client::{Client, ClientError, StreamsMember, StreamsMemberConfig, Subtopology, Tasks};
+/// # use milena_client::*;
 /// # async fn example(client: &Client) -> Result<(), ClientError> {
 /// let mut counting = Subtopology::default();
 /// counting.sources.insert("words".to_owned());
 /// let topology = [("0".to_owned(), counting)].into();
-/// let mut member = StreamsMember::new(client, StreamsMemberConfig::new("counter", "host-1", topology));
+/// let config = StreamsMemberConfig::new("counter", "host-1", topology);
+/// let mut member = StreamsMember::new(client, config);
 /// let assignment = member.heartbeat(&Tasks::default()).await?;
-/// println!("{:?}, next heartbeat in {:?}", assignment.tasks.active, assignment.heartbeat_interval);
+/// println!("active tasks: {:?}", assignment.tasks.active);
+/// println!("next heartbeat in {:?}", assignment.heartbeat_interval);
 /// member.leave().await
 /// # }
 /// ```
@@ -126,19 +126,24 @@ pub struct StreamsMember {
     config: StreamsMemberConfig,
     id: String,
     epoch: i32,
+    /// The version of the endpoints of the other members that it has last seen.
     endpoints_epoch: i32,
     wants_shutdown: bool,
+    /// What the answers so far have said. An answer leaves out what has not changed.
     last: StreamsAssignment,
 }
 
 impl StreamsMember {
     /// A member that joins with its first heartbeat.
     pub fn new(client: &Client, config: StreamsMemberConfig) -> StreamsMember {
-        let entropy = &client.runtime.entropy;
-        let random = || entropy.uuid().to_string();
+        let id = match &config.member_id {
+            Some(id) => id.clone(),
+            None => client.runtime.entropy.uuid().to_string(),
+        };
+
         StreamsMember {
             client: client.clone(),
-            id: config.member_id.clone().unwrap_or_else(random),
+            id,
             config,
             epoch: JOIN,
             endpoints_epoch: 0,
@@ -161,6 +166,7 @@ impl StreamsMember {
 
         let answer = self.send(request).await;
         if answer.as_ref().is_err_and(is_removed) {
+            reachable!("a member of a streams group learns that it was removed");
             self.epoch = JOIN;
             self.last = StreamsAssignment::default();
         }
@@ -169,24 +175,23 @@ impl StreamsMember {
         self.epoch = answer.member_epoch;
         self.endpoints_epoch = answer.endpoint_information_epoch;
 
-        if let (Some(active), Some(standby), Some(warmup)) = (
-            answer.active_tasks,
-            answer.standby_tasks,
-            answer.warmup_tasks,
-        ) {
+        if let Some(active) = answer.active_tasks
+            && let Some(standby) = answer.standby_tasks
+            && let Some(warmup) = answer.warmup_tasks
+        {
             let lists = [&active[..], &standby, &warmup];
             self.last.tasks =
                 Tasks::from_lists(lists, |ids| (&ids.subtopology_id, &ids.partitions));
         }
 
-        if let Some(all) = answer.status {
-            let all = all.iter().map(|one| {
-                (
-                    StreamsStatus::from_wire(one.status_code),
-                    one.status_detail.to_string(),
-                )
-            });
-            self.last.statuses = all.collect();
+        if let Some(statuses) = answer.status {
+            self.last.statuses.clear();
+            for status in statuses {
+                let code = StreamsStatus::from_wire(status.status_code);
+                self.last
+                    .statuses
+                    .insert(code, status.status_detail.to_string());
+            }
         }
 
         self.last.heartbeat_interval =
@@ -202,10 +207,10 @@ impl StreamsMember {
             .client
             .commit_as(&self.config.group, (&self.id, self.epoch), offsets)
             .await?;
-        refused
-            .into_iter()
-            .next()
-            .map_or(Ok(()), |(_, error)| Err(error))
+        match refused.into_iter().next() {
+            Some((_, error)) => Err(error),
+            None => Ok(()),
+        }
     }
 
     /// The membership, with which a transaction commits the offsets of tasks. `None` while this is
@@ -232,13 +237,11 @@ impl StreamsMember {
             LEAVE
         };
 
-        match self
-            .send(StreamsGroupHeartbeatRequest {
-                member_epoch,
-                ..self.report(&Tasks::default())
-            })
-            .await
-        {
+        let request = StreamsGroupHeartbeatRequest {
+            member_epoch,
+            ..self.report(&Tasks::default())
+        };
+        match self.send(request).await {
             Err(error) if !is_removed(&error) => Err(error),
             _ => Ok(()),
         }
@@ -260,8 +263,8 @@ impl StreamsMember {
                         || what.clone(),
                         reply.error_code,
                         reply.error_message.as_ref(),
-                    )
-                    .map(|()| reply)
+                    )?;
+                    Ok(reply)
                 })
             });
         answer.await
@@ -269,29 +272,16 @@ impl StreamsMember {
 
     /// Assigned tasks count as running, because the application may start them at any time.
     fn report(&self, running: &Tasks) -> StreamsGroupHeartbeatRequest {
-        let list = |running: &BTreeSet<TaskId>, assigned| {
-            let all: Vec<&TaskId> = running.union(assigned).collect();
-            let ids = |tasks: &[&TaskId]| TaskIds {
-                subtopology_id: Str::copy_from(&tasks[0].subtopology),
-                partitions: tasks.iter().map(|task| task.partition.get()).collect(),
-                ..Default::default()
-            };
-            Some(
-                all.chunk_by(|one, next| one.subtopology == next.subtopology)
-                    .map(ids)
-                    .collect(),
-            )
-        };
-
+        let assigned = &self.last.tasks;
         StreamsGroupHeartbeatRequest {
             group_id: Str::copy_from(&self.config.group),
             member_id: Str::copy_from(&self.id),
             member_epoch: self.epoch,
             endpoint_information_epoch: self.endpoints_epoch,
             instance_id: self.config.instance.as_deref().map(Str::copy_from),
-            active_tasks: list(&running.active, &self.last.tasks.active),
-            standby_tasks: list(&running.standby, &self.last.tasks.standby),
-            warmup_tasks: list(&running.warmup, &self.last.tasks.warmup),
+            active_tasks: Some(task_ids(&running.active, &assigned.active)),
+            standby_tasks: Some(task_ids(&running.standby, &assigned.standby)),
+            warmup_tasks: Some(task_ids(&running.warmup, &assigned.warmup)),
             shutdown_application: self.wants_shutdown,
             ..Default::default()
         }
@@ -304,20 +294,15 @@ impl StreamsMember {
             .iter()
             .map(|(id, part)| subtopology(id, part))
             .collect();
-        let endpoint = |at: &HostPort| Endpoint {
-            host: Str::copy_from(&at.host),
-            port: at.port,
+        let user_endpoint = self.config.endpoint.as_ref().map(|endpoint| Endpoint {
+            host: Str::copy_from(&endpoint.host),
+            port: endpoint.port,
             ..Default::default()
-        };
+        });
+        let rack = self.client.config.rack.as_deref();
 
         StreamsGroupHeartbeatRequest {
-            rack_id: self
-                .client
-                .config
-                .rack
-                .as_deref()
-                .filter(|rack| !rack.is_empty())
-                .map(Str::copy_from),
+            rack_id: rack.filter(|rack| !rack.is_empty()).map(Str::copy_from),
             rebalance_timeout_ms: i32::try_from(self.config.rebalance_timeout.as_millis())
                 .unwrap_or(i32::MAX),
             topology: Some(request::Topology {
@@ -325,7 +310,7 @@ impl StreamsMember {
                 ..Default::default()
             }),
             process_id: Some(Str::copy_from(&self.config.process)),
-            user_endpoint: self.config.endpoint.as_ref().map(endpoint),
+            user_endpoint,
             client_tags: Some(Vec::new()),
             ..self.report(&Tasks::default())
         }
@@ -341,44 +326,64 @@ fn is_removed(error: &ClientError) -> bool {
     )
 }
 
-fn subtopology(id: &str, part: &Subtopology) -> request::Subtopology {
-    let text = |text: &String| Str::copy_from(text);
-    let config = |(key, value): (&String, &String)| KeyValue {
-        key: text(key),
-        value: text(value),
-        ..Default::default()
-    };
-
-    let topic = |(name, topic): (&String, &InternalTopic)| TopicInfo {
-        name: text(name),
-        partitions: topic.partitions.unwrap_or(0),
-        replication_factor: topic.replication_factor.unwrap_or(0),
-        topic_configs: topic.configs.iter().map(config).collect(),
-        ..Default::default()
-    };
-
-    let group = |joined: &BTreeSet<String>| {
-        let index = |(index, name): (i16, &String)| joined.contains(name).then_some(index);
-        CopartitionGroup {
-            source_topics: (0..=i16::MAX)
-                .zip(&part.sources)
-                .filter_map(index)
-                .collect(),
-            repartition_source_topics: (0..=i16::MAX)
-                .zip(part.repartition_sources.keys())
-                .filter_map(index)
-                .collect(),
+/// The union of `running` and `assigned`, with one entry for each subtopology.
+fn task_ids(running: &BTreeSet<TaskId>, assigned: &BTreeSet<TaskId>) -> Vec<TaskIds> {
+    let all: Vec<&TaskId> = running.union(assigned).collect();
+    all.chunk_by(|left, right| left.subtopology == right.subtopology)
+        .map(|tasks| TaskIds {
+            subtopology_id: Str::copy_from(&tasks[0].subtopology),
+            partitions: tasks.iter().map(|task| task.partition.get()).collect(),
             ..Default::default()
-        }
-    };
+        })
+        .collect()
+}
+
+fn subtopology(id: &str, part: &Subtopology) -> request::Subtopology {
+    let names =
+        |topics: &BTreeSet<String>| topics.iter().map(|name| Str::copy_from(name)).collect();
+    let copartition_groups = part.copartitioned.iter().map(|joined| CopartitionGroup {
+        source_topics: indexes_of(joined, part.sources.iter()),
+        repartition_source_topics: indexes_of(joined, part.repartition_sources.keys()),
+        ..Default::default()
+    });
 
     request::Subtopology {
         subtopology_id: Str::copy_from(id),
-        source_topics: part.sources.iter().map(text).collect(),
-        state_changelog_topics: part.changelogs.iter().map(topic).collect(),
-        repartition_sink_topics: part.repartition_sinks.iter().map(text).collect(),
-        repartition_source_topics: part.repartition_sources.iter().map(topic).collect(),
-        copartition_groups: part.copartitioned.iter().map(group).collect(),
+        source_topics: names(&part.sources),
+        state_changelog_topics: internal_topics(&part.changelogs),
+        repartition_sink_topics: names(&part.repartition_sinks),
+        repartition_source_topics: internal_topics(&part.repartition_sources),
+        copartition_groups: copartition_groups.collect(),
         ..Default::default()
     }
+}
+
+fn internal_topics(topics: &BTreeMap<String, InternalTopic>) -> Vec<TopicInfo> {
+    let mut infos = Vec::new();
+    for (name, topic) in topics {
+        let configs = topic.configs.iter().map(|(key, value)| KeyValue {
+            key: Str::copy_from(key),
+            value: Str::copy_from(value),
+            ..Default::default()
+        });
+        infos.push(TopicInfo {
+            name: Str::copy_from(name),
+            partitions: topic.partitions.unwrap_or(0),
+            replication_factor: topic.replication_factor.unwrap_or(0),
+            topic_configs: configs.collect(),
+            ..Default::default()
+        });
+    }
+    infos
+}
+
+/// The positions of the `joined` topics among `topics`, by which a copartition group names them.
+fn indexes_of<'a>(joined: &BTreeSet<String>, topics: impl Iterator<Item = &'a String>) -> Vec<i16> {
+    let mut indexes = Vec::new();
+    for (index, name) in (0..=i16::MAX).zip(topics) {
+        if joined.contains(name) {
+            indexes.push(index);
+        }
+    }
+    indexes
 }

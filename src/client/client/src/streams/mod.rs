@@ -78,16 +78,17 @@ impl Tasks {
     /// Reads the three lists of a message. `entry` gives the subtopology and the partitions of an
     /// entry.
     fn from_lists<T>(lists: [&[T]; 3], entry: impl Fn(&T) -> (&Str, &Vec<i32>)) -> Tasks {
-        let task = |id: &Str, index: &i32| TaskId {
-            subtopology: id.to_string(),
-            partition: PartitionIndex(*index),
-        };
         let [active, standby, warmup] = lists.map(|list| {
-            let entries = list.iter().map(&entry);
-            entries
-                .flat_map(|(id, indexes)| indexes.iter().map(move |index| task(id, index)))
-                .collect()
+            let mut tasks = BTreeSet::new();
+            for (subtopology, partitions) in list.iter().map(&entry) {
+                tasks.extend(partitions.iter().map(|index| TaskId {
+                    subtopology: subtopology.to_string(),
+                    partition: PartitionIndex(*index),
+                }));
+            }
+            tasks
         });
+
         Tasks {
             active,
             standby,

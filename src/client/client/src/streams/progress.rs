@@ -35,18 +35,12 @@ impl Client {
         member: &GroupMetadata,
         offsets: &CommittedOffsets,
     ) -> Result<(), ClientError> {
-        let refused = self
-            .commit_as(
-                &member.group,
-                (&member.member_id, member.generation),
-                offsets,
-            )
-            .await?;
-
-        refused
-            .into_iter()
-            .next()
-            .map_or(Ok(()), |(_, error)| Err(error))
+        let identity = (member.member_id.as_str(), member.generation);
+        let refused = self.commit_as(&member.group, identity, offsets).await?;
+        match refused.into_iter().next() {
+            Some((_, error)) => Err(error),
+            None => Ok(()),
+        }
     }
 
     /// Deletes the records of each partition below its offset (KIP-107). Stops at the first error.
@@ -68,14 +62,11 @@ impl Client {
         at: &TopicPartition,
         below: Offset,
     ) -> Result<(), ClientError> {
-        let partition_index = at.partition.get();
-        let offset = below.get();
         let partitions = vec![DeleteRecordsPartition {
-            partition_index,
-            offset,
+            partition_index: at.partition.get(),
+            offset: below.get(),
             ..Default::default()
         }];
-
         let request = DeleteRecordsRequest {
             topics: vec![DeleteRecordsTopic {
                 name: Str::from(&at.topic),
@@ -85,16 +76,13 @@ impl Client {
             timeout_ms: i32::try_from(self.config.request_timeout.as_millis()).unwrap_or(i32::MAX),
             ..Default::default()
         };
-        let reply = self.leader(at).await?.1.call(&request).await?;
-        let what = format!("deleting records of {at}");
 
-        match reply
-            .topics
-            .iter()
-            .flat_map(|topic| &topic.partitions)
-            .next()
-            .map(|one| one.error_code)
-        {
+        let (_, connection) = self.leader(at).await?;
+        let reply = connection.call(&request).await?;
+
+        let what = format!("deleting records of {at}");
+        let mut results = reply.topics.iter().flat_map(|topic| &topic.partitions);
+        match results.next().map(|result| result.error_code) {
             Some(0) => Ok(()),
             Some(code) => Err(ClientError::api(what, code)),
             None => Err(ClientError::Incomplete(what)),

@@ -123,18 +123,18 @@ impl Client {
         request: &ListTransactionsRequest,
     ) -> Result<Vec<TransactionListing>, ClientError> {
         let (reply, _) = self.ask_metadata(Some(&[]), false).await?;
-        let ask = |node: NodeId| -> BoxFuture<'_, Result<_, ClientError>> {
-            Box::pin(async move { Ok((node, self.connection(node).await?.call(request).await?)) })
-        };
-        let asked: Vec<_> = reply
-            .brokers
-            .iter()
-            .map(|broker| ask(NodeId(broker.node_id)))
-            .collect();
+        let mut requests: Vec<BoxFuture<'_, Result<_, ClientError>>> = Vec::new();
+        for broker in &reply.brokers {
+            let node = NodeId(broker.node_id);
+            requests.push(Box::pin(async move {
+                let connection = self.connection(node).await?;
+                Ok((node, connection.call(request).await?))
+            }));
+        }
 
-        // an id that moves in the meantime may be listed twice
+        // An id that moves in the meantime may be listed twice.
         let mut listed = BTreeMap::new();
-        for answer in join_all(asked).await {
+        for answer in join_all(requests).await {
             let (coordinator, answer) = answer?;
             check(
                 || format!("listing the transactions of broker {coordinator}"),
@@ -142,19 +142,14 @@ impl Client {
                 None,
             )?;
 
-            for one in answer.transaction_states {
-                let id = one.transactional_id.to_string();
-                let producer_id = ProducerId(one.producer_id);
-                let state = TransactionState::from_wire(&one.transaction_state);
-                listed.insert(
-                    id.clone(),
-                    TransactionListing {
-                        id,
-                        state,
-                        producer_id,
-                        coordinator,
-                    },
-                );
+            for transaction in answer.transaction_states {
+                let listing = TransactionListing {
+                    id: transaction.transactional_id.to_string(),
+                    state: TransactionState::from_wire(&transaction.transaction_state),
+                    producer_id: ProducerId(transaction.producer_id),
+                    coordinator,
+                };
+                listed.insert(listing.id.clone(), listing);
             }
         }
 
@@ -176,20 +171,24 @@ impl Client {
         let reply = link.call("describing the transaction", i16::MAX, &request, |reply| {
             Some(reply.transaction_states.first()?.error_code)
         });
+
+        // The call has succeeded only if the reply has a first entry.
         let found = reply.await?.transaction_states.swap_remove(0);
+
         let mut partitions = BTreeSet::new();
-        for of in &found.topics {
-            let Ok(topic) = TopicName::new(&of.topic) else {
+        for described in &found.topics {
+            let Ok(topic) = TopicName::new(&described.topic) else {
                 continue;
             };
 
-            let at = |index: &i32| TopicPartition {
+            partitions.extend(described.partitions.iter().map(|index| TopicPartition {
                 topic: topic.clone(),
                 partition: PartitionIndex(*index),
-            };
-            partitions.extend(of.partitions.iter().map(at));
+            }));
         }
 
+        let timeout_ms = u64::try_from(found.transaction_timeout_ms).unwrap_or_default();
+        let started_ms = found.transaction_start_time_ms;
         Ok(TransactionDescription {
             id: id.to_owned(),
             state: TransactionState::from_wire(&found.transaction_state),
@@ -198,11 +197,8 @@ impl Client {
             coordinator: link
                 .coordinator
                 .map_or(NodeId::NONE, |coordinator| coordinator.node),
-            timeout: Duration::from_millis(
-                u64::try_from(found.transaction_timeout_ms).unwrap_or_default(),
-            ),
-            started: (found.transaction_start_time_ms >= 0)
-                .then_some(Timestamp(found.transaction_start_time_ms)),
+            timeout: Duration::from_millis(timeout_ms),
+            started: (started_ms >= 0).then_some(Timestamp(started_ms)),
             partitions,
         })
     }
@@ -210,10 +206,12 @@ impl Client {
     /// Fences the producer of a transactional id, and aborts its open transaction in all
     /// partitions. Returns when that is complete. An unknown id is created.
     pub async fn fence_producer(&self, id: &str) -> Result<(), ClientError> {
-        // no transaction uses this timeout, and every broker accepts it
+        // No transaction uses this timeout, and every broker accepts it.
+        let timeout_ms = 1;
+        let no_identity = (ProducerId::NONE, ProducerEpoch::NONE);
         Link::new(self, id)
-            .next_epoch((ProducerId::NONE, ProducerEpoch::NONE), 1)
-            .await
-            .map(drop)
+            .next_epoch(no_identity, timeout_ms)
+            .await?;
+        Ok(())
     }
 }

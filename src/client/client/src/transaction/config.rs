@@ -47,7 +47,8 @@ impl TransactionConfig {
         } = self.producer;
         if !idempotent || acks != Acks::All || !(1..=5).contains(&max_in_flight) {
             return invalid(
-                "transactions need an idempotent producer with acks=all and 1 to 5 requests in flight",
+                "transactions need an idempotent producer with acks=all and 1 to 5 requests in \
+                 flight",
             );
         }
 

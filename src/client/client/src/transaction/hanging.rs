@@ -64,9 +64,9 @@ impl Client {
     ) -> Result<BTreeMap<TopicPartition, Vec<ProducerState>>, ClientError> {
         let mut found = Producers::new();
         let all: Vec<&TopicPartition> = partitions.iter().collect();
-        for some in all.chunks(PARTITIONS_PER_REQUEST) {
+        for chunk in all.chunks(PARTITIONS_PER_REQUEST) {
             let mut retry = self.retry("describing producers");
-            while let Err(error) = self.describe_producers_once(some, &mut found).await {
+            while let Err(error) = self.describe_producers_once(chunk, &mut found).await {
                 retry.after(error, None).await?;
             }
         }
@@ -78,22 +78,21 @@ impl Client {
         partitions: &[&TopicPartition],
         found: &mut Producers,
     ) -> Result<(), ClientError> {
-        // followers answer too, so old metadata would go unnoticed
+        // Followers answer too, so old metadata would go unnoticed.
         let mut topics: Vec<TopicName> = partitions.iter().map(|at| at.topic.clone()).collect();
         topics.dedup();
         self.ask_metadata(Some(&topics), false).await?;
 
         let mut by_node: BTreeMap<NodeId, Vec<TopicRequest>> = BTreeMap::new();
         for at in partitions {
-            let topics = by_node
-                .entry(self.known_leader(at).await?.node)
-                .or_default();
+            let leader = self.known_leader(at).await?;
+            let topics = by_node.entry(leader.node).or_default();
             let name = Str::from(&at.topic);
             let index = at.partition.get();
 
-            match topics.last_mut().filter(|last| last.name == name) {
-                Some(last) => last.partition_indexes.push(index),
-                None => topics.push(TopicRequest {
+            match topics.last_mut() {
+                Some(last) if last.name == name => last.partition_indexes.push(index),
+                _ => topics.push(TopicRequest {
                     name,
                     partition_indexes: vec![index],
                     ..Default::default()
@@ -108,27 +107,33 @@ impl Client {
                 ..Default::default()
             };
 
-            for of in self.connection(node).await?.call(&request).await?.topics {
-                let Ok(topic) = TopicName::new(&of.name) else {
+            let connection = self.connection(node).await?;
+            for described in connection.call(&request).await?.topics {
+                let Ok(topic) = TopicName::new(&described.name) else {
                     continue;
                 };
 
-                for one in of.partitions {
+                for result in described.partitions {
                     let at = TopicPartition {
                         topic: topic.clone(),
-                        partition: PartitionIndex(one.partition_index),
+                        partition: PartitionIndex(result.partition_index),
                     };
-                    check(|| what(&at), one.error_code, one.error_message.as_ref())?;
-                    found.insert(
-                        at,
-                        one.active_producers.iter().map(producer_state).collect(),
-                    );
+                    check(
+                        || what(&at),
+                        result.error_code,
+                        result.error_message.as_ref(),
+                    )?;
+
+                    let producers = result.active_producers.iter().map(producer_state);
+                    found.insert(at, producers.collect());
                 }
             }
         }
 
-        let missing = partitions.iter().find(|at| !found.contains_key(at));
-        missing.map_or(Ok(()), |at| Err(ClientError::Incomplete(what(at))))
+        match partitions.iter().find(|at| !found.contains_key(at)) {
+            Some(missing) => Err(ClientError::Incomplete(what(missing))),
+            None => Ok(()),
+        }
     }
 
     /// The hanging transactions in `partitions` whose last record is at least `older_than` old.
@@ -145,29 +150,28 @@ impl Client {
         let mut suspects = open_transactions(self.describe_producers(partitions).await?);
         suspects.retain(|open| age(open.producer.last_timestamp) >= older_than);
 
-        // twice, because a list lacks the ids of a coordinator that moves at that moment
+        // This is done twice, because a list lacks the ids of a coordinator that moves at that
+        // moment.
         for _ in 0..2 {
             if suspects.is_empty() {
                 break;
             }
 
-            let coordinated = self
-                .coordinated(suspects.iter().map(|open| open.producer.id).collect())
-                .await?;
-            suspects.retain(|open| {
-                !coordinated
-                    .get(&open.producer.id)
-                    .is_some_and(|all| all.contains(&open.partition))
+            let producers = suspects.iter().map(|open| open.producer.id).collect();
+            let coordinated = self.coordinated(producers).await?;
+            suspects.retain(|open| match coordinated.get(&open.producer.id) {
+                Some(partitions) => !partitions.contains(&open.partition),
+                None => true,
             });
 
-            // the coordinator does not know a transaction either that has ended in the meantime
+            // The coordinator does not know a transaction that has ended in the meantime either, so
+            // the partitions are asked again.
             let partitions = suspects.iter().map(|open| open.partition.clone()).collect();
-            let still = open_transactions(self.describe_producers(&partitions).await?);
-            let still: BTreeSet<_> = still
-                .into_iter()
-                .map(|open| (open.partition, open.start))
-                .collect();
-            suspects.retain(|open| still.contains(&(open.partition.clone(), open.start)));
+            let mut still_open = BTreeSet::new();
+            for open in open_transactions(self.describe_producers(&partitions).await?) {
+                still_open.insert((open.partition, open.start));
+            }
+            suspects.retain(|open| still_open.contains(&(open.partition.clone(), open.start)));
         }
 
         Ok(suspects)
@@ -186,32 +190,27 @@ impl Client {
         let mut found = BTreeMap::new();
         for listed in self.list_transactions(&filter).await? {
             match self.describe_transaction(&listed.id).await {
-                Ok(described) => drop(found.insert(described.producer_id, described.partitions)),
+                Ok(described) => {
+                    found.insert(described.producer_id, described.partitions);
+                }
                 Err(error) if error.code() == Some(ErrorCode::TransactionalIdNotFound) => {}
                 Err(error) => return Err(error),
             }
         }
 
+        // A partition of the state topic without a leader has no coordinator, so the list lacks its
+        // transactions.
         let topic = [TopicName::new(TRANSACTION_STATE).expect("the name is valid")];
         let (reply, _) = self.ask_metadata(Some(&topic), false).await?;
-        match reply
-            .topics
-            .iter()
-            .flat_map(|topic| &topic.partitions)
-            .find(|one| one.leader_id < 0)
-        {
-            None => Ok(found),
-            Some(one) => {
-                let what = format!(
-                    "listing the transactions in {TRANSACTION_STATE}-{}",
-                    one.partition_index
-                );
-                Err(ClientError::api(
-                    what,
-                    ErrorCode::CoordinatorNotAvailable.code(),
-                ))
-            }
+        let mut partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
+        if let Some(leaderless) = partitions.find(|partition| partition.leader_id < 0) {
+            let index = leaderless.partition_index;
+            let what = format!("listing the transactions in {TRANSACTION_STATE}-{index}");
+            let code = ErrorCode::CoordinatorNotAvailable.code();
+            return Err(ClientError::api(what, code));
         }
+
+        Ok(found)
     }
 
     /// Aborts a hanging transaction by writing a marker to its partition. To abort any other
@@ -226,15 +225,13 @@ impl Client {
             start,
         } = hanging;
 
-        let name = Str::from(&at.topic);
-        let partition_indexes = vec![at.partition.get()];
         let marker = WritableTxnMarker {
             producer_id: producer.id.get(),
             producer_epoch: producer.epoch.get(),
             transaction_result: false,
             topics: vec![WritableTxnMarkerTopic {
-                name,
-                partition_indexes,
+                name: Str::from(&at.topic),
+                partition_indexes: vec![at.partition.get()],
                 ..Default::default()
             }],
             coordinator_epoch: producer.coordinator_epoch.max(0),
@@ -250,19 +247,15 @@ impl Client {
         let mut retry = self.retry_change(what());
         loop {
             let attempt = async {
-                let reply = self.leader(at).await?.1.call(&request).await?;
+                let (_, connection) = self.leader(at).await?;
+                let reply = connection.call(&request).await?;
                 let answer = reply
                     .markers
                     .first()
-                    .and_then(|marker| marker.topics.first()?.partitions.first());
-
-                check(
-                    what,
-                    answer
-                        .ok_or_else(|| ClientError::Incomplete(what()))?
-                        .error_code,
-                    None,
-                )
+                    .and_then(|marker| marker.topics.first())
+                    .and_then(|topic| topic.partitions.first())
+                    .ok_or_else(|| ClientError::Incomplete(what()))?;
+                check(what, answer.error_code, None)
             };
 
             match attempt.await {
@@ -275,26 +268,29 @@ impl Client {
 
 /// All open transactions, as if they were hanging.
 fn open_transactions(producers: Producers) -> Vec<HangingTransaction> {
-    let of_partition = |(at, producers): (TopicPartition, Vec<ProducerState>)| {
-        producers.into_iter().filter_map(move |producer| {
-            Some(HangingTransaction {
-                start: producer.transaction_start?,
-                partition: at.clone(),
-                producer,
-            })
-        })
-    };
-    producers.into_iter().flat_map(of_partition).collect()
+    let mut open = Vec::new();
+    for (partition, producers) in producers {
+        for producer in producers {
+            if let Some(start) = producer.transaction_start {
+                open.push(HangingTransaction {
+                    partition: partition.clone(),
+                    start,
+                    producer,
+                });
+            }
+        }
+    }
+    open
 }
 
-fn producer_state(one: &described::ProducerState) -> ProducerState {
+fn producer_state(wire: &described::ProducerState) -> ProducerState {
+    let start = wire.current_txn_start_offset;
     ProducerState {
-        id: ProducerId(one.producer_id),
-        epoch: i16::try_from(one.producer_epoch).map_or(ProducerEpoch::NONE, ProducerEpoch),
-        last_sequence: Sequence(one.last_sequence),
-        last_timestamp: Timestamp(one.last_timestamp),
-        coordinator_epoch: one.coordinator_epoch,
-        transaction_start: (one.current_txn_start_offset >= 0)
-            .then_some(Offset(one.current_txn_start_offset)),
+        id: ProducerId(wire.producer_id),
+        epoch: i16::try_from(wire.producer_epoch).map_or(ProducerEpoch::NONE, ProducerEpoch),
+        last_sequence: Sequence(wire.last_sequence),
+        last_timestamp: Timestamp(wire.last_timestamp),
+        coordinator_epoch: wire.coordinator_epoch,
+        transaction_start: (start >= 0).then_some(Offset(start)),
     }
 }

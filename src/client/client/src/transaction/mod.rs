@@ -11,6 +11,7 @@ mod session;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use milena_probe::reachable;
 use milena_runtime::sync::Mutex;
 use milena_types::TopicPartition;
 
@@ -34,11 +35,13 @@ use session::Session;
 /// # async fn example(client: &Client, invoices: TopicName) -> Result<(), TransactionError> {
 /// let mut consumer = Consumer::new(client, ConsumerConfig::transactional("billing"));
 /// consumer.subscribe(["orders"])?;
-/// let mut producer = TransactionalProducer::init(client, TransactionConfig::new("billing-1")).await?;
+/// let config = TransactionConfig::new("billing-1");
+/// let mut producer = TransactionalProducer::init(client, config).await?;
 ///
 /// let mut transaction = producer.begin().await?;
 /// for order in transaction.consume(&mut consumer).await?.records {
-///     transaction.send(ProducerRecord::new(invoices.clone(), order.value.unwrap_or_default())).await?;
+///     let invoice = ProducerRecord::new(invoices.clone(), order.value.unwrap_or_default());
+///     transaction.send(invoice).await?;
 /// }
 /// transaction.commit().await
 /// # }
@@ -125,12 +128,8 @@ impl Transaction<'_> {
         let sent = async {
             let at = self.records.place(&mut record).await?;
             if !self.added.contains(&at) {
-                self.producer
-                    .session
-                    .lock()
-                    .await
-                    .add_partition(&at)
-                    .await?;
+                let session = &self.producer.session;
+                session.lock().await.add_partition(&at).await?;
                 self.added.insert(at);
             }
 
@@ -187,8 +186,13 @@ impl Transaction<'_> {
                 ConsumerEvent::Records(batch) => break batch,
                 ConsumerEvent::Assigned(_) => {}
                 ConsumerEvent::Revoked(gone) | ConsumerEvent::Lost(gone) => {
-                    let read = known.map(|index| &self.inputs[index].offsets);
-                    if read.is_some_and(|read| gone.iter().any(|at| read.contains_key(at))) {
+                    // The new owner of a partition will process the same records again.
+                    if let Some(index) = known
+                        && gone
+                            .iter()
+                            .any(|at| self.inputs[index].offsets.contains_key(at))
+                    {
+                        reachable!("a transaction loses a partition that it has read from");
                         return self.end_step(Err(TransactionError::Rebalanced));
                     }
                 }
@@ -205,7 +209,8 @@ impl Transaction<'_> {
         });
 
         if let Some(last) = batch.records.last() {
-            // with the epoch, the next owner of the partition recognizes a leader that was replaced
+            // With the epoch, the next owner of the partition recognizes a leader that was
+            // replaced.
             let leader_epoch = consumer.epoch_at_position(&batch.partition);
             let offset = CommittedOffset {
                 leader_epoch,
@@ -228,13 +233,8 @@ impl Transaction<'_> {
         offsets: &CommittedOffsets,
     ) -> Result<(), TransactionError> {
         self.start_step()?;
-        let sent = self
-            .producer
-            .session
-            .lock()
-            .await
-            .send_offsets(member, offsets)
-            .await;
+        let session = &self.producer.session;
+        let sent = session.lock().await.send_offsets(member, offsets).await;
         self.end_step(sent)
     }
 
@@ -246,16 +246,9 @@ impl Transaction<'_> {
         self.records.finish();
 
         let mut session = self.producer.session.lock().await;
-        for Input {
-            member, offsets, ..
-        } in &self.inputs
-        {
-            session
-                .send_offsets(
-                    member.as_ref().ok_or(TransactionError::Rebalanced)?,
-                    offsets,
-                )
-                .await?;
+        for input in &self.inputs {
+            let member = input.member.as_ref().ok_or(TransactionError::Rebalanced)?;
+            session.send_offsets(member, &input.offsets).await?;
         }
 
         self.records.acknowledged().await?;
@@ -295,9 +288,9 @@ impl Drop for Transaction<'_> {
         }
 
         self.records.abandon();
-        self.inputs
-            .iter()
-            .for_each(|input| input.source.rewind(input.offsets.keys()));
+        for input in &self.inputs {
+            input.source.rewind(input.offsets.keys());
+        }
 
         let client = &self.producer.client;
         let session = self.producer.session.clone();
@@ -306,7 +299,7 @@ impl Drop for Transaction<'_> {
             .runtime
             .spawn(client.config.lane, "abort-transaction", async move {
                 let mut session = session.lock().await;
-                // if the next `begin` came first, it has aborted this transaction
+                // If the next `begin` came first, it has aborted this transaction.
                 if session.is_current(number)
                     && let Err(error) = session.abort().await
                 {

@@ -20,45 +20,47 @@ type Entry<'o> = (&'o TopicPartition, &'o CommittedOffset);
 /// The requests that commit `offsets`.
 pub(super) fn requests(
     id: &Str,
-    identity: Identity,
+    (producer_id, producer_epoch): Identity,
     member: &GroupMetadata,
     offsets: &CommittedOffsets,
 ) -> Vec<TxnOffsetCommitRequest> {
-    let partition = |(at, offset): &Entry| TxnOffsetCommitRequestPartition {
-        partition_index: at.partition.get(),
-        committed_offset: offset.offset.get(),
-        committed_leader_epoch: offset.leader_epoch.get(),
-        committed_metadata: Some(Str::copy_from(&offset.metadata)),
-        ..Default::default()
-    };
-
-    let topic = |of: &[Entry]| TxnOffsetCommitRequestTopic {
-        name: Str::from(&of[0].0.topic),
-        partitions: of.iter().map(partition).collect(),
-        ..Default::default()
-    };
-
-    let request = |some: &[Entry]| TxnOffsetCommitRequest {
-        transactional_id: id.clone(),
-        group_id: Str::copy_from(&member.group),
-        producer_id: identity.0.get(),
-        producer_epoch: identity.1.get(),
-        generation_id_or_member_epoch: member.generation,
-        member_id: Str::copy_from(&member.member_id),
-        group_instance_id: member.instance.as_deref().map(Str::copy_from),
-        topics: some
-            .chunk_by(|(one, _), (next, _)| one.topic == next.topic)
-            .map(topic)
-            .collect(),
-        ..Default::default()
-    };
-
-    offsets
-        .iter()
-        .collect::<Vec<_>>()
+    let entries: Vec<Entry> = offsets.iter().collect();
+    let requests = entries
         .chunks(PARTITIONS_PER_REQUEST)
-        .map(request)
-        .collect()
+        .map(|chunk| TxnOffsetCommitRequest {
+            transactional_id: id.clone(),
+            group_id: Str::copy_from(&member.group),
+            producer_id: producer_id.get(),
+            producer_epoch: producer_epoch.get(),
+            generation_id_or_member_epoch: member.generation,
+            member_id: Str::copy_from(&member.member_id),
+            group_instance_id: member.instance.as_deref().map(Str::copy_from),
+            topics: by_topic(chunk),
+            ..Default::default()
+        });
+    requests.collect()
+}
+
+fn by_topic(entries: &[Entry]) -> Vec<TxnOffsetCommitRequestTopic> {
+    let mut topics = Vec::new();
+    for of_topic in entries.chunk_by(|(left, _), (right, _)| left.topic == right.topic) {
+        let (first, _) = of_topic[0];
+        let partitions = of_topic
+            .iter()
+            .map(|(at, offset)| TxnOffsetCommitRequestPartition {
+                partition_index: at.partition.get(),
+                committed_offset: offset.offset.get(),
+                committed_leader_epoch: offset.leader_epoch.get(),
+                committed_metadata: Some(Str::copy_from(&offset.metadata)),
+                ..Default::default()
+            });
+        topics.push(TxnOffsetCommitRequestTopic {
+            name: Str::from(&first.topic),
+            partitions: partitions.collect(),
+            ..Default::default()
+        });
+    }
+    topics
 }
 
 /// Sends `request` in a version up to `newest`, until it succeeds or fails permanently.
@@ -100,18 +102,21 @@ async fn attempt(
         .versions()
         .pick_up_to::<TxnOffsetCommitRequest>(newest)?;
     let reply = connection.call_at(version, request).await?;
-    let answers = || reply.topics.iter().flat_map(|topic| &topic.partitions);
-    answers().try_for_each(|answer| check(|| what.to_owned(), answer.error_code, None))?;
 
-    let asked: usize = request
+    let mut answered = 0;
+    for answer in reply.topics.iter().flat_map(|topic| &topic.partitions) {
+        check(|| what.to_owned(), answer.error_code, None)?;
+        answered += 1;
+    }
+
+    let requested: usize = request
         .topics
         .iter()
         .map(|topic| topic.partitions.len())
         .sum();
-
-    if answers().count() < asked {
-        Err(ClientError::Incomplete(what.to_owned()))
-    } else {
-        Ok(())
+    if answered < requested {
+        return Err(ClientError::Incomplete(what.to_owned()));
     }
+
+    Ok(())
 }

@@ -5,6 +5,7 @@
 //! next epoch. With version 1, and after errors, InitProducerId does. Every request may be
 //! repeated, so every call may be cancelled.
 
+use milena_probe::{always, reachable};
 use milena_types::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};
 use milena_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use milena_wire::messages::add_partitions_to_txn_request::{
@@ -119,10 +120,9 @@ impl Link {
             Some(known) => known,
             None => self.client.find_transaction_coordinator(&self.id).await?,
         };
-        let connection = self
-            .client
-            .coordinator_connection(self.coordinator.insert(coordinator))
-            .await?;
+        let coordinator = self.coordinator.insert(coordinator);
+        let connection = self.client.coordinator_connection(coordinator).await?;
+
         let version = connection.versions().pick_up_to::<R>(newest)?;
         self.attempts += 1;
         Ok(connection.call_at(version, request).await?)
@@ -134,11 +134,12 @@ impl Link {
         current: Identity,
         timeout_ms: i32,
     ) -> Result<Identity, ClientError> {
+        let (producer_id, producer_epoch) = current;
         let request = InitProducerIdRequest {
             transactional_id: Some(self.id.clone()),
             transaction_timeout_ms: timeout_ms,
-            producer_id: current.0.get(),
-            producer_epoch: current.1.get(),
+            producer_id: producer_id.get(),
+            producer_epoch: producer_epoch.get(),
             ..Default::default()
         };
 
@@ -194,13 +195,15 @@ impl Session {
                 Some(reply.error_code)
             })
             .await?;
+
         let feature = reply
             .finalized_features
             .iter()
             .find(|feature| feature.name == "transaction.version");
 
-        if feature
-            .is_some_and(|feature| feature.max_version_level.min(self.config.max_version) >= 2)
+        if let Some(feature) = feature
+            && feature.max_version_level >= 2
+            && self.config.max_version >= 2
         {
             self.protocol = VERSION_2;
         }
@@ -220,7 +223,8 @@ impl Session {
                 }
                 Err(error) => match error.code() {
                     Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) => {
-                        self.stage = Stage::Fenced
+                        reachable!("a transactional producer learns that it is fenced");
+                        self.stage = Stage::Fenced;
                     }
                     _ => return Err(error.into()),
                 },
@@ -238,6 +242,11 @@ impl Session {
     /// Returns the number of a new transaction, and the producer for its records.
     pub(super) async fn begin(&mut self) -> Result<(u64, Producer), TransactionError> {
         self.prepare().await?;
+        always!(
+            self.stage == Stage::Unused,
+            "each transaction has an epoch of its own"
+        );
+
         let transaction = InTransaction {
             id: self.link.id.clone(),
             identity: self.identity,
@@ -248,6 +257,7 @@ impl Session {
             self.config.producer.clone(),
             Some(transaction),
         );
+
         self.number += 1;
         Ok((self.number, self.records.insert(records).clone()))
     }
@@ -261,38 +271,31 @@ impl Session {
     pub(super) async fn add_partition(&mut self, at: &TopicPartition) -> Result<(), ClientError> {
         self.stage = Stage::Open;
         if self.protocol == VERSION_2 {
-            // the partition's leader adds it
+            // The leader of the partition adds it.
             return Ok(());
         }
 
-        let name = Str::from(&at.topic);
-        let partitions = vec![at.partition.get()];
+        let (producer_id, producer_epoch) = self.identity;
         let request = AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: self.link.id.clone(),
-            v3_and_below_producer_id: self.identity.0.get(),
-            v3_and_below_producer_epoch: self.identity.1.get(),
+            v3_and_below_producer_id: producer_id.get(),
+            v3_and_below_producer_epoch: producer_epoch.get(),
             v3_and_below_topics: vec![AddPartitionsToTxnTopic {
-                name,
-                partitions,
+                name: Str::from(&at.topic),
+                partitions: vec![at.partition.get()],
                 ..Default::default()
             }],
             ..Default::default()
         };
 
         let doing = format!("adding {at} to the transaction");
-        let added = self
-            .link
+        self.link
             .call(&doing, NEWEST_ADD_PARTITIONS, &request, |reply| {
-                Some(
-                    reply
-                        .results_by_topic_v3_and_below
-                        .first()?
-                        .results_by_partition
-                        .first()?
-                        .partition_error_code,
-                )
-            });
-        added.await.map(drop)
+                let topic = reply.results_by_topic_v3_and_below.first()?;
+                Some(topic.results_by_partition.first()?.partition_error_code)
+            })
+            .await?;
+        Ok(())
     }
 
     pub(super) async fn send_offsets(
@@ -306,10 +309,11 @@ impl Session {
 
         self.stage = Stage::Open;
         if self.protocol == VERSION_1 {
+            let (producer_id, producer_epoch) = self.identity;
             let request = AddOffsetsToTxnRequest {
                 transactional_id: self.link.id.clone(),
-                producer_id: self.identity.0.get(),
-                producer_epoch: self.identity.1.get(),
+                producer_id: producer_id.get(),
+                producer_epoch: producer_epoch.get(),
                 group_id: Str::copy_from(&member.group),
                 ..Default::default()
             };
@@ -340,14 +344,15 @@ impl Session {
             return Ok(());
         };
 
-        // a refusal says nothing about an earlier attempt, which may have committed before the
-        // producer was fenced
-        let refusals = u32::from(error.code().is_some_and(needs_new_epoch));
-        Err(if self.link.attempts > refusals {
-            TransactionError::InDoubt(error)
-        } else {
-            error.into()
-        })
+        // A refusal proves only that the last attempt did not commit. An earlier one may have
+        // committed before the producer was fenced.
+        let refused_attempts = u32::from(error.code().is_some_and(needs_new_epoch));
+        if self.link.attempts > refused_attempts {
+            reachable!("a producer does not know whether its transaction is committed");
+            return Err(TransactionError::InDoubt(error));
+        }
+
+        Err(error.into())
     }
 
     /// Aborts the open transaction, if there is one.
@@ -356,15 +361,17 @@ impl Session {
             return Ok(());
         }
 
-        if let Some(records) = self.records.as_ref().filter(|_| self.protocol == VERSION_1) {
-            // on brokers that do not verify batches, one that follows the marker opens a
-            // transaction for ever
+        if self.protocol == VERSION_1
+            && let Some(records) = &self.records
+        {
+            // On brokers that do not verify batches, one that follows the marker opens a
+            // transaction for ever. So all batches must have ended first.
             records.close().await;
         }
 
         match self.end(false).await {
-            // it never began, has timed out, was committed after all, or belongs to a fenced
-            // producer
+            // The transaction never began, has timed out, was committed after all, or belongs to a
+            // fenced producer.
             Err(error) if error.code().is_some_and(needs_new_epoch) => self.stage = Stage::Spent,
             result => result?,
         }
@@ -373,10 +380,11 @@ impl Session {
     }
 
     async fn end(&mut self, committed: bool) -> Result<(), ClientError> {
+        let (producer_id, producer_epoch) = self.identity;
         let request = EndTxnRequest {
             transactional_id: self.link.id.clone(),
-            producer_id: self.identity.0.get(),
-            producer_epoch: self.identity.1.get(),
+            producer_id: producer_id.get(),
+            producer_epoch: producer_epoch.get(),
             committed,
             ..Default::default()
         };
@@ -392,12 +400,11 @@ impl Session {
                 Some(reply.error_code)
             })
             .await?;
-        let next = (
-            ProducerId(reply.producer_id),
-            ProducerEpoch(reply.producer_epoch),
-        );
 
-        if next.0 != ProducerId::NONE && next != self.identity {
+        // Only version 2 of the protocol returns the next epoch.
+        let next_id = ProducerId(reply.producer_id);
+        let next = (next_id, ProducerEpoch(reply.producer_epoch));
+        if next_id != ProducerId::NONE && next != self.identity {
             self.identity = next;
             self.stage = Stage::Unused;
         } else {

@@ -153,7 +153,7 @@ fn older_brokers_are_asked_about_one_group_at_a_time() {
             .as_ref()
             .unwrap()
             .values()
-            .map(|one| one.offset)
+            .map(|committed| committed.offset)
             .collect::<Vec<_>>()
     };
 
@@ -308,7 +308,7 @@ fn offsets_are_changed_and_deleted() {
         .as_ref()
         .unwrap()
         .values()
-        .map(|one| one.offset.get())
+        .map(|committed| committed.offset.get())
         .collect();
     assert_eq!(found, [7, 8]);
 

@@ -55,7 +55,9 @@ fn golden() -> Vec<(Assignor, Members, PartitionCounts, Assignment)> {
             let (topic, count) = text.split_once(':').unwrap();
             (TopicName::new(topic).unwrap(), count.parse().unwrap())
         };
-        let answer = answer.split(' ').map(|one| one.split_once('=').unwrap());
+        let answer = answer
+            .split(' ')
+            .map(|entry| entry.split_once('=').unwrap());
         let answer = answer
             .map(|(id, assigned)| (id.to_owned(), partitions(assigned)))
             .collect();
@@ -217,7 +219,7 @@ fn group() -> impl Strategy<Value = (Members, PartitionCounts)> {
             (
                 id.clone(),
                 Member {
-                    instance: Some(id).filter(|_| is_static),
+                    instance: is_static.then_some(id),
                     subscription,
                 },
             )

@@ -84,7 +84,7 @@ impl Group {
         let protocols = request
             .protocols
             .iter()
-            .map(|one| (one.name.to_string(), one.metadata.clone()));
+            .map(|protocol| (protocol.name.to_string(), protocol.metadata.clone()));
 
         let member = Member {
             protocols: protocols.collect(),
