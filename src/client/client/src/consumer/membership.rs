@@ -654,16 +654,16 @@ impl Membership {
     /// Without an answer it joins again too: a needless rebalance does less harm than an unread
     /// partition.
     fn described(&mut self, owned: Option<BTreeSet<TopicPartition>>, actions: &mut Vec<Action>) {
-        let (
-            Phase::Stable,
-            Some(Watched {
-                counts: Some(counts),
-                ..
-            }),
-        ) = (&self.phase, &self.watched)
+        let Some(counts) = self
+            .watched
+            .as_ref()
+            .and_then(|watched| watched.counts.as_ref())
         else {
             return;
         };
+        if !matches!(self.phase, Phase::Stable) {
+            return;
+        }
 
         if owned.is_some_and(|owned| assignor::covers(&owned, counts)) {
             self.coverage = Coverage::Complete;

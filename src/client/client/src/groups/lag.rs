@@ -85,10 +85,7 @@ impl Client {
         let mut all = PerGroup::new();
         for (id, group) in groups {
             let lag = group.and_then(|group| {
-                let committed = offsets
-                    .remove(&id)
-                    .ok_or_else(|| no_answer(&id))
-                    .flatten()?;
+                let committed = offsets.remove(&id).unwrap_or_else(|| Err(no_answer(&id)))?;
                 let partitions = of_partitions(&group, committed, &starts, &ends, isolation);
                 Ok(GroupLag { group, partitions })
             });

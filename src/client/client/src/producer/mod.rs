@@ -23,7 +23,7 @@ use milena_runtime::{Shared, Signal};
 use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
 
 use self::partitioner::{Sticky, partition_of_key};
-use crate::{Client, ClientError, ProduceError, ProducerConfig};
+use crate::{Client, ProduceError, ProducerConfig};
 pub use batch::Payload;
 use core::{Completion, Core};
 use missing::MissingPartitions;

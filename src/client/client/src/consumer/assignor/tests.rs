@@ -219,7 +219,7 @@ fn group() -> impl Strategy<Value = (Members, PartitionCounts)> {
             (
                 id.clone(),
                 Member {
-                    instance: is_static.then_some(id),
+                    instance: if is_static { Some(id) } else { None },
                     subscription,
                 },
             )
