@@ -23,12 +23,12 @@ impl Credentials {
         if scheme.eq_ignore_ascii_case("bearer") {
             return Some(Credentials::Token(Secret::new(given.trim())));
         }
+        if !scheme.eq_ignore_ascii_case("basic") {
+            return None;
+        }
 
-        let decoded = BASE64_STANDARD
-            .decode(given.trim())
-            .ok()
-            .filter(|_| scheme.eq_ignore_ascii_case("basic"));
-        let decoded = String::from_utf8(decoded?).ok()?;
+        let decoded = BASE64_STANDARD.decode(given.trim()).ok()?;
+        let decoded = String::from_utf8(decoded).ok()?;
         let (name, password) = decoded.split_once(':')?;
         Some(Credentials::Password(HttpUser {
             name: name.to_owned(),
@@ -40,10 +40,8 @@ impl Credentials {
     pub fn header(&self) -> String {
         match self {
             Credentials::Password(HttpUser { name, password }) => {
-                format!(
-                    "Basic {}",
-                    BASE64_STANDARD.encode(format!("{name}:{password}"))
-                )
+                let encoded = BASE64_STANDARD.encode(format!("{name}:{password}"));
+                format!("Basic {encoded}")
             }
             Credentials::Token(token) => format!("Bearer {}", token.expose()),
         }
@@ -55,6 +53,8 @@ impl Credentials {
             return None;
         };
 
+        // `&` compares the password even if the name is wrong, so the time taken does not reveal
+        // which names exist.
         users.iter().find(|user| {
             same_in_constant_time(user.name.as_bytes(), given.name.as_bytes())
                 & same_in_constant_time(user.password.as_bytes(), given.password.as_bytes())
@@ -66,12 +66,13 @@ pub(crate) fn is_authenticated(headers: &HeaderMap, users: &[HttpUser]) -> bool 
     users.is_empty() || Credentials::of(headers).is_some_and(|given| given.among(users).is_some())
 }
 
-fn same_in_constant_time(one: &[u8], other: &[u8]) -> bool {
-    let difference = one
-        .iter()
-        .zip(other)
-        .fold(0, |sum, (a, b)| std::hint::black_box(sum | (a ^ b)));
-    (difference == 0) & (one.len() == other.len())
+fn same_in_constant_time(left: &[u8], right: &[u8]) -> bool {
+    let mut difference = 0;
+    for (left_byte, right_byte) in left.iter().zip(right) {
+        // `black_box` keeps the compiler from ending the loop at the first difference.
+        difference = std::hint::black_box(difference | (left_byte ^ right_byte));
+    }
+    (difference == 0) & (left.len() == right.len())
 }
 
 /// Whether a browser sent the request for a page of another site. Other clients send neither
@@ -86,21 +87,22 @@ pub(crate) fn is_from_other_site(headers: &HeaderMap, allowed: &[String], scheme
 
     // Any site can point its own name at this address (DNS rebinding), so a matching name proves
     // nothing.
-    let is_address = host.parse::<Authority>().is_ok_and(|host| {
-        host.host() == "localhost"
-            || host
-                .host()
-                .trim_matches(['[', ']'])
-                .parse::<IpAddr>()
-                .is_ok()
-    });
-    let is_own = is_address && origin.split_once("://") == Some((scheme, host));
-    !is_own
-        && !allowed
-            .iter()
-            .any(|allowed| allowed.trim_end_matches('/').eq_ignore_ascii_case(origin))
+    let is_own = is_address_or_localhost(host) && origin.split_once("://") == Some((scheme, host));
+    let is_allowed = allowed
+        .iter()
+        .any(|site| site.trim_end_matches('/').eq_ignore_ascii_case(origin));
+    !is_own && !is_allowed
 }
 
+fn is_address_or_localhost(authority: &str) -> bool {
+    let Ok(authority) = authority.parse::<Authority>() else {
+        return false;
+    };
+    let host = authority.host();
+    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+}
+
+/// The value of the header `name`. It is empty if the header is missing or not ASCII.
 fn text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
     headers
         .get(name)

@@ -17,6 +17,7 @@ use crate::{Response, StatusCode, response};
 /// How many pieces wait for a slow client before the sender has to wait.
 const PIECES_MAX: usize = 4;
 
+/// The extension in which a [`streamed`] response carries its body to the server.
 #[derive(Clone)]
 struct Pieces(Shared<Option<mpsc::Receiver<Bytes>>>);
 
@@ -25,11 +26,10 @@ struct Pieces(Shared<Option<mpsc::Receiver<Bytes>>>);
 pub fn streamed(runtime: &Runtime, content_type: &'static str) -> (Response, mpsc::Sender<Bytes>) {
     let (sender, receiver) = mpsc::channel(PIECES_MAX);
     let mut response = response(StatusCode::OK, content_type, "");
-    // no `Connection: close`: ksqlDB's command line drops the rows that it has not shown when the
-    // connection ends
-    response
-        .extensions_mut()
-        .insert(Pieces(runtime.shared(Some(receiver))));
+    // There is no `Connection: close`, because ksqlDB's command line drops the rows that it has not
+    // shown when the connection ends.
+    let pieces = Pieces(runtime.shared(Some(receiver)));
+    response.extensions_mut().insert(pieces);
     (response, sender)
 }
 
@@ -48,26 +48,25 @@ pub(crate) enum Outgoing {
 }
 
 impl Outgoing {
+    /// Prepares `response` for hyper. From now on the connection waits for the client.
     pub fn of(
         mut response: Response,
         runtime: &Runtime,
         activity: &Shared<Activity>,
     ) -> hyper::Response<Outgoing> {
-        let pieces = response
-            .extensions_mut()
-            .remove::<Pieces>()
-            .and_then(|it| it.0.with_now(Option::take));
-        let idle_since = Some(runtime.clock.now());
-        let is_streaming = pieces.is_some();
-        activity.with_now(|activity| {
-            *activity = Activity {
-                idle_since,
-                is_streaming,
-            }
-        });
+        let pieces = response.extensions_mut().remove::<Pieces>();
+        let pieces = pieces.and_then(|Pieces(receiver)| receiver.with_now(Option::take));
+
+        let sending = Activity {
+            idle_since: Some(runtime.clock.now()),
+            is_streaming: pieces.is_some(),
+        };
+        activity.with_now(|activity| *activity = sending);
+
         response.map(|body| match pieces {
             Some(receiver) => Outgoing::Pieces(receiver, runtime.clone(), activity.clone()),
-            None => Outgoing::Whole(Some(body).filter(|body| !body.is_empty())),
+            None if body.is_empty() => Outgoing::Whole(None),
+            None => Outgoing::Whole(Some(body)),
         })
     }
 }
@@ -84,8 +83,12 @@ impl Body for Outgoing {
             Outgoing::Whole(body) => body.take(),
             Outgoing::Pieces(receiver, runtime, activity) => {
                 let polled = receiver.poll_recv(cx);
-                activity
-                    .with_now(|it| it.idle_since = polled.is_ready().then(|| runtime.clock.now()));
+                activity.with_now(|activity| {
+                    activity.idle_since = match polled {
+                        Poll::Ready(_) => Some(runtime.clock.now()),
+                        Poll::Pending => None,
+                    };
+                });
                 ready!(polled)
             }
         };
@@ -108,7 +111,10 @@ impl Body for Outgoing {
 
 /// A connection that fails when the client leaves during a streamed response. hyper would notice
 /// that only at the next write, which may never come.
-pub(crate) struct Watched<'a>(pub &'a mut Stream, pub Shared<Activity>);
+pub(crate) struct Watched<'a> {
+    pub stream: &'a mut Stream,
+    pub activity: Shared<Activity>,
+}
 
 impl hyper::rt::Read for Watched<'_> {
     fn poll_read(
@@ -116,7 +122,7 @@ impl hyper::rt::Read for Watched<'_> {
         cx: &mut Context<'_>,
         into: hyper::rt::ReadBufCursor<'_>,
     ) -> Poll<Result<()>> {
-        Pin::new(&mut *self.0).poll_read(cx, into)
+        Pin::new(&mut *self.stream).poll_read(cx, into)
     }
 }
 
@@ -126,22 +132,21 @@ impl hyper::rt::Write for Watched<'_> {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<Result<usize>> {
-        Pin::new(&mut *self.0).poll_write(cx, bytes)
+        Pin::new(&mut *self.stream).poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        if self
-            .1
-            .with_now(|it| it.is_streaming && it.idle_since.is_none())
-            && self.0.has_ended(cx)?
-        {
+        let awaits_next_piece = self
+            .activity
+            .with_now(|activity| activity.is_streaming && activity.idle_since.is_none());
+        if awaits_next_piece && self.stream.has_ended(cx)? {
             return Poll::Ready(Err(Error::from(ErrorKind::BrokenPipe)));
         }
 
-        Pin::new(&mut *self.0).poll_flush(cx)
+        Pin::new(&mut *self.stream).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        Pin::new(&mut *self.0).poll_shutdown(cx)
+        Pin::new(&mut *self.stream).poll_shutdown(cx)
     }
 }

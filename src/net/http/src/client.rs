@@ -78,9 +78,14 @@ impl HttpClient {
                 .map_err(|(_, reason)| reason)?;
             Ok(Response::from_parts(head, body))
         });
-        let answer = self.runtime.timeout(self.timeout, call).await;
-        let late = || format!("timed out after {} ms", self.timeout.as_millis());
-        answer.map_err(|_| HttpError::Unanswered(self.url.to_string(), late()))?
+
+        match self.runtime.timeout(self.timeout, call).await {
+            Ok(result) => result,
+            Err(_) => {
+                let reason = format!("timed out after {} ms", self.timeout.as_millis());
+                Err(self.unanswered(reason))
+            }
+        }
     }
 
     /// Like [`HttpClient::send`], but without a limit on time or size: `receive` gets the status
@@ -94,10 +99,8 @@ impl HttpClient {
     ) -> Result<StatusCode, HttpError> {
         let read = |mut response: hyper::Response<Incoming>| async move {
             while let Some(frame) = response.body_mut().frame().await {
-                let piece = frame
-                    .map_err(|error| error.to_string())?
-                    .into_data()
-                    .unwrap_or_default();
+                let frame = frame.map_err(|error| error.to_string())?;
+                let piece = frame.into_data().unwrap_or_default();
                 if !receive(response.status(), &piece) {
                     break;
                 }
@@ -110,27 +113,22 @@ impl HttpClient {
 
     async fn connect(&self) -> Result<Connection, HttpError> {
         let Url { endpoint, tls, .. } = &self.url;
-        let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
-        let connection = self
-            .runtime
-            .network
-            .connect(&endpoint.host, endpoint.port)
-            .await;
-        let connection = connection.map_err(|error| unsent(error.to_string()))?;
+        let connecting = self.runtime.network.connect(&endpoint.host, endpoint.port);
+        let connection = connecting.await.map_err(|error| self.unsent(error))?;
         let Some(tls) = tls else {
             return Ok(connection);
         };
 
-        tls.connect(&self.runtime, connection, &endpoint.host)
-            .await
-            .map_err(|error| match error {
-                HandshakeError::Refused(reason) => {
-                    HttpError::Insecure(self.url.to_string(), reason)
-                }
-                error => unsent(error.to_string()),
-            })
+        match tls.connect(&self.runtime, connection, &endpoint.host).await {
+            Ok(connection) => Ok(connection),
+            Err(HandshakeError::Refused(reason)) => {
+                Err(HttpError::Insecure(self.url.to_string(), reason))
+            }
+            Err(error) => Err(self.unsent(error)),
+        }
     }
 
+    /// Sends one request on a new connection, and passes the response to `read`.
     async fn exchange<T, F: Future<Output = Result<T, String>>>(
         &self,
         method: Method,
@@ -138,24 +136,15 @@ impl HttpClient {
         body: Option<(&str, Bytes)>,
         read: impl FnOnce(hyper::Response<Incoming>) -> F,
     ) -> Result<T, HttpError> {
-        let Url {
-            prefix,
-            credentials,
-            ..
-        } = &self.url;
-        let unsent = |reason: String| HttpError::Unsent(self.url.to_string(), reason);
-        let unanswered = |reason: String| HttpError::Unanswered(self.url.to_string(), reason);
         let mut head = hyper::Request::builder()
             .method(method)
-            .uri(format!("{prefix}{target}"));
-        head = head
+            .uri(format!("{}{target}", self.url.prefix))
             .header(header::HOST, self.url.host_header())
             .header(header::CONNECTION, "close");
         for (name, value) in &self.headers {
             head = head.header(name, value);
         }
-
-        if let Some(credentials) = credentials {
+        if let Some(credentials) = &self.url.credentials {
             head = head.header(header::AUTHORIZATION, credentials.header());
         }
 
@@ -165,32 +154,38 @@ impl HttpClient {
                 .body(Full::new(bytes)),
             None => head.body(Full::default()),
         };
+        let request = request.map_err(|error| self.unsent(error))?;
 
-        let request = request.map_err(|error| unsent(error.to_string()))?;
         let stream = Stream::new(self.connect().await?);
         let handshake = hyper::client::conn::http1::handshake(stream).await;
-        let (mut sender, connection) = handshake.map_err(|error| unanswered(error.to_string()))?;
-        let mut response = std::pin::pin!(async {
-            read(
-                sender
-                    .send_request(request)
-                    .await
-                    .map_err(|error| explain(&error))?,
-            )
-            .await
-        });
+        let (mut sender, connection) = handshake.map_err(|error| self.unanswered(error))?;
 
+        let mut response = std::pin::pin!(async {
+            let sent = sender.send_request(request).await;
+            let response = sent.map_err(|error| explain(&error))?;
+            read(response).await
+        });
         select! {
-            response = &mut response => return response.map_err(unanswered),
-            // an error of the connection also reaches the response
-            _ = connection => {}
+        result = &mut response => return result.map_err(|reason| self.unanswered(reason)),
+        // An error of the connection also reaches the response.
+        _ = connection => {}
         }
-        response.await.map_err(unanswered)
+        response.await.map_err(|reason| self.unanswered(reason))
+    }
+
+    fn unsent(&self, reason: impl ToString) -> HttpError {
+        HttpError::Unsent(self.url.to_string(), reason.to_string())
+    }
+
+    fn unanswered(&self, reason: impl ToString) -> HttpError {
+        HttpError::Unanswered(self.url.to_string(), reason.to_string())
     }
 }
 
 /// hyper's message leaves out the cause, such as a client certificate that the server has refused.
 fn explain(error: &hyper::Error) -> String {
-    std::error::Error::source(error)
-        .map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+    match std::error::Error::source(error) {
+        Some(cause) => format!("{error}: {cause}"),
+        None => error.to_string(),
+    }
 }

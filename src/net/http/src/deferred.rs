@@ -5,6 +5,7 @@ use milena_runtime::{Runtime, Shared};
 
 use crate::{Response, StatusCode, response};
 
+/// The extension in which a [`deferred`] response carries the real one to the server.
 #[derive(Clone)]
 struct Later(Shared<Option<oneshot::Receiver<Response>>>);
 
@@ -20,16 +21,15 @@ pub fn deferred(runtime: &Runtime) -> (Response, oneshot::Sender<Response>) {
         "text/plain",
         "The request did not end",
     );
-    placeholder
-        .extensions_mut()
-        .insert(Later(runtime.shared(Some(receiver))));
+    let later = Later(runtime.shared(Some(receiver)));
+    placeholder.extensions_mut().insert(later);
     (placeholder, sender)
 }
 
 /// The response itself, or the one that it stands for.
 pub(crate) async fn resolve(mut response: Response) -> Response {
     let later = response.extensions_mut().remove::<Later>();
-    match later.and_then(|later| later.0.with_now(Option::take)) {
+    match later.and_then(|Later(receiver)| receiver.with_now(Option::take)) {
         Some(receiver) => receiver.await.unwrap_or(response),
         None => response,
     }

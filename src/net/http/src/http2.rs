@@ -33,12 +33,10 @@ pub(crate) struct Limits {
 }
 
 /// Answers the requests of a connection until it ends, or its client is too slow.
-pub(crate) async fn serve(
-    runtime: &Runtime,
-    stream: Stream,
-    limits: Limits,
-    respond: impl Fn(hyper::Request<Incoming>) -> BoxFuture<'static, Response> + Send + Sync + 'static,
-) {
+pub(crate) async fn serve<F>(runtime: &Runtime, stream: Stream, limits: Limits, respond: F)
+where
+    F: Fn(hyper::Request<Incoming>) -> BoxFuture<'static, Response> + Send + Sync + 'static,
+{
     let requests = runtime.shared(Requests {
         open: BTreeMap::new(),
         next: 0,
@@ -46,11 +44,11 @@ pub(crate) async fn serve(
     });
 
     let respond = Arc::new(respond);
-    let open = requests.clone();
-    let owned = runtime.clone();
+    let service_requests = requests.clone();
+    let service_runtime = runtime.clone();
     let service = hyper::service::service_fn(move |request| -> BoxFuture<'static, _> {
         let respond = respond.clone();
-        let open = OpenRequest::new(&owned, &open);
+        let open = OpenRequest::new(&service_runtime, &service_requests);
         Box::pin(async move {
             let response = respond(with_host_header(request)).await;
             let response = Outgoing::of(response, &open.runtime, &open.activity);
@@ -59,12 +57,12 @@ pub(crate) async fn serve(
     });
 
     let mut builder = hyper::server::conn::http2::Builder::new(Spawner(runtime.clone()));
-
-    // hyper's date header would use the system's clock
+    // hyper's date header would use the system's clock.
     builder
         .auto_date_header(false)
-        .max_concurrent_streams(STREAMS_MAX);
-    builder.max_header_list_size(limits.head_bytes);
+        .max_concurrent_streams(STREAMS_MAX)
+        .max_header_list_size(limits.head_bytes);
+
     select! {
         _ = builder.serve_connection(stream, service) => {}
         () = idle_too_long(runtime, &requests, limits.timeout) => {}
@@ -74,28 +72,32 @@ pub(crate) async fn serve(
 /// Services see the same request in both versions of HTTP: a path, and the host in a header.
 fn with_host_header(mut request: hyper::Request<Incoming>) -> hyper::Request<Incoming> {
     let uri = request.uri().clone();
-    if let Some(host) = uri
-        .authority()
-        .and_then(|host| HeaderValue::from_str(host.as_str()).ok())
+    if let Some(authority) = uri.authority()
+        && let Ok(host) = HeaderValue::from_str(authority.as_str())
     {
         request.headers_mut().insert(HOST, host);
     }
-
     if let Some(path) = uri.path_and_query() {
         *request.uri_mut() = path.clone().into();
     }
     request
 }
 
+/// Returns when an open request has waited for the client for `timeout`, or none was open for that
+/// long.
 async fn idle_too_long(runtime: &Runtime, requests: &Shared<Requests>, timeout: Duration) {
     loop {
         let now = runtime.clock.now();
-        let (open, last_end) =
-            requests.with_now(|it| (it.open.values().cloned().collect::<Vec<_>>(), it.last_end));
-        let waits = open
+        let (open, last_end) = requests.with_now(|requests| {
+            let open: Vec<_> = requests.open.values().cloned().collect();
+            (open, requests.last_end)
+        });
+        let idle_since = open
             .iter()
-            .map(|activity| activity.with_now(|it| it.idle_since.unwrap_or(now)));
-        let deadline = waits.min().unwrap_or(last_end).after(timeout);
+            .map(|activity| activity.with_now(|activity| activity.idle_since.unwrap_or(now)))
+            .min();
+
+        let deadline = idle_since.unwrap_or(last_end).after(timeout);
         if deadline <= now {
             return;
         }
@@ -107,6 +109,7 @@ async fn idle_too_long(runtime: &Runtime, requests: &Shared<Requests>, timeout: 
 struct Requests {
     open: BTreeMap<u64, Shared<Activity>>,
     next: u64,
+    /// When the last request ended, or else the connection began.
     last_end: Instant,
 }
 

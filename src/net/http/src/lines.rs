@@ -6,7 +6,7 @@ use hyper::body::Incoming;
 use milena_runtime::sync::OwnedSemaphorePermit;
 use milena_runtime::{Runtime, Shared};
 
-use crate::{Refusal, Request, StatusCode};
+use crate::{Refusal, Request, StatusCode, uploads};
 
 /// The part of a body that had not arrived when its service was called; see
 /// [`crate::Service::reads_lines`].
@@ -18,6 +18,7 @@ pub struct MoreLines {
     _permit: OwnedSemaphorePermit,
 }
 
+/// The extension in which a request carries the rest of its body to the service.
 #[derive(Clone)]
 struct Attached(Shared<Option<MoreLines>>);
 
@@ -32,44 +33,31 @@ impl MoreLines {
     }
 
     pub(crate) fn attach(self, runtime: &Runtime, request: &mut Request) {
-        request
-            .extensions_mut()
-            .insert(Attached(runtime.shared(Some(self))));
+        let attached = Attached(runtime.shared(Some(self)));
+        request.extensions_mut().insert(attached);
     }
 
     /// Takes it from `request`. `None` if that has its whole body.
     pub fn take(request: &Request) -> Option<MoreLines> {
-        request
-            .extensions()
-            .get::<Attached>()?
-            .0
-            .with_now(Option::take)
+        let Attached(lines) = request.extensions().get()?;
+        lines.with_now(Option::take)
     }
 
     /// Waits, without a time limit, for one or more whole lines. Empty at the end of the body.
     /// Fails if the client breaks off, or a line is longer than `milena.http.max.request.bytes`.
     pub async fn read(&mut self) -> Result<Bytes, Refusal> {
         while let Some(frame) = self.body.frame().await {
-            let broken = |error| {
-                (
-                    StatusCode::BAD_REQUEST,
-                    format!("The body is broken: {error}"),
-                )
-            };
-            let piece = frame.map_err(broken)?.into_data().unwrap_or_default();
-            let whole = piece
-                .iter()
-                .rposition(|byte| *byte == b'\n')
-                .map(|at| self.unfinished.len() + at + 1);
+            let frame = frame.map_err(uploads::broken)?;
+            let piece = frame.into_data().unwrap_or_default();
+            let piece_start = self.unfinished.len();
             self.unfinished.extend_from_slice(&piece);
 
-            match whole {
-                Some(length) => return Ok(self.unfinished.split_to(length).freeze()),
-                None if self.unfinished.len() > self.line_max => {
-                    let message = format!("A line has more than {} bytes", self.line_max);
-                    return Err((StatusCode::PAYLOAD_TOO_LARGE, message));
-                }
-                None => {}
+            if let Some(newline) = piece.iter().rposition(|byte| *byte == b'\n') {
+                return Ok(self.unfinished.split_to(piece_start + newline + 1).freeze());
+            }
+            if self.unfinished.len() > self.line_max {
+                let message = format!("A line has more than {} bytes", self.line_max);
+                return Err((StatusCode::PAYLOAD_TOO_LARGE, message));
             }
         }
 

@@ -20,9 +20,9 @@ pub(crate) struct OwnHosts {
 }
 
 impl OwnHosts {
-    /// `None` if the listener for `at`, which is bound to `address`, answers to every name.
+    /// `None` if the listener for `endpoint`, which is bound to `address`, answers to every name.
     pub fn of_listener(
-        at: &Endpoint,
+        endpoint: &Endpoint,
         address: IpAddr,
         config: &HttpConfig,
         has_gate: bool,
@@ -38,22 +38,21 @@ impl OwnHosts {
         // A container listens at all addresses even if only the loopback of its host leads there.
         // So a list of names holds at any address.
         let is_loopback = address.to_canonical().is_loopback();
-        (is_loopback || !config.allowed_hosts.is_empty()).then(|| OwnHosts::new(at, config))
+        if !is_loopback && config.allowed_hosts.is_empty() {
+            return None;
+        }
+        Some(OwnHosts::new(endpoint, config))
     }
 
-    /// The name in `at`, those of `milena.http.allowed.hosts`, and those of the sites that may even
-    /// make changes.
-    fn new(at: &Endpoint, config: &HttpConfig) -> OwnHosts {
-        let mut texts = vec![at.host.as_str()];
+    /// The name in `endpoint`, those of `milena.http.allowed.hosts`, and those of the sites that
+    /// may even make changes.
+    fn new(endpoint: &Endpoint, config: &HttpConfig) -> OwnHosts {
+        let mut texts = vec![endpoint.host.as_str()];
         texts.extend(config.allowed_hosts.iter().map(String::as_str));
-
         for origin in &config.allowed_origins {
-            texts.extend(
-                origin
-                    .trim_end_matches('/')
-                    .split_once("://")
-                    .map(|(_, authority)| authority),
-            );
+            if let Some((_, authority)) = origin.trim_end_matches('/').split_once("://") {
+                texts.push(authority);
+            }
         }
 
         OwnHosts {
@@ -67,6 +66,10 @@ impl OwnHosts {
 
     /// Whether the request names no other host. One that names none does not come from a browser.
     pub fn are_named_by(&self, head: &Head) -> bool {
+        if self.allows_all {
+            return true;
+        }
+
         let in_headers = head
             .headers
             .get_all(HOST)
@@ -76,8 +79,10 @@ impl OwnHosts {
             .uri
             .authority()
             .map(|authority| authority.as_str().as_bytes());
-        let mut named = in_headers.chain(in_target).filter(|text| !text.is_empty());
-        self.allows_all || named.all(|text| name_in(text).is_some_and(|name| self.contains(&name)))
+        in_headers
+            .chain(in_target)
+            .filter(|text| !text.is_empty())
+            .all(|text| name_in(text).is_some_and(|name| self.contains(&name)))
     }
 
     fn contains(&self, name: &str) -> bool {

@@ -77,30 +77,32 @@ pub struct Server {
 }
 
 impl Server {
-    /// Serves `service` at `at`. Fails if the address cannot be bound.
+    /// Serves `service` at `endpoint`. Fails if the address cannot be bound.
     pub async fn start(
         runtime: &Runtime,
-        at: &Endpoint,
+        endpoint: &Endpoint,
         config: &HttpConfig,
         service: Arc<dyn Service>,
     ) -> io::Result<Server> {
-        Server::start_protected(runtime, at, config, service, Protection::default()).await
+        Server::start_protected(runtime, endpoint, config, service, Protection::default()).await
     }
 
     /// Like [`Server::start`], with TLS or a gate.
     pub async fn start_protected(
         runtime: &Runtime,
-        at: &Endpoint,
+        endpoint: &Endpoint,
         config: &HttpConfig,
         service: Arc<dyn Service>,
         mut protection: Protection,
     ) -> io::Result<Server> {
         protection.tls = protection.tls.map(|tls| tls.with_alpn(&["h2", "http/1.1"]));
-        let listener = runtime.network.listen(&at.host, at.port).await?;
+        let listener = runtime
+            .network
+            .listen(&endpoint.host, endpoint.port)
+            .await?;
         let address = listener.local_addr();
-        let [requests, open_bodies] =
-            [(); 2].map(|()| Arc::new(Semaphore::new(config.max_requests)));
-        let own_hosts = OwnHosts::of_listener(at, address.ip(), config, protection.gate.is_some());
+        let has_gate = protection.gate.is_some();
+        let own_hosts = OwnHosts::of_listener(endpoint, address.ip(), config, has_gate);
 
         let port = Arc::new(Port {
             runtime: runtime.clone(),
@@ -109,8 +111,8 @@ impl Server {
             protection,
             own_hosts,
             uploads: Uploads::new(runtime, config),
-            requests,
-            open_bodies,
+            requests: Arc::new(Semaphore::new(config.max_requests)),
+            open_bodies: Arc::new(Semaphore::new(config.max_requests)),
         });
         Ok(Server {
             address,
@@ -189,37 +191,40 @@ impl Port {
 
         let peer = connection.peer;
         let timeout = self.config.timeout.min(HANDSHAKE_TIMEOUT);
-        let accepted = self
-            .runtime
-            .timeout(timeout, tls.accept(connection))
-            .await
-            .ok()?;
-        accepted
-            .inspect_err(|error| tls.log_failure(peer, error))
-            .ok()
+        match self.runtime.timeout(timeout, tls.accept(connection)).await {
+            Ok(Ok(connection)) => Some(connection),
+            Ok(Err(error)) => {
+                tls.log_failure(peer, &error);
+                None
+            }
+            Err(_) => None,
+        }
     }
 
+    /// Serves a connection in the version of HTTP that it starts with. One that is past the limit
+    /// (not `is_admitted`) gets a refusal in HTTP/1.1, and no answer in HTTP/2.
     async fn serve(self: Arc<Self>, mut stream: Stream, is_admitted: bool) {
         let peer = stream.connection.peer;
         let runtime = self.runtime.clone();
         let timeout = self.config.timeout;
-        match runtime
-            .timeout(timeout, stream.starts_with(http2::PREFACE))
-            .await
-        {
-            Ok(Ok(false)) => self.serve_http1(stream, is_admitted).await,
-            Ok(Ok(true)) if is_admitted => {
-                let limits = http2::Limits {
-                    head_bytes: HEAD_BYTES_MAX as u32,
-                    timeout,
-                };
-                let respond = move |request| -> BoxFuture<'static, _> {
-                    let port = self.clone();
-                    Box::pin(async move { port.respond(request, peer, true).await })
-                };
-                http2::serve(&runtime, stream, limits, respond).await;
-            }
-            _ => {}
+
+        let starts_with_preface = stream.starts_with(http2::PREFACE);
+        let Ok(Ok(is_http2)) = runtime.timeout(timeout, starts_with_preface).await else {
+            return;
+        };
+
+        if !is_http2 {
+            self.serve_http1(stream, is_admitted).await;
+        } else if is_admitted {
+            let limits = http2::Limits {
+                head_bytes: HEAD_BYTES_MAX as u32,
+                timeout,
+            };
+            let respond = move |request| -> BoxFuture<'static, _> {
+                let port = self.clone();
+                Box::pin(async move { port.respond(request, peer, true).await })
+            };
+            http2::serve(&runtime, stream, limits, respond).await;
         }
     }
 
@@ -231,41 +236,44 @@ impl Port {
         });
 
         let port = self.clone();
-        let idle = activity.clone();
+        let service_activity = activity.clone();
         let peer = stream.connection.peer;
         let service = hyper::service::service_fn(move |request| -> BoxFuture<'static, _> {
             let port = port.clone();
-            let idle = idle.clone();
+            let activity = service_activity.clone();
             Box::pin(async move {
-                idle.with_now(|activity| *activity = Activity::default());
+                activity.with_now(|activity| *activity = Activity::default());
                 let response = port.respond(request, peer, is_admitted).await;
-                Ok::<_, Infallible>(Outgoing::of(response, &port.runtime, &idle))
+                Ok::<_, Infallible>(Outgoing::of(response, &port.runtime, &activity))
             })
         });
 
         let mut builder = hyper::server::conn::http1::Builder::new();
-
-        // hyper's date header and timeout would use the system's clocks
+        // hyper's date header and timeout would use the system's clocks.
         builder.auto_date_header(false).header_read_timeout(None);
         builder
             .max_buf_size(HEAD_BYTES_MAX)
             .half_close(true)
             .keep_alive(is_admitted);
+
+        let watched = Watched {
+            stream: &mut stream,
+            activity: activity.clone(),
+        };
         select! {
-            _ = builder.serve_connection(Watched(&mut stream, activity.clone()), service) => {}
+        _ = builder.serve_connection(watched, service) => {}
             () = self.idle_too_long(&activity) => return,
         }
 
+        // Discard what the client still sends; see `LINGER`.
         let mut discarded = vec![0; 8192];
         let until = self.runtime.clock.now().after(LINGER);
-        while self.runtime.clock.now() < until
-            && matches!(
-                self.runtime
-                    .timeout(LINGER, stream.connection.read.read(&mut discarded))
-                    .await,
-                Ok(Ok(1..))
-            )
-        {}
+        while self.runtime.clock.now() < until {
+            let read = stream.connection.read.read(&mut discarded);
+            let Ok(Ok(1..)) = self.runtime.timeout(LINGER, read).await else {
+                break;
+            };
+        }
     }
 
     /// Returns when the client has taken too long to read a response and send the head of its next
@@ -273,9 +281,8 @@ impl Port {
     async fn idle_too_long(&self, activity: &Shared<Activity>) {
         loop {
             let now = self.runtime.clock.now();
-            let deadline = activity
-                .with_now(|it| it.idle_since.unwrap_or(now))
-                .after(self.config.timeout);
+            let idle_since = activity.with_now(|activity| activity.idle_since.unwrap_or(now));
+            let deadline = idle_since.after(self.config.timeout);
             if deadline <= now {
                 return;
             }
@@ -311,57 +318,50 @@ impl Port {
         response
     }
 
+    /// Decides by the head of a request whether it may reach the service.
     async fn admit(
         &self,
         head: &mut Head,
         peer: SocketAddr,
         is_admitted: bool,
     ) -> Result<(), Refusal> {
-        let headers = &head.headers;
         let config = &self.config;
+
+        if !is_admitted {
+            let message = "Too many connections are open (milena.http.max.connections)";
+            return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
+        }
+
+        if let Some(own_hosts) = &self.own_hosts
+            && !own_hosts.are_named_by(head)
+        {
+            let message =
+                "This listener does not answer to that host name (milena.http.allowed.hosts)";
+            return Err((StatusCode::FORBIDDEN, message.to_owned()));
+        }
+
         let scheme = self.protection.scheme();
-        let (status, message) = if !is_admitted {
-            (
-                StatusCode::SERVICE_UNAVAILABLE,
-                "Too many connections are open (milena.http.max.connections)",
-            )
-        } else if self
-            .own_hosts
-            .as_ref()
-            .is_some_and(|own| !own.are_named_by(head))
+        if !head.method.is_safe()
+            && access::is_from_other_site(&head.headers, &config.allowed_origins, scheme)
         {
-            (
-                StatusCode::FORBIDDEN,
-                "This listener does not answer to that host name (milena.http.allowed.hosts)",
-            )
-        } else if !head.method.is_safe()
-            && access::is_from_other_site(headers, &config.allowed_origins, scheme)
-        {
-            (
-                StatusCode::FORBIDDEN,
-                "Pages of other sites cannot make changes (milena.http.allowed.origins)",
-            )
-        } else if let Some(gate) = &self.protection.gate {
-            match self
-                .runtime
-                .timeout(config.timeout, gate.admit(peer, head))
-                .await
-            {
-                Ok(verdict) => return verdict,
-                Err(_) => (
-                    StatusCode::SERVICE_UNAVAILABLE,
-                    "The credentials could not be checked in time",
-                ),
-            }
-        } else if !access::is_authenticated(headers, &config.users) {
-            (
-                StatusCode::UNAUTHORIZED,
-                "Unauthorized: the user name or password is missing or wrong",
-            )
-        } else {
-            return Ok(());
-        };
-        Err((status, message.to_owned()))
+            let message = "Pages of other sites cannot make changes (milena.http.allowed.origins)";
+            return Err((StatusCode::FORBIDDEN, message.to_owned()));
+        }
+
+        if let Some(gate) = &self.protection.gate {
+            let checking = gate.admit(peer, head);
+            let Ok(verdict) = self.runtime.timeout(config.timeout, checking).await else {
+                let message = "The credentials could not be checked in time";
+                return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
+            };
+            return verdict;
+        }
+
+        if !access::is_authenticated(&head.headers, &config.users) {
+            let message = "Unauthorized: the user name or password is missing or wrong";
+            return Err((StatusCode::UNAUTHORIZED, message.to_owned()));
+        }
+        Ok(())
     }
 
     /// The request with its body, and the permit that a large body holds.
@@ -380,9 +380,11 @@ impl Port {
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
         };
         let mut more = MoreLines::new(body, self.config.max_request_bytes, permit);
-        let first_lines = self.runtime.timeout(self.config.timeout, more.read()).await;
-        let first_lines = first_lines.map_err(|_| uploads::too_late(self.config.timeout))??;
-        let mut request = Request::from_parts(head, first_lines);
+        let Ok(first_lines) = self.runtime.timeout(self.config.timeout, more.read()).await else {
+            return Err(uploads::too_late(self.config.timeout));
+        };
+
+        let mut request = Request::from_parts(head, first_lines?);
         more.attach(&self.runtime, &mut request);
         Ok((request, None))
     }
@@ -393,37 +395,30 @@ impl Port {
         let (request, upload_permit) = self.read(head, body).await?;
 
         let timeout = self.config.timeout;
-        let late =
-            |status, what: &str| (status, format!("{what} within {} ms", timeout.as_millis()));
-        let Ok(Ok(permit)) = self
-            .runtime
-            .timeout(timeout, self.requests.clone().acquire_owned())
-            .await
-        else {
+        let turn = self.requests.clone().acquire_owned();
+        let Ok(Ok(permit)) = self.runtime.timeout(timeout, turn).await else {
             let message = "Too many requests are in progress (milena.http.max.requests)";
             return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
         };
 
+        // The call is a task of its own, so that it runs to its end if the client disconnects.
         let service = self.service.clone();
         let (sender, receiver) = oneshot::channel();
         self.runtime.spawn(Lane::Data, "http request", async move {
-            // sending fails if the client has gone
+            // Sending fails if the client has gone.
             let _ = sender.send(service.call(request).await);
             drop(permit);
             drop(upload_permit);
         });
-        let answer = self
-            .runtime
-            .timeout(timeout, receiver)
-            .await
-            .ok()
-            .and_then(Result::ok);
-        answer.ok_or_else(|| {
-            late(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "The request may still take effect, but did not end",
-            )
-        })
+
+        let Ok(Ok(response)) = self.runtime.timeout(timeout, receiver).await else {
+            let message = format!(
+                "The request may still take effect, but did not end within {} ms",
+                timeout.as_millis()
+            );
+            return Err((StatusCode::SERVICE_UNAVAILABLE, message));
+        };
+        Ok(response)
     }
 }
 

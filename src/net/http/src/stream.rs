@@ -63,7 +63,7 @@ impl hyper::rt::Read for Stream {
             return Poll::Ready(Ok(()));
         }
 
-        // reading straight into hyper's buffer would need unsafe code
+        // Reading straight into hyper's buffer would need unsafe code.
         let mut chunk = [0; CHUNK_BYTES];
         let room = into.remaining().min(chunk.len());
         let mut read = ReadBuf::new(&mut chunk[..room]);

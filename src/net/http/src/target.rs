@@ -13,22 +13,21 @@ impl Target {
     /// Decodes `/path?query`. `None` if the decoded bytes are not UTF-8.
     pub fn parse(text: &str) -> Option<Target> {
         let (path, query) = text.split_once('?').unwrap_or((text, ""));
-        let pair = |text: &str| {
-            let (name, value) = text.split_once('=').unwrap_or((text, ""));
-            Some((decode(name)?, decode(value)?))
-        };
+
+        let mut segments = Vec::new();
+        for segment in path.trim_matches('/').split_terminator('/') {
+            segments.push(decode(segment)?);
+        }
+
+        let mut parameters = Vec::new();
+        for parameter in query.replace('+', " ").split_terminator('&') {
+            let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
+            parameters.push((decode(name)?, decode(value)?));
+        }
 
         Some(Target {
-            segments: path
-                .trim_matches('/')
-                .split_terminator('/')
-                .map(decode)
-                .collect::<Option<_>>()?,
-            query: query
-                .replace('+', " ")
-                .split_terminator('&')
-                .map(pair)
-                .collect::<Option<_>>()?,
+            segments,
+            query: parameters,
         })
     }
 

@@ -56,10 +56,10 @@ impl Uploads {
     pub async fn read(&self, mut body: Incoming) -> Result<Upload, Refusal> {
         let mut bytes = Vec::new();
         let start = read_beyond(&mut body, &mut bytes, SMALL_BYTES_MAX, self.bytes_max);
-        self.runtime
-            .timeout(self.timeout, start)
-            .await
-            .map_err(|_| too_late(self.timeout))??;
+        match self.runtime.timeout(self.timeout, start).await {
+            Ok(result) => result?,
+            Err(_) => return Err(too_late(self.timeout)),
+        }
         if bytes.len() <= SMALL_BYTES_MAX {
             return Ok(Upload {
                 bytes: bytes.into(),
@@ -70,15 +70,13 @@ impl Uploads {
         let permit = self.wait_for_permit().await?;
 
         let deadline = self.runtime.clock.now().after(self.timeout);
+        let interval = PROGRESS_INTERVAL.min(self.timeout);
         loop {
             let length_before = bytes.len();
             let rest = read_beyond(&mut body, &mut bytes, self.bytes_max, self.bytes_max);
-            if let Ok(ended) = self
-                .runtime
-                .timeout(PROGRESS_INTERVAL.min(self.timeout), rest)
-                .await
-            {
-                return ended.map(|()| Upload {
+            if let Ok(result) = self.runtime.timeout(interval, rest).await {
+                result?;
+                return Ok(Upload {
                     bytes: bytes.into(),
                     permit: Some(permit),
                 });
@@ -102,17 +100,12 @@ impl Uploads {
         }
 
         let _waiter = Waiter::new(&self.waiting);
-        match self
-            .runtime
-            .timeout(self.timeout, self.permits.clone().acquire_owned())
-            .await
-        {
-            Ok(Ok(permit)) => Ok(permit),
-            _ => {
-                let message = "Too many large requests are in progress (milena.http.max.requests)";
-                Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()))
-            }
-        }
+        let acquiring = self.permits.clone().acquire_owned();
+        let Ok(Ok(permit)) = self.runtime.timeout(self.timeout, acquiring).await else {
+            let message = "Too many large requests are in progress (milena.http.max.requests)";
+            return Err((StatusCode::SERVICE_UNAVAILABLE, message.to_owned()));
+        };
+        Ok(permit)
     }
 }
 
@@ -133,10 +126,13 @@ impl Drop for Waiter<'_> {
 }
 
 pub(crate) fn too_late(timeout: Duration) -> Refusal {
-    (
-        StatusCode::REQUEST_TIMEOUT,
-        format!("The body did not arrive within {} ms", timeout.as_millis()),
-    )
+    let message = format!("The body did not arrive within {} ms", timeout.as_millis());
+    (StatusCode::REQUEST_TIMEOUT, message)
+}
+
+pub(crate) fn broken(error: hyper::Error) -> Refusal {
+    let message = format!("The body is broken: {error}");
+    (StatusCode::BAD_REQUEST, message)
 }
 
 /// Appends to `bytes` until the body ends, or they are more than `enough`. A body of more than
@@ -148,13 +144,11 @@ pub(crate) async fn read_beyond(
     max: usize,
 ) -> Result<(), Refusal> {
     loop {
-        if body.size_hint().lower().saturating_add(bytes.len() as u64) > max as u64 {
-            return Err((
-                StatusCode::PAYLOAD_TOO_LARGE,
-                format!("The body has more than {max} bytes"),
-            ));
+        let announced = body.size_hint().lower().saturating_add(bytes.len() as u64);
+        if announced > max as u64 {
+            let message = format!("The body has more than {max} bytes");
+            return Err((StatusCode::PAYLOAD_TOO_LARGE, message));
         }
-
         if bytes.len() > enough {
             return Ok(());
         }
@@ -162,12 +156,7 @@ pub(crate) async fn read_beyond(
         match body.frame().await {
             None => return Ok(()),
             Some(Ok(frame)) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),
-            Some(Err(error)) => {
-                return Err((
-                    StatusCode::BAD_REQUEST,
-                    format!("The body is broken: {error}"),
-                ));
-            }
+            Some(Err(error)) => return Err(broken(error)),
         }
     }
 }

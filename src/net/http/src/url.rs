@@ -114,18 +114,17 @@ impl Url {
         match get(SOURCE).map(str::to_ascii_uppercase).as_deref() {
             None | Some("URL") => {}
             Some("USER_INFO") => {
-                let user = get(USER_INFO).and_then(|user| user.split_once(':'));
-                let (name, password) =
-                    user.ok_or_else(|| format!("{USER_INFO} must be name:password"))?;
+                let Some((name, password)) = get(USER_INFO).and_then(|user| user.split_once(':'))
+                else {
+                    return Err(format!("{USER_INFO} must be name:password"));
+                };
                 self = self.with_user(name, password);
             }
             Some(_) => return Err(format!("{SOURCE} must be URL or USER_INFO")),
         }
 
-        match (
-            get(TOKEN_SOURCE).map(str::to_ascii_uppercase).as_deref(),
-            get(TOKEN),
-        ) {
+        let token_source = get(TOKEN_SOURCE).map(str::to_ascii_uppercase);
+        match (token_source.as_deref(), get(TOKEN)) {
             (None, None) => Ok(self),
             (None | Some("STATIC_TOKEN"), Some(token)) => Ok(self.with_token(token)),
             _ => Err(format!(
@@ -138,17 +137,10 @@ impl Url {
 /// The TLS settings are not compared.
 impl PartialEq for Url {
     fn eq(&self, other: &Url) -> bool {
-        (
-            &self.endpoint,
-            &self.prefix,
-            &self.credentials,
-            self.is_https(),
-        ) == (
-            &other.endpoint,
-            &other.prefix,
-            &other.credentials,
-            other.is_https(),
-        )
+        self.endpoint == other.endpoint
+            && self.prefix == other.prefix
+            && self.credentials == other.credentials
+            && self.is_https() == other.is_https()
     }
 }
 
@@ -158,11 +150,9 @@ impl FromStr for Url {
     type Err = InvalidUrl;
 
     fn from_str(text: &str) -> Result<Url, InvalidUrl> {
-        let (scheme, rest) = text
-            .trim()
-            .split_once("://")
-            .unwrap_or(("http", text.trim()));
-        let (tls, port) = match scheme.to_ascii_lowercase().as_str() {
+        let text = text.trim();
+        let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
+        let (tls, default_port) = match scheme.to_ascii_lowercase().as_str() {
             "http" => (None, 80),
             "https" => (Some(TlsConnector::new(TlsSettings::default())), 443),
             _ => return Err(InvalidUrl("only http:// and https:// are supported")),
@@ -175,10 +165,13 @@ impl FromStr for Url {
 
         let (authority, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (user, address) = authority.rsplit_once('@').unwrap_or(("", authority));
-        let endpoint =
-            Endpoint::parse(address).or_else(|_| Endpoint::parse(&format!("{address}:{port}")));
-        let endpoint = endpoint.ok().filter(|endpoint| !endpoint.host.is_empty());
-        let endpoint = endpoint.ok_or(InvalidUrl("the host or port is invalid"))?;
+        let parsed = Endpoint::parse(address)
+            .or_else(|_| Endpoint::parse(&format!("{address}:{default_port}")));
+        let endpoint = match parsed {
+            Ok(endpoint) if !endpoint.host.is_empty() => endpoint,
+            _ => return Err(InvalidUrl("the host or port is invalid")),
+        };
+
         let url = Url {
             endpoint,
             prefix: prefix.trim_end_matches('/').to_owned(),

@@ -45,19 +45,15 @@ impl Address {
     pub(crate) fn redirected(&self, location: &str) -> Result<Address, String> {
         let location =
             utf8_percent_encode(without_fragment(location.trim()), UNSENDABLE).to_string();
-        let has_scheme = location
-            .split(['/', '?'])
-            .next()
-            .is_some_and(|start| start.contains(':'));
+        let start = location.split(['/', '?']).next().unwrap_or_default();
+        let has_scheme = start.contains(':');
         let Address { origin, target } = self;
 
         let absolute = if has_scheme {
             location
         } else if location.starts_with("//") {
-            format!(
-                "{}:{location}",
-                if origin.is_https() { "https" } else { "http" }
-            )
+            let scheme = if origin.is_https() { "https" } else { "http" };
+            format!("{scheme}:{location}")
         } else if location.starts_with('/') {
             format!("{origin}{location}")
         } else if location.is_empty() {
@@ -76,6 +72,7 @@ impl Address {
         if origin.is_https() && !next.origin.is_https() {
             return Err("leads from https to http".to_owned());
         }
+
         let (path, query) = next.target.split_at(next.path().len());
         next.target = without_dot_segments(path) + query;
         Ok(next)

@@ -24,32 +24,32 @@ pub async fn load_key_set(
     settings: KeySetSettings,
 ) -> Result<Arc<dyn KeySource>, SettingsError> {
     let location = Location::new(runtime, &settings.endpoint, None)?;
-    let wrong = |reason| SettingsError(format!("{}: {reason}", settings.endpoint.key));
+    let invalid = |reason| SettingsError(format!("{}: {reason}", settings.endpoint.key));
 
     let deadline = runtime.clock.now().after(settings.max_backoff);
     let is_web = matches!(location, Location::Web(_));
     let mut failures = 0;
     let keys = loop {
-        // No maximum: a pause that would pass the deadline ends the attempts.
-        let pause = exponential_backoff(settings.backoff, Duration::MAX, failures);
-        match load(&location).await {
+        let error = match load(&location).await {
             Ok(keys) => break keys,
-            Err(error)
-                if is_web
-                    && error.is_retriable()
-                    && runtime.clock.now().after(pause) < deadline =>
-            {
-                runtime.sleep(pause).await;
-                failures = failures.saturating_add(1);
-            }
-            Err(error) => return Err(wrong(error.to_string())),
+            Err(error) => error,
+        };
+
+        // The backoff has no maximum: a pause that would pass the deadline ends the attempts.
+        let pause = exponential_backoff(settings.backoff, Duration::MAX, failures);
+        let can_retry = is_web && error.is_retriable();
+        if !can_retry || runtime.clock.now().after(pause) >= deadline {
+            return Err(invalid(error.to_string()));
         }
+        runtime.sleep(pause).await;
+        failures = failures.saturating_add(1);
     };
     if keys.is_empty() {
-        return Err(wrong(format!(
+        return Err(invalid(format!(
             "{location} has no signing key of RSA with 2048 bits or more, P-256, P-384 or Ed25519"
         )));
     }
+
     let state = runtime.shared(State {
         keys: Arc::new(keys),
         requested: 0,
@@ -68,7 +68,8 @@ pub async fn load_key_set(
 }
 
 async fn load(location: &Location) -> Result<KeySet, ClientError> {
-    KeySet::parse(location.read(Resource::KeySet).await?.as_bytes())
+    let text = location.read(Resource::KeySet).await?;
+    KeySet::parse(text.as_bytes())
         .map_err(|reason| ClientError::Refused(format!("{location} {reason}")))
 }
 
@@ -106,7 +107,7 @@ impl Loader {
             let wanted = self
                 .changed
                 .until(|| self.state.with_now(|state| state.served < state.requested));
-            // either the time is up or a login waits
+            // Load when the time is up, or as soon as a login waits.
             let _ = self.runtime.timeout(pause, wanted).await;
 
             let requested = self.state.with_now(|state| state.requested);
@@ -117,11 +118,15 @@ impl Loader {
                 }
                 Err(error) => {
                     if failures == 0 {
-                        tracing::warn!(%error, "the key set cannot be loaded; its last keys stay in use");
+                        tracing::warn!(
+                        %error,
+                        "the key set cannot be loaded; its last keys stay in use"
+                                            );
                     }
                     failures = failures.saturating_add(1);
                 }
             }
+
             self.state.with_now(|state| state.served = requested);
             self.changed.raise();
         }
@@ -129,22 +134,25 @@ impl Loader {
 
     fn replace(&self, keys: KeySet) {
         let keys = Arc::new(keys);
-        if self
+        let previous = self
             .state
-            .with_now(|state| std::mem::replace(&mut state.keys, keys.clone()))
-            == keys
-        {
+            .with_now(|state| std::mem::replace(&mut state.keys, keys.clone()));
+        if previous == keys {
             return;
         }
 
         if keys.is_empty() {
-            tracing::warn!(location = %self.location, "the key set has no usable key, so every token is refused")
+            tracing::warn!(
+            location = %self.location,
+            "the key set has no usable key, so every token is refused"
+                    )
         } else {
             tracing::info!(location = %self.location, "the key set has changed")
         }
     }
 }
 
+/// The keys of a listener. Dropping it stops the task that loads them.
 struct Current {
     loader: Arc<Loader>,
     task: Task,
@@ -165,22 +173,21 @@ impl KeySource for Current {
             } = &*self.loader;
 
             let now = runtime.clock.now();
-            let (wanted, since) = state.with_now(|state| {
-                let last = state
-                    .last_request
-                    .filter(|last| now.since(*last) < UNKNOWN_KEY_PAUSE);
-                state.requested += u64::from(last.is_none());
-                let since = *state.last_request.insert(last.unwrap_or(now));
-                (state.requested, since)
+            let (wanted, requested_at) = state.with_now(|state| match state.last_request {
+                // Logins share a recent request, so that made-up key ids cannot flood the provider.
+                Some(last) if now.since(last) < UNKNOWN_KEY_PAUSE => (state.requested, last),
+                _ => {
+                    state.requested += 1;
+                    state.last_request = Some(now);
+                    (state.requested, now)
+                }
             });
-
             changed.raise();
-            let loaded = changed.until(|| state.with_now(|state| state.served >= wanted));
 
-            // after the wait, the token is checked with the keys that there are
-            let _ = runtime
-                .timeout(since.after(UNKNOWN_KEY_WAIT).since(now), loaded)
-                .await;
+            // After the wait, the token is checked with the keys that there are.
+            let loaded = changed.until(|| state.with_now(|state| state.served >= wanted));
+            let wait = requested_at.after(UNKNOWN_KEY_WAIT).since(now);
+            let _ = runtime.timeout(wait, loaded).await;
         })
     }
 }

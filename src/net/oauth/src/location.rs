@@ -21,25 +21,24 @@ impl Location {
         endpoint: &Endpoint,
         user: Option<(&str, &str)>,
     ) -> Result<Location, SettingsError> {
-        let wrong =
-            |reason: &dyn fmt::Display| SettingsError(format!("{}: {reason}", endpoint.key));
+        let invalid = |reason: &str| SettingsError(format!("{}: {reason}", endpoint.key));
 
         if let Some(rest) = endpoint.url.strip_prefix("file:") {
             let path = rest
                 .strip_prefix("//localhost")
                 .or_else(|| rest.strip_prefix("//"))
                 .unwrap_or(rest);
-            let path = percent_encoding::percent_decode_str(path)
-                .decode_utf8()
-                .ok()
-                .filter(|path| path.starts_with('/'));
-            let path = path.ok_or_else(|| {
-                wrong(&"expected an absolute path, as in file:///etc/kafka/keys.json")
-            })?;
-            return Ok(Location::File(runtime.clone(), path.into_owned()));
+            return match percent_encoding::percent_decode_str(path).decode_utf8() {
+                Ok(path) if path.starts_with('/') => {
+                    Ok(Location::File(runtime.clone(), path.into_owned()))
+                }
+                _ => Err(invalid(
+                    "expected an absolute path, as in file:///etc/kafka/keys.json",
+                )),
+            };
         }
 
-        let provider = Provider::new(runtime, endpoint, user).map_err(|reason| wrong(&reason))?;
+        let provider = Provider::new(runtime, endpoint, user).map_err(|reason| invalid(&reason))?;
         Ok(Location::Web(Box::new(provider)))
     }
 
@@ -47,7 +46,8 @@ impl Location {
     pub async fn read(&self, resource: Resource<'_>) -> Result<String, ClientError> {
         match self {
             Location::File(runtime, path) => {
-                // a file may be missing for a moment while it is replaced
+                // The error is retriable, because a file may be missing for a moment while it is
+                // replaced.
                 let content = milena_tls::read_file(runtime, path)
                     .await
                     .map_err(|error| {
@@ -67,7 +67,8 @@ impl Location {
         if content.len() > MAX_BYTES {
             return Err(ClientError::Refused(format!("{self} has more than 1 MiB")));
         }
-        Ok(encoding.decode(content).0.into_owned())
+        let (text, _, _) = encoding.decode(content);
+        Ok(text.into_owned())
     }
 }
 

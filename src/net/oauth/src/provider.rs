@@ -33,6 +33,7 @@ pub(crate) enum Resource<'a> {
 }
 
 impl Resource<'_> {
+    /// Whether the status of `response` says that it has this resource.
     fn is_in(self, response: &Response) -> bool {
         match self {
             Resource::KeySet => response.status() == StatusCode::OK,
@@ -101,6 +102,7 @@ impl Provider {
             let Some(location) = redirect_of(&response) else {
                 return self.accept(&address, resource, response);
             };
+
             let next = address.redirected(&location).map_err(|reason| {
                 ClientError::Refused(format!("{address} answered with a redirect that {reason}"))
             })?;
@@ -120,6 +122,7 @@ impl Provider {
                 address.origin = address.origin.without_credentials();
             }
         }
+
         Err(ClientError::Unavailable(format!(
             "{self} leads to {MAX_REQUESTS} redirects or more"
         )))
@@ -177,6 +180,7 @@ impl Provider {
         if self.address.origin.has_credentials() && !address.origin.has_credentials() {
             message += &format!("; credentials do not follow the redirect from {self}");
         }
+
         if resource.is_refused_by(status) {
             Err(ClientError::Refused(message))
         } else {

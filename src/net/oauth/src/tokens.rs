@@ -37,27 +37,23 @@ pub fn attach(runtime: &Runtime, client: SaslClient) -> Result<SaslClient, Setti
         return Ok(client.with_token_source(Arc::new(file)));
     };
 
-    let written = |text: &str| {
+    let as_sent = |text: &str| {
         if credentials.is_encoded {
             encode(text)
         } else {
             text.to_owned()
         }
     };
-
-    let scope = credentials
-        .scope
-        .as_deref()
-        .map(|scope| format!("&scope={}", encode(scope)))
-        .unwrap_or_default();
+    let id = as_sent(&credentials.id);
+    let secret = as_sent(&credentials.secret);
+    let scope = match &credentials.scope {
+        Some(scope) => format!("&scope={}", encode(scope)),
+        None => String::new(),
+    };
 
     let endpoint = TokenEndpoint {
         runtime: runtime.clone(),
-        location: Location::new(
-            runtime,
-            &settings.endpoint,
-            Some((&written(&credentials.id), &written(&credentials.secret))),
-        )?,
+        location: Location::new(runtime, &settings.endpoint, Some((&id, &secret)))?,
         form: format!("grant_type=client_credentials{scope}").into(),
         refresh_factor: settings.refresh_factor,
         last: runtime.shared(None),
@@ -74,13 +70,13 @@ struct TokenFile(Location);
 impl TokenSource for TokenFile {
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>> {
         Box::pin(async {
-            match self.0.read(Resource::Token(&Bytes::new())).await?.trim() {
-                "" => Err(ClientError::Unavailable(format!(
-                    "the token file {} is empty",
-                    self.0
-                ))),
-                token => Ok(token.to_owned()),
+            let text = self.0.read(Resource::Token(&Bytes::new())).await?;
+            let token = text.trim();
+            if token.is_empty() {
+                let reason = format!("the token file {} is empty", self.0);
+                return Err(ClientError::Unavailable(reason));
             }
+            Ok(token.to_owned())
         })
     }
 }
@@ -101,6 +97,7 @@ struct RemoteTokens {
 
 struct Issued {
     token: String,
+    /// From this time on, a login asks for a new token.
     renew: Instant,
     expires: Instant,
 }
@@ -115,37 +112,24 @@ impl TokenEndpoint {
                 .map(str::trim)
                 .filter(|token| !token.is_empty())
         };
-        let token = field("access_token").or_else(|| field("id_token"));
-        let token = token.ok_or_else(|| {
-            ClientError::Refused(format!(
-                "the answer of {} has no access_token",
-                self.location
-            ))
-        })?;
+        let Some(token) = field("access_token").or_else(|| field("id_token")) else {
+            let reason = format!("the answer of {} has no access_token", self.location);
+            return Err(ClientError::Refused(reason));
+        };
 
+        // The token and the answer may each state a lifetime. The shorter one counts.
         let now = self.runtime.now();
-        let remaining = expiry_of_jwt(token).map(|expires| {
-            expires
-                .get()
-                .saturating_sub(now.wall.get())
-                .max(0)
-                .unsigned_abs()
+        let in_token = expiry_of_jwt(token).map(|expires| {
+            let millis_left = expires.get().saturating_sub(now.wall.get());
+            Duration::from_millis(millis_left.max(0).unsigned_abs())
         });
+        let in_answer = answer["expires_in"].as_u64().map(Duration::from_secs);
+        let shortest = in_token.into_iter().chain(in_answer).min();
+        let lifetime = shortest.unwrap_or(DEFAULT_LIFETIME).min(MAX_LIFETIME);
 
-        let lifetimes = [
-            remaining.map(Duration::from_millis),
-            answer["expires_in"].as_u64().map(Duration::from_secs),
-        ];
-        let lifetime = lifetimes
-            .into_iter()
-            .flatten()
-            .min()
-            .unwrap_or(DEFAULT_LIFETIME)
-            .min(MAX_LIFETIME);
-        let renew = now.monotonic.after(lifetime.mul_f64(self.refresh_factor));
         Ok(Issued {
             token: token.to_owned(),
-            renew,
+            renew: now.monotonic.after(lifetime.mul_f64(self.refresh_factor)),
             expires: now.monotonic.after(lifetime),
         })
     }
@@ -153,10 +137,9 @@ impl TokenEndpoint {
     /// The last token, unless the time that `end` picks has come.
     fn last_before(&self, end: fn(&Issued) -> Instant) -> Option<String> {
         let now = self.runtime.clock.now();
-        self.last.with_now(|last| {
-            last.as_ref()
-                .filter(|issued| now < end(issued))
-                .map(|issued| issued.token.clone())
+        self.last.with_now(|last| match last {
+            Some(issued) if now < end(issued) => Some(issued.token.clone()),
+            _ => None,
         })
     }
 
@@ -169,8 +152,14 @@ impl TokenEndpoint {
                 Ok(issued) => return Ok(last.insert(issued).token.clone()),
                 Err(error) => error,
             };
-            let Some(issued) = last.as_mut().filter(|issued| now < issued.expires) else { return Err(error) };
-            tracing::warn!(%error, "no new token was issued; the last one stays in use until it expires");
+            let Some(issued) = last.as_mut().filter(|issued| now < issued.expires) else {
+                return Err(error);
+            };
+
+            tracing::warn!(
+            %error,
+            "no new token was issued; the last one stays in use until it expires"
+                    );
             issued.renew = now.after(RENEWAL_PAUSE).min(issued.expires);
             Ok(issued.token.clone())
         })
@@ -185,8 +174,8 @@ impl RemoteTokens {
             return Ok(token);
         }
 
-        // a task, so that the next login gets the token if this one times out; voters may wait for
-        // it
+        // The request is a task of its own, so that the next login gets the token if this one times
+        // out. It runs on the control lane, because voters may wait for it.
         let (sender, receiver) = oneshot::channel();
         self.endpoint
             .runtime
@@ -204,15 +193,12 @@ impl TokenSource for RemoteTokens {
     fn token(&self) -> BoxFuture<'_, Result<String, ClientError>> {
         Box::pin(async {
             let mut renewed = pin!(self.renewed());
-            if let Ok(answer) = self
-                .endpoint
-                .runtime
-                .timeout(RENEWAL_WAIT, &mut renewed)
-                .await
-            {
+            let runtime = &self.endpoint.runtime;
+            if let Ok(answer) = runtime.timeout(RENEWAL_WAIT, &mut renewed).await {
                 return answer;
             }
 
+            // The provider is slow. Log in with the last token while that is valid.
             match self.endpoint.last_before(|issued| issued.expires) {
                 Some(token) => Ok(token),
                 None => renewed.await,

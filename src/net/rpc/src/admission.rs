@@ -62,7 +62,7 @@ pub(crate) fn admit(
         ));
     }
 
-    // as in Kafka, this answer has only the versions of ApiVersions
+    // As in Kafka, this answer has only the versions of ApiVersions.
     let answer = ApiVersionsResponse {
         error_code: ErrorCode::UnsupportedVersion.code(),
         api_keys: vec![ApiVersion {
@@ -73,13 +73,10 @@ pub(crate) fn admit(
         }],
         ..ApiVersionsResponse::default()
     };
-
-    Admission::Answer(Reply::of(
-        Ticket {
-            key,
-            version: 0,
-            correlation_id: header.correlation_id,
-        },
-        &answer,
-    ))
+    let ticket = Ticket {
+        key,
+        version: 0,
+        correlation_id: header.correlation_id,
+    };
+    Admission::Answer(Reply::of(ticket, &answer))
 }

@@ -74,10 +74,10 @@ impl fmt::Display for End {
             End::Idle(span) => write!(f, "idle for {} s", span.as_secs_f64()),
             End::Replaced => f.write_str("idle, and replaced by a new connection"),
             End::Stalled(span) => {
+                let seconds = span.as_secs_f64();
                 write!(
                     f,
-                    "too little of a started request received for {} s",
-                    span.as_secs_f64()
+                    "too little of a started request received for {seconds} s"
                 )
             }
             End::Stopped => f.write_str("the server is stopping"),
@@ -88,12 +88,7 @@ impl fmt::Display for End {
 /// Serves one connection until it ends.
 pub(crate) async fn run(
     runtime: Runtime,
-    Established {
-        read,
-        write,
-        info,
-        session,
-    }: Established,
+    established: Established,
     service: Arc<dyn Service>,
     limits: Limits,
     stop: Latch,
@@ -102,20 +97,20 @@ pub(crate) async fn run(
     let now = runtime.clock.now();
     let mut connection = Running {
         service: &*service,
-        info,
-        session,
+        info: established.info,
+        session: established.session,
         muted: None,
-        read,
-        write,
+        read: established.read,
+        write: established.write,
         cutter: FrameCutter::new(limits.max_frame_bytes, RequestMemory::FREE_BYTES),
         outbox: Outbox::default(),
         call: None,
         barrier: None,
         claim: None,
-        takes: true,
+        accepts_requests: true,
         ending: None,
         closing: false,
-        sends: true,
+        sends_replies: true,
         last_active: now,
         last_part: now,
         uploaded: 0,
@@ -150,13 +145,13 @@ struct Running<'s> {
     claim: Option<BoxFuture<'static, MemoryPermit>>,
     /// Whether new requests are accepted. After the client has closed the connection, its earlier
     /// requests still are.
-    takes: bool,
+    accepts_requests: bool,
     /// The reason why the connection ends.
     ending: Option<End>,
     /// Whether a reply closes the connection. No reply follows it.
     closing: bool,
     /// Whether replies are still sent.
-    sends: bool,
+    sends_replies: bool,
     last_active: Instant,
     /// When the last part of the current frame was received, or when memory was granted for it.
     last_part: Instant,
@@ -175,8 +170,8 @@ struct Running<'s> {
 
 impl Running<'_> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End> {
-        // each round does everything that is possible without waiting; the last one has registered
-        // all wakers
+        // Each round does everything that is possible without waiting. The last one has registered
+        // all wakers.
         loop {
             let called = self.poll_calls(cx);
             let replied = self.poll_replies(cx);
@@ -184,7 +179,7 @@ impl Running<'_> {
                 return Poll::Ready(end);
             }
 
-            // a reply that was sent may allow a request that is already in the buffer
+            // A reply that was sent may allow a request that is already in the buffer.
             if called || replied || self.poll_read(cx) {
                 continue;
             }
@@ -217,13 +212,13 @@ impl Running<'_> {
                 progress = true;
             }
 
-            if self.session.as_ref().is_some_and(Session::has_failed) && self.takes {
+            if self.session.as_ref().is_some_and(Session::has_failed) && self.accepts_requests {
                 self.end(End::LoginFailed);
                 progress = true;
             }
 
             self.poll_mute(cx);
-            if !self.takes_requests() || !self.poll_start(cx) {
+            if !self.may_start_request() || !self.poll_start(cx) {
                 return progress;
             }
 
@@ -234,32 +229,26 @@ impl Running<'_> {
     /// Adds the reply of a sequenced request after all earlier ones.
     fn sequenced(&mut self, call: Call, cx: &mut Context<'_>) {
         always!(self.barrier.is_none(), "no request starts after a barrier");
-        if !self.sends || self.closing {
+        if !self.sends_replies || self.closing {
             return;
         }
 
-        match call {
-            // poll the barrier separately, because the replies before it may take longer
-            Call {
-                answer: Answer::Waiting(reply),
-                barrier: true,
-            } => self.barrier = Some(reply),
-            Call {
-                answer: Answer::Waiting(mut reply),
-                ..
-            } => match reply.as_mut().poll(cx) {
-                // a reply that is ready counts as held memory
+        match call.answer {
+            // A barrier is polled separately, because the replies before it may take longer.
+            Answer::Waiting(reply) if call.barrier => self.barrier = Some(reply),
+            Answer::Waiting(mut reply) => match reply.as_mut().poll(cx) {
+                // A reply that is ready counts as held memory.
                 Poll::Ready(reply) => self.outbox.push(Answer::Ready(reply)),
                 Poll::Pending => self.outbox.push(Answer::Waiting(reply)),
             },
-            Call { answer, .. } => self.outbox.push(answer),
+            Answer::Ready(reply) => self.outbox.push(Answer::Ready(reply)),
         }
     }
 
     /// Starts or ends the pause of a throttled connection.
     fn poll_mute(&mut self, cx: &mut Context<'_>) {
-        // requests that a client sent before it left are still run; a frame must not keep its
-        // memory in a pause
+        // Requests that a client sent before it left are still run, and a frame must not keep its
+        // memory during a pause.
         if self.ending.is_some() || self.claim.is_some() || self.cutter.holds_memory() {
             self.muted = None;
             return;
@@ -281,20 +270,21 @@ impl Running<'_> {
         }
     }
 
-    fn takes_requests(&self) -> bool {
-        let room = self.outbox.in_flight() < self.limits.max_in_flight_per_connection;
+    fn may_start_request(&self) -> bool {
+        let has_room = self.outbox.in_flight() < self.limits.max_in_flight_per_connection;
         sometimes!(
             "a connection has reached its limit of requests in flight",
-            !room
+            !has_room
         );
 
-        let is_read = self.outbox.held() < UNREAD_MAX;
+        let client_reads = self.outbox.held() < UNREAD_MAX;
         sometimes!(
             "a client does not read its replies, and no new requests are started",
-            !is_read
+            !client_reads
         );
-        let waits = self.call.is_some() || self.barrier.is_some() || self.muted.is_some();
-        self.takes && !waits && room && is_read
+
+        let must_wait = self.call.is_some() || self.barrier.is_some() || self.muted.is_some();
+        self.accepts_requests && !must_wait && has_room && client_reads
     }
 
     /// Starts the next request if its frame is complete, or claims memory for it. Returns whether
@@ -316,17 +306,10 @@ impl Running<'_> {
 
         match self.cutter.cut() {
             Ok(Cut::Frame(frame)) => self.start(frame),
-            Ok(Cut::Claim(bytes))
-                if self
-                    .session
-                    .as_ref()
-                    .is_some_and(|session| session.forbids(bytes)) =>
-            {
-                self.end(End::Expired);
-            }
+            Ok(Cut::Claim(bytes)) if self.session_forbids(bytes) => self.end(End::Expired),
             Ok(Cut::Claim(bytes)) => match self.limits.memory.try_claim(bytes) {
                 Some(permit) => self.grant(permit),
-                // the connection is ending, so it does not wait for memory
+                // The connection is ending, so it does not wait for memory.
                 None if self.ending.is_some() => return false,
                 None => {
                     sometimes!("a request waits for memory");
@@ -340,12 +323,21 @@ impl Running<'_> {
         true
     }
 
+    fn session_forbids(&self, frame_bytes: usize) -> bool {
+        self.session
+            .as_ref()
+            .is_some_and(|session| session.forbids(frame_bytes))
+    }
+
     fn start(&mut self, frame: Bytes) {
         let frame = match &self.session {
             None => frame,
             Some(session) => match session.check(frame) {
                 Verdict::Request(frame) => frame,
-                Verdict::Login(call) => return self.call = Some(call),
+                Verdict::Login(call) => {
+                    self.call = Some(call);
+                    return;
+                }
                 Verdict::Expired => return self.end(End::Expired),
             },
         };
@@ -365,7 +357,7 @@ impl Running<'_> {
 
     /// Sends replies in order, as far as they are ready and the client reads them.
     fn poll_replies(&mut self, cx: &mut Context<'_>) -> bool {
-        if !self.sends {
+        if !self.sends_replies {
             return false;
         }
 
@@ -406,13 +398,14 @@ impl Running<'_> {
             return false;
         }
 
-        let ahead = !self.takes_requests();
-        let space = if ahead {
+        let is_reading_ahead = !self.may_start_request();
+        let space = if is_reading_ahead {
             self.cutter.space_ahead()
         } else {
             Some(self.cutter.space())
         };
         let Some(mut space) = space else { return false };
+
         let offered = space.remaining_mut();
         let Poll::Ready(read) = pin!(self.read.read_buf(&mut space)).poll(cx) else {
             self.cutter.release();
@@ -421,11 +414,11 @@ impl Running<'_> {
 
         match read {
             Ok(0) => {
-                sometimes!("a peer leaves while its request waits", ahead);
+                sometimes!("a peer leaves while its request waits", is_reading_ahead);
                 self.fail(End::Peer);
-                // complete requests are still run, as in Kafka, because a producer with acks=0 may
-                // close the connection after sending
-                self.takes = ahead;
+                // Complete requests are still run, as in Kafka, because a producer with acks=0 may
+                // close the connection after sending.
+                self.accepts_requests = is_reading_ahead;
             }
             Ok(read) => {
                 self.cutter.was_read(offered, read);
@@ -447,11 +440,13 @@ impl Running<'_> {
     fn poll_watch(&mut self, cx: &mut Context<'_>) -> bool {
         if self.must_end.as_mut().poll(cx).is_ready() {
             self.must_end = Box::pin(std::future::pending());
-            match self.stop.is_set() {
-                true => self.end(End::Stopped),
-                // a request may have arrived just after the connection was chosen for being idle
-                false if self.client_waits() => self.end(End::Replaced),
-                false => self.fail(End::Replaced),
+            if self.stop.is_set() {
+                self.end(End::Stopped);
+            } else if self.client_waits() {
+                // A request has arrived just after the connection was chosen for being idle.
+                self.end(End::Replaced);
+            } else {
+                self.fail(End::Replaced);
             }
             return true;
         }
@@ -465,15 +460,15 @@ impl Running<'_> {
 
         let now = self.runtime.clock.now();
         if self.ending.is_some() {
-            // the deadline has passed: pending replies are not sent, but a running request is
-            // finished
+            // The deadline has passed. Pending replies are not sent, but a running request is
+            // finished.
             self.fail(End::Stopped);
             self.timer = Box::pin(std::future::pending());
             return true;
         }
 
-        // with a full buffer, a muted connection cannot see that its client has left, and a mute
-        // can last for days
+        // With a full buffer, a muted connection cannot see that its client has left, and a mute
+        // can last for days. So it counts as active only while it can still read.
         if self.is_busy() || (self.muted.is_some() && self.cutter.space_ahead().is_some()) {
             self.last_active = now;
         }
@@ -481,17 +476,20 @@ impl Running<'_> {
         if now.since(self.last_active) >= self.limits.idle {
             self.fail(End::Idle(self.limits.idle));
         } else {
-            self.timer = self
-                .runtime
-                .sleep_until(self.last_active.after(self.limits.idle));
+            let idle_deadline = self.last_active.after(self.limits.idle);
+            self.timer = self.runtime.sleep_until(idle_deadline);
         }
 
         true
     }
 
     fn idle(&self) -> Option<Idle> {
+        if self.client_waits() {
+            return None;
+        }
+
         let is_partial = self.outbox.in_flight() > 0 || !self.cutter.is_between_frames();
-        (!self.client_waits()).then_some(Idle {
+        Some(Idle {
             since: self.last_active,
             is_partial,
         })
@@ -538,7 +536,7 @@ impl Running<'_> {
     /// Stops accepting requests. Pending replies are still sent.
     fn end(&mut self, end: End) {
         always!(end.is_orderly());
-        self.takes = false;
+        self.accepts_requests = false;
 
         if self.ending.is_none() {
             self.claim = None;
@@ -549,11 +547,11 @@ impl Running<'_> {
 
     /// Stops accepting requests and sending replies. The first reason is kept.
     fn fail(&mut self, end: End) {
-        self.takes = false;
+        self.accepts_requests = false;
         self.claim = None;
         self.barrier = None;
         self.outbox = Outbox::default();
-        self.sends = false;
+        self.sends_replies = false;
         self.ending.get_or_insert(end);
         sometimes!(
             "a connection ends while a request runs",
@@ -562,10 +560,10 @@ impl Running<'_> {
     }
 
     fn poll_end(&mut self) -> Poll<End> {
-        let owes = self.call.is_some() || self.barrier.is_some() || !self.outbox.is_empty();
-        if self.ending.is_none() || owes {
+        let has_work = self.call.is_some() || self.barrier.is_some() || !self.outbox.is_empty();
+        if has_work {
             return Poll::Pending;
         }
-        Poll::Ready(self.ending.take().expect("checked above"))
+        self.ending.take().map_or(Poll::Pending, Poll::Ready)
     }
 }

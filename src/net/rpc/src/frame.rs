@@ -53,9 +53,13 @@ pub enum FrameError {
 /// Checks the length field of a frame against the limit `max`.
 pub(crate) fn checked_len(field: i32, max: usize) -> Result<usize, FrameError> {
     let len = usize::try_from(field).map_err(|_| FrameError::Negative(field))?;
+    if len <= max {
+        return Ok(len);
+    }
+
     match field.to_be_bytes() {
-        _ if len <= max => Ok(len),
-        // an alert or a handshake message, and the major version of every TLS
+        // These are the type of an alert or a handshake message, and the major version of every
+        // TLS.
         [0x15 | 0x16, 3, ..] => Err(FrameError::Tls),
         _ => Err(FrameError::TooLong { len, max }),
     }
@@ -160,13 +164,14 @@ impl FrameCutter {
             self.front.is_none() || missing > 0,
             "a complete frame is returned before more is read"
         );
+
         if self.buffer.is_empty() && self.buffer.capacity() > 2 * self.read_size {
             self.buffer = BytesMut::new();
         }
 
         let total = self.front.map_or(0, |len| PREFIX + len);
         if total > READ_MAX {
-            // a large frame gets a separate buffer of exactly its size, which is released with it
+            // A large frame gets a separate buffer of exactly its size, which is released with it.
             self.buffer.reserve(missing);
             return (&mut self.buffer).limit(missing);
         }
@@ -182,7 +187,7 @@ impl FrameCutter {
             "reserve allocates at least the requested size"
         );
 
-        // the buffer never exceeds READ_MAX, because larger frames have a separate buffer
+        // The buffer never exceeds `READ_MAX`, because larger frames have a separate buffer.
         let room = READ_MAX - self.buffer.len();
         always!(
             room >= missing.max(1),
@@ -253,10 +258,8 @@ impl FrameCutter {
 
     fn front_len(&mut self) -> Result<Option<usize>, FrameError> {
         if self.front.is_none() && self.buffer.len() >= PREFIX {
-            self.front = Some(checked_len(
-                (&self.buffer[..PREFIX]).get_i32(),
-                self.max_frame,
-            )?);
+            let field = (&self.buffer[..PREFIX]).get_i32();
+            self.front = Some(checked_len(field, self.max_frame)?);
         }
         Ok(self.front)
     }

@@ -110,11 +110,8 @@ impl RequestMemory {
 
     /// Claims `bytes` if they are free and no other claim is waiting.
     pub(crate) fn try_claim(&self, bytes: usize) -> Option<MemoryPermit> {
-        self.permits
-            .clone()
-            .try_acquire_many_owned(self.kib(bytes))
-            .ok()
-            .map(MemoryPermit)
+        let claim = self.permits.clone().try_acquire_many_owned(self.kib(bytes));
+        claim.ok().map(MemoryPermit)
     }
 
     /// Waits until `bytes` are free, and claims them.

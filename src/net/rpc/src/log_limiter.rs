@@ -41,24 +41,26 @@ impl LogLimiter {
     /// Calls `log` with the number of suppressed lines, or suppresses this one.
     pub(crate) async fn log(&self, log: impl FnOnce(u64)) {
         let now = self.runtime.clock.now();
-        let suppressed = self
-            .state
-            .with(|state| {
-                let current = state
-                    .interval
-                    .filter(|(start, _)| now.since(*start) < INTERVAL);
-                let (start, logged) = current.unwrap_or((now, 0));
-                if logged >= self.lines {
-                    state.suppressed += 1;
-                    return None;
-                }
-
-                state.interval = Some((start, logged + 1));
-                Some(std::mem::take(&mut state.suppressed))
-            })
-            .await;
-        if let Some(suppressed) = suppressed {
+        let admitted = self.state.with(|state| state.admit(now, self.lines)).await;
+        if let Some(suppressed) = admitted {
             log(suppressed);
         }
+    }
+}
+
+impl State {
+    /// Counts a line. If it may be logged, returns how many were suppressed before it.
+    fn admit(&mut self, now: Instant, lines_max: u32) -> Option<u64> {
+        let (start, logged) = match self.interval {
+            Some((start, logged)) if now.since(start) < INTERVAL => (start, logged),
+            _ => (now, 0),
+        };
+        if logged >= lines_max {
+            self.suppressed += 1;
+            return None;
+        }
+
+        self.interval = Some((start, logged + 1));
+        Some(std::mem::take(&mut self.suppressed))
     }
 }

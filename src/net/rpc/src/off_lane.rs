@@ -31,6 +31,7 @@ pub(crate) async fn run<T: Send + 'static>(
             Some(slots) => slots.clone().acquire_owned().await.ok(),
             None => None,
         };
+
         let waker = Waker::from(woken.clone());
         let poll = move || {
             let polled = future.as_mut().poll(&mut Context::from_waker(&waker));
@@ -41,6 +42,7 @@ pub(crate) async fn run<T: Send + 'static>(
             (_, Poll::Ready(value)) => return value,
             (future, Poll::Pending) => future,
         };
+
         woken.0.notified().await;
     }
 }

@@ -76,23 +76,19 @@ pub(crate) struct Idle {
 
 impl OpenConnections {
     pub(crate) fn new(runtime: &Runtime) -> OpenConnections {
-        let open = runtime.shared(BTreeMap::new());
-        let logins = runtime.shared(BTreeMap::new());
         OpenConnections {
             runtime: runtime.clone(),
-            open,
-            logins,
+            open: runtime.shared(BTreeMap::new()),
+            logins: runtime.shared(BTreeMap::new()),
         }
     }
 
     /// Notes that the client of `connection` has yet to authenticate.
     pub(crate) fn begin_login(&self, id: ConnectionId, connection: &OpenConnection) {
-        let since = self.runtime.clock.now();
-        let must_end = connection.must_end.clone();
         let login = Login {
-            since,
+            since: self.runtime.clock.now(),
             is_protected: id.is_protected,
-            must_end,
+            must_end: connection.must_end.clone(),
         };
         self.logins
             .with_now(|logins| logins.entry(id.listener).or_default().insert(id.id, login));
@@ -108,21 +104,32 @@ impl OpenConnections {
     /// Returns whether there was one.
     pub(crate) fn end_oldest_login(&self, listener: Option<u16>) -> bool {
         let oldest = self.logins.with_now(|logins| {
-            let candidate = |(number, logins): (&u16, &BTreeMap<u64, Login>)| {
-                let (_, first) = logins.first_key_value()?;
-                let may_end = match listener {
-                    Some(listener) => listener == *number,
-                    None => {
-                        !first.is_protected
-                            || self.runtime.clock.now().since(first.since) >= PROTECTED_LOGIN
-                    }
+            let mut candidates = Vec::new();
+            for (&number, of_listener) in logins.iter() {
+                let Some((_, first)) = of_listener.first_key_value() else {
+                    continue;
                 };
-                may_end.then_some((first.since, *number))
-            };
-            let (_, number) = logins.iter().filter_map(candidate).min()?;
+                let may_end = match listener {
+                    Some(listener) => listener == number,
+                    None if first.is_protected => {
+                        self.runtime.clock.now().since(first.since) >= PROTECTED_LOGIN
+                    }
+                    None => true,
+                };
+                if may_end {
+                    candidates.push((first.since, number));
+                }
+            }
+
+            let (_, number) = candidates.into_iter().min()?;
             logins.get_mut(&number)?.pop_first()
         });
-        oldest.inspect(|(_, login)| login.must_end.set()).is_some()
+
+        let Some((_, login)) = oldest else {
+            return false;
+        };
+        login.must_end.set();
+        true
     }
 
     pub(crate) async fn add(&self, id: ConnectionId) -> OpenConnection {
@@ -144,26 +151,25 @@ impl OpenConnections {
     /// `at_least`. Otherwise returns the earliest time at which a connection may qualify.
     pub(crate) async fn end_idlest(&self, scope: Scope, at_least: Duration) -> Result<(), Instant> {
         let now = self.runtime.clock.now();
-        let longest_idle = |open: &mut BTreeMap<ConnectionId, OpenConnection>| {
-            let candidate = |(id, connection): (&ConnectionId, &OpenConnection)| {
-                Some((connection.replaceable_at(at_least)?, *id))
-            };
-            match open
+        let take_idlest = |open: &mut BTreeMap<ConnectionId, OpenConnection>| {
+            let earliest = open
                 .iter()
                 .filter(|(id, _)| scope.has(id))
-                .filter_map(candidate)
-                .min()
-            {
-                Some((at, id)) if at <= now => {
+                .filter_map(|(id, connection)| Some((connection.replaceable_at(at_least)?, *id)))
+                .min();
+
+            // A connection that is active now cannot qualify earlier than this.
+            let for_active = now.after(at_least);
+            match earliest {
+                Some((time, id)) if time <= now => {
                     Ok(open.remove(&id).expect("the connection was just found"))
                 }
-                // a connection that is active now cannot qualify earlier than this
-                next => {
-                    Err(next.map_or(now.after(at_least), |(at, _)| at.min(now.after(at_least))))
-                }
+                Some((time, _)) => Err(time.min(for_active)),
+                None => Err(for_active),
             }
         };
-        let connection = self.open.with(longest_idle).await?;
+
+        let connection = self.open.with(take_idlest).await?;
         connection.must_end.set();
         Ok(())
     }
@@ -171,9 +177,11 @@ impl OpenConnections {
     /// Ends all connections in `scope`.
     pub(crate) async fn clear(&self, scope: Scope) {
         let clear = |open: &mut BTreeMap<ConnectionId, OpenConnection>| {
-            open.iter()
-                .filter(|(id, _)| scope.has(id))
-                .for_each(|(_, connection)| connection.must_end.set());
+            for (id, connection) in open.iter() {
+                if scope.has(id) {
+                    connection.must_end.set();
+                }
+            }
         };
         self.open.with(clear).await;
     }
@@ -189,12 +197,15 @@ impl OpenConnection {
         self.must_end.wait()
     }
 
+    /// When the connection will have been idle for long enough to be replaced. `None` if it is not
+    /// idle.
     fn replaceable_at(&self, at_least: Duration) -> Option<Instant> {
         let idle = self.idle.with_now(|idle| *idle)?;
-        Some(idle.since.after(if idle.is_partial {
+        let grace = if idle.is_partial {
             at_least.max(PARTIAL_GRACE)
         } else {
             at_least
-        }))
+        };
+        Some(idle.since.after(grace))
     }
 }

@@ -153,7 +153,7 @@ impl Outbox {
         if let Some(ResponsePiece::File { file, offset, len }) = self.pieces.front_mut() {
             let sent = ready!(to.poll_send_file(cx, &**file, *offset, *len))?;
             if sent == 0 {
-                // the length field has already been sent, so the connection must end
+                // The length field has already been sent, so the connection must end.
                 return Poll::Ready(Err(ErrorKind::UnexpectedEof.into()));
             }
 
@@ -164,9 +164,11 @@ impl Outbox {
                 self.pieces.pop_front();
             }
 
-            return Poll::Ready(Ok(self.sent(sent)));
+            self.count_sent(sent);
+            return Poll::Ready(Ok(sent));
         }
 
+        // Write the pieces in memory, up to the next file range, with one system call.
         let mut slices = [IoSlice::new(&[]); SLICES];
         let mut used = 0;
         for (slice, piece) in slices.iter_mut().zip(&self.pieces) {
@@ -177,41 +179,44 @@ impl Outbox {
             used += 1;
         }
 
-        let mut sent = ready!(Pin::new(to).poll_write_vectored(cx, &slices[..used]))?;
+        let sent = ready!(Pin::new(to).poll_write_vectored(cx, &slices[..used]))?;
         if sent == 0 {
             return Poll::Ready(Err(Error::from(ErrorKind::WriteZero)));
         }
+        self.count_sent(sent);
 
-        let counted = self.sent(sent);
-        while sent > 0 {
+        // Drop what was written. The last piece may be written only in part.
+        let mut remaining = sent;
+        while remaining > 0 {
             let Some(ResponsePiece::Bytes(bytes)) = self.pieces.front_mut() else {
                 unreachable!("the write contained only pieces in memory")
             };
 
-            let part = sent.min(bytes.len());
-            sent -= part;
+            let part = remaining.min(bytes.len());
+            remaining -= part;
             bytes.advance(part);
             if bytes.is_empty() {
                 self.pieces.pop_front();
             }
         }
 
-        Poll::Ready(Ok(counted))
+        Poll::Ready(Ok(sent))
     }
 
-    fn sent(&mut self, sent: usize) -> usize {
+    fn count_sent(&mut self, sent: usize) {
         always!(sent <= self.bytes, "only collected bytes are sent");
         self.bytes -= sent;
         self.unflushed = true;
-        sent
     }
 }
 
 /// The memory of a reply.
 fn held_by(response: &Response) -> usize {
-    let of = |piece: &ResponsePiece| match piece {
-        ResponsePiece::Bytes(bytes) => bytes.len(),
-        ResponsePiece::File { .. } => 0,
-    };
-    response.pieces.iter().map(of).sum()
+    let mut held = 0;
+    for piece in &response.pieces {
+        if let ResponsePiece::Bytes(bytes) = piece {
+            held += bytes.len();
+        }
+    }
+    held
 }

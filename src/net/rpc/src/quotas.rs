@@ -80,9 +80,9 @@ pub(crate) enum Full {
 impl fmt::Display for Full {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Full::Address(most) => write!(f, "its address already has {most} connections"),
-            Full::Listener(most) => write!(f, "{most} connections are open"),
-            Full::Node(most) => write!(f, "{most} connections are open on all listeners"),
+            Full::Address(max) => write!(f, "its address already has {max} connections"),
+            Full::Listener(max) => write!(f, "{max} connections are open"),
+            Full::Node(max) => write!(f, "{max} connections are open on all listeners"),
         }
     }
 }
@@ -159,17 +159,15 @@ impl ConnectionQuotas {
 
 impl ConnectionLimits {
     fn check_address(&self, counts: &Counts, address: IpAddr) -> Result<(), Full> {
-        let most = self
+        let max = *self
             .overrides
             .get(&address)
-            .copied()
-            .unwrap_or(self.max_per_address);
-
-        if counts.by_address.get(&address).copied().unwrap_or(0) >= most {
-            Err(Full::Address(most))
-        } else {
-            Ok(())
+            .unwrap_or(&self.max_per_address);
+        let open = counts.by_address.get(&address).copied().unwrap_or(0);
+        if open >= max {
+            return Err(Full::Address(max));
         }
+        Ok(())
     }
 }
 

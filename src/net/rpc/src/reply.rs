@@ -95,8 +95,8 @@ pub enum Reply {
 impl Reply {
     /// A reply with `message`. If it cannot be encoded in the version of the request, the
     /// connection is closed.
-    pub fn of<M: Message>(to: impl Into<Ticket>, message: &M) -> Reply {
-        Reply::from(Response::of(to, message))
+    pub fn of<M: Message>(ticket: impl Into<Ticket>, message: &M) -> Reply {
+        Reply::from(Response::of(ticket, message))
     }
 
     /// This reply as a ready future. [`Call::ready`] does the same without an allocation.
@@ -161,19 +161,20 @@ pub struct FileRange {
 }
 
 impl Response {
-    /// Encodes `message`, which must not have holes, as the reply to `to`.
-    pub fn of<M: Message>(to: impl Into<Ticket>, message: &M) -> Result<Response, EncodeError> {
-        Response::with_files(to, message, Vec::new())
+    /// Encodes `message`, which must not have holes, as the reply for `ticket`.
+    pub fn of<M: Message>(ticket: impl Into<Ticket>, message: &M) -> Result<Response, EncodeError> {
+        Response::with_files(ticket, message, Vec::new())
     }
 
-    /// Encodes `message` as the reply to `to`. `files[i]` fills the hole with id `i`.
+    /// Encodes `message` as the reply for `ticket`. `files[i]` fills the hole with id `i`.
     pub fn with_files<M: Message>(
-        to: impl Into<Ticket>,
+        ticket: impl Into<Ticket>,
         message: &M,
         files: Vec<FileRange>,
     ) -> Result<Response, EncodeError> {
-        let to = to.into();
-        let encoded = frame::encode_response(to.key, to.version, to.correlation_id, message)?;
+        let ticket = ticket.into();
+        let encoded =
+            frame::encode_response(ticket.key, ticket.version, ticket.correlation_id, message)?;
         let pieces = encoded
             .into_iter()
             .map(|piece| ResponsePiece::fill(piece, &files))

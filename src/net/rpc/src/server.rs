@@ -55,14 +55,8 @@ pub fn serve(
     service: Arc<dyn Service>,
     limits: Limits,
 ) -> Server {
-    serve_secured(
-        runtime,
-        name,
-        listener,
-        service,
-        limits,
-        ListenerSecurity::default(),
-    )
+    let plaintext = ListenerSecurity::default();
+    serve_secured(runtime, name, listener, service, limits, plaintext)
 }
 
 /// Like [`serve`], with TLS, SASL or both. At a limit of connections, the oldest one whose client
@@ -97,8 +91,8 @@ pub fn serve_secured(
         stop: stop.clone(),
         slots: slots.clone(),
         delayed: Arc::new(Semaphore::new(DELAYED_MAX)),
-        refusals: LogLimiter::new(runtime),
-        full: LogLimiter::new(runtime),
+        refusal_log: LogLimiter::new(runtime),
+        limit_log: LogLimiter::new(runtime),
         listener: quotas.add_listener(),
         quotas,
         pace: Pace::default(),
@@ -148,7 +142,9 @@ impl Server {
     /// Stops all `servers` at the same time, so that none accepts requests while another one
     /// drains.
     pub async fn stop_all(servers: Vec<Server>) {
-        servers.iter().for_each(|server| server.stop.set());
+        for server in &servers {
+            server.stop.set();
+        }
         for server in servers {
             server.stop().await;
         }
@@ -163,10 +159,14 @@ struct Acceptor {
     authenticator: Option<Arc<Authenticator>>,
     limits: Limits,
     stop: Latch,
+    /// One permit for each connection that the listener may have.
     slots: Arc<Semaphore>,
+    /// One permit for each connection that waits to be closed; see [`DELAYED_MAX`].
     delayed: Arc<Semaphore>,
-    refusals: LogLimiter,
-    full: LogLimiter,
+    /// For connections that end because of their client's mistake.
+    refusal_log: LogLimiter,
+    /// For connections that a limit rejects or replaces.
+    limit_log: LogLimiter,
     quotas: ConnectionQuotas,
     /// The number of this listener among those that share the quotas.
     listener: u16,
@@ -193,11 +193,10 @@ impl Acceptor {
                 Ok(connection) => connection,
                 Err(error) => {
                     let name = &self.name;
-                    self.full
-                        .log(|suppressed| {
-                            tracing::warn!(listener = name, suppressed, "cannot accept: {error}")
-                        })
-                        .await;
+                    let log = |suppressed| {
+                        tracing::warn!(listener = name, suppressed, "cannot accept: {error}")
+                    };
+                    self.limit_log.log(log).await;
                     self.runtime.sleep(ACCEPT_PAUSE).await;
                     continue;
                 }
@@ -208,11 +207,11 @@ impl Acceptor {
                 continue;
             }
 
-            let wait = self.wait();
-            if !wait.is_zero() {
+            let delay = self.rate_delay();
+            if !delay.is_zero() {
                 milena_runtime::select! {
                     () = &mut stopped => return self.quotas.connections.clear(own).await,
-                    () = self.runtime.sleep(wait) => {}
+                    () = self.runtime.sleep(delay) => {}
                 }
             }
 
@@ -226,7 +225,7 @@ impl Acceptor {
         let peer = connection.peer;
         let reason = "its address exceeds its connection_creation_rate";
         let log = |suppressed| tracing::warn!(listener, %peer, suppressed, "connection rejected: {reason}");
-        self.full.log(log).await;
+        self.limit_log.log(log).await;
 
         let Ok(place) = self.delayed.clone().try_acquire_owned() else {
             return;
@@ -246,12 +245,12 @@ impl Acceptor {
 
     /// How long to delay a new connection, because of the rate limit of this listener or of all
     /// unprotected ones.
-    fn wait(&mut self) -> Duration {
+    fn rate_delay(&mut self) -> Duration {
         let now = self.runtime.clock.now();
-        let own = self
-            .limits
-            .max_connection_rate
-            .map_or(Duration::ZERO, |rate| self.pace.next(now, rate));
+        let own = match self.limits.max_connection_rate {
+            Some(rate) => self.pace.next(now, rate),
+            None => Duration::ZERO,
+        };
         let all = if self.limits.is_protected {
             Duration::ZERO
         } else {
@@ -261,16 +260,16 @@ impl Acceptor {
     }
 
     /// Reserves a place for a new connection from `address`.
-    async fn place(
+    async fn reserve_place(
         &mut self,
         address: IpAddr,
     ) -> Result<(QuotaPermit, OwnedSemaphorePermit), Full> {
-        // an address that has reached its limit must not replace other connections
+        // An address that has reached its limit must not replace other connections.
         self.quotas.check_address(address)?;
-        let slot = self
-            .slot()
-            .await
-            .ok_or(Full::Listener(self.limits.max_connections))?;
+        let Some(slot) = self.reserve_slot().await else {
+            return Err(Full::Listener(self.limits.max_connections));
+        };
+
         let is_protected = self.limits.is_protected;
         let place = match self.quotas.enter(address, is_protected) {
             Err(Full::Node(max)) => self.replace_connection(address, max).await?,
@@ -284,7 +283,7 @@ impl Acceptor {
     }
 
     /// A free place on this listener, or that of an idle connection, which is ended.
-    async fn slot(&mut self) -> Option<OwnedSemaphorePermit> {
+    async fn reserve_slot(&mut self) -> Option<OwnedSemaphorePermit> {
         if let Ok(slot) = self.slots.clone().try_acquire_owned() {
             return Some(slot);
         }
@@ -296,10 +295,8 @@ impl Acceptor {
             }
 
             let own = Scope::Listener(self.listener);
-            if let Err(until) = connections
-                .end_idlest(own, self.limits.replace_idle_after)
-                .await
-            {
+            let at_least = self.limits.replace_idle_after;
+            if let Err(until) = connections.end_idlest(own, at_least).await {
                 self.full_until = until;
                 return None;
             }
@@ -332,8 +329,10 @@ impl Acceptor {
         }
 
         self.log_replacement(Full::Node(max)).await;
-        let mut late = self.runtime.sleep(REPLACE_TIMEOUT);
+
+        let mut timeout = self.runtime.sleep(REPLACE_TIMEOUT);
         loop {
+            // Listen before trying, so that a connection that ends in between is not missed.
             let mut left = std::pin::pin!(self.quotas.left.notified());
             left.as_mut().enable();
 
@@ -344,35 +343,31 @@ impl Acceptor {
 
             milena_runtime::select! {
                 () = left => {}
-                () = &mut late => return Err(Full::Node(max)),
+                () = &mut timeout => return Err(Full::Node(max)),
             }
         }
     }
 
     async fn log_replacement(&self, full: Full) {
         let name = &self.name;
-        self.full
-            .log(|suppressed| {
-                tracing::warn!(
-                    listener = name,
-                    suppressed,
-                    "{full}: an idle or unauthenticated connection is replaced by a new one"
-                )
-            })
-            .await;
+        let log = |suppressed| {
+            tracing::warn!(
+                listener = name,
+                suppressed,
+                "{full}: an idle or unauthenticated connection is replaced by a new one"
+            )
+        };
+        self.limit_log.log(log).await;
     }
 
     async fn admit(&mut self, connection: Connection) {
-        let place = match self.place(connection.peer.ip()).await {
+        let place = match self.reserve_place(connection.peer.ip()).await {
             Ok(place) => place,
             Err(full) => {
-                let name = &self.name;
+                let listener = &self.name;
                 let peer = connection.peer;
-                self.full
-                    .log(
-                        |suppressed| tracing::warn!(listener = name, %peer, suppressed, "connection rejected: {full}"),
-                    )
-                    .await;
+                let log = |suppressed| tracing::warn!(listener, %peer, suppressed, "connection rejected: {full}");
+                self.limit_log.log(log).await;
                 return;
             }
         };
@@ -395,7 +390,7 @@ impl Acceptor {
             authenticator: self.authenticator.clone(),
             limits: self.limits.clone(),
             stop: self.stop.clone(),
-            refusals: self.refusals.clone(),
+            refusal_log: self.refusal_log.clone(),
             quotas: self.quotas.clone(),
             id,
         };
@@ -412,7 +407,7 @@ impl Acceptor {
 /// did.
 async fn make_room(quotas: &ConnectionQuotas) {
     if quotas.is_exceeded() && !quotas.connections.end_oldest_login(None) {
-        // if no connection is idle, the limit stays exceeded for a while
+        // If no connection is idle, the limit stays exceeded for a while.
         let _ = quotas.end_idlest(Duration::ZERO).await;
     }
 }
@@ -425,14 +420,19 @@ struct Accepted {
     authenticator: Option<Arc<Authenticator>>,
     limits: Limits,
     stop: Latch,
-    refusals: LogLimiter,
+    refusal_log: LogLimiter,
     quotas: ConnectionQuotas,
     id: ConnectionId,
 }
 
 impl Accepted {
     async fn run(self, connection: Connection, open: OpenConnection) {
-        tracing::debug!(listener = self.listener, peer = %connection.peer, id = self.id.id, "connection opened");
+        tracing::debug!(
+            listener = self.listener,
+            peer = %connection.peer,
+            id = self.id.id,
+            "connection opened"
+        );
         let Some(established) = self.establish(connection, &open).await else {
             return self.quotas.connections.remove(self.id).await;
         };
@@ -442,7 +442,7 @@ impl Accepted {
             service,
             limits,
             stop,
-            refusals,
+            refusal_log,
             quotas,
             id,
             ..
@@ -453,7 +453,7 @@ impl Accepted {
         let end = connection::run(runtime, established, service.clone(), limits, stop, open).await;
         service.disconnected(&info);
         quotas.connections.remove(id).await;
-        report(&info, end, refusals).await;
+        report(&info, end, refusal_log).await;
     }
 
     /// Authenticates the client if the listener requires that. `None` if it fails.
@@ -485,12 +485,15 @@ impl Accepted {
 
         let established = milena_runtime::select! {
             () = open.must_end() => None,
-            // boxed, so that the task does not keep its memory after the login
-            established = Box::pin(authenticator.authenticate(connection, info, &*self.service)) => established,
+            // The future is boxed, so that the task does not keep its memory after the login.
+            established = Box::pin(
+                authenticator.authenticate(connection, info, &*self.service)
+            ) => established,
         };
         self.quotas.connections.end_login(self.id);
 
-        // only now, so that anonymous connections to a protected listener cannot disconnect clients
+        // Room is made only now, so that anonymous connections to a protected listener cannot
+        // disconnect clients.
         if established.is_some() && self.limits.is_protected {
             make_room(&self.quotas).await;
         }
@@ -499,15 +502,15 @@ impl Accepted {
     }
 }
 
-async fn report(info: &ConnectionInfo, end: End, refusals: LogLimiter) {
+async fn report(info: &ConnectionInfo, end: End, refusal_log: LogLimiter) {
     let listener = &info.listener;
     let peer = info.peer;
     let id = info.id;
     tracing::debug!(listener, %peer, id, "connection closed: {end}");
 
     if matches!(end, End::Refused(_) | End::Expired) {
-        refusals
-            .log(|suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {end}"))
-            .await;
+        let log =
+            |suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {end}");
+        refusal_log.log(log).await;
     }
 }

@@ -89,8 +89,11 @@ pub struct Mute(Arc<AtomicU64>);
 impl Mute {
     /// Returns the time if one was set since the last call.
     pub(crate) fn take(&self) -> Option<Instant> {
-        // almost always there is none, and a load is cheaper than a swap
-        (self.0.load(Ordering::Relaxed) != 0).then(|| Instant(self.0.swap(0, Ordering::Relaxed)))
+        // Almost always there is none, and a load is cheaper than a swap.
+        if self.0.load(Ordering::Relaxed) == 0 {
+            return None;
+        }
+        Some(Instant(self.0.swap(0, Ordering::Relaxed)))
     }
 }
 

@@ -33,7 +33,7 @@ impl TlsAcceptor {
     /// Reads the stores and checks them: format, passwords, that the key belongs to the
     /// certificate, and that the certificate is valid now.
     pub async fn load(runtime: &Runtime, settings: TlsSettings) -> Result<TlsAcceptor, TlsError> {
-        TlsAcceptor::with(runtime, settings, Peers::Trusted).await
+        TlsAcceptor::load_for(runtime, settings, Peers::Trusted).await
     }
 
     /// As [`TlsAcceptor::load`], for the listener between brokers: the trust store must accept the
@@ -42,10 +42,10 @@ impl TlsAcceptor {
         runtime: &Runtime,
         settings: TlsSettings,
     ) -> Result<TlsAcceptor, TlsError> {
-        TlsAcceptor::with(runtime, settings, Peers::Nodes).await
+        TlsAcceptor::load_for(runtime, settings, Peers::Nodes).await
     }
 
-    async fn with(
+    async fn load_for(
         runtime: &Runtime,
         settings: TlsSettings,
         peers: Peers,
@@ -67,11 +67,9 @@ impl TlsAcceptor {
     /// first.
     #[must_use]
     pub fn with_alpn(&self, protocols: &[&str]) -> TlsAcceptor {
+        let names = protocols.iter().map(|name| name.as_bytes().to_vec());
         TlsAcceptor {
-            alpn: protocols
-                .iter()
-                .map(|name| name.as_bytes().to_vec())
-                .collect(),
+            alpn: names.collect(),
             ..self.clone()
         }
     }
@@ -84,12 +82,8 @@ impl TlsAcceptor {
             Arc::make_mut(&mut config).alpn_protocols = self.alpn.to_vec();
         }
 
-        handshake(
-            &self.runtime,
-            ServerConnection::new(config)?.into(),
-            connection,
-        )
-        .await
+        let session = ServerConnection::new(config)?;
+        handshake(&self.runtime, session.into(), connection).await
     }
 
     /// Logs why the handshake with `client` failed, for a server that has no audit log. A refusal

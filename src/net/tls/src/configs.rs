@@ -71,12 +71,15 @@ impl Parts {
         let provider = Arc::new(provider(settings)?);
         let versions = versions(settings, &provider)?;
         let keys = match &contents.keystore {
-            Some(bytes) => keys::certified_keys(&Store::of_keys(settings, bytes)?, time.now())?,
+            Some(bytes) => {
+                let store = Store::of_keys(settings, bytes)?;
+                keys::certified_keys(&store, time.now())?
+            }
             None => Vec::new(),
         };
 
-        let own = keys.first().and_then(|key| key.cert.split_first());
-        let trust = match (&contents.truststore, own) {
+        let own_chain = keys.first().and_then(|key| key.cert.split_first());
+        let trust = match (&contents.truststore, own_chain) {
             (Some(bytes), _) => {
                 let certificates = Store::of_trust(settings, bytes)?.certificates;
                 let source = if has_trust_store(settings) {
@@ -93,16 +96,23 @@ impl Parts {
             (None, _) => None,
         };
 
-        if let (Peers::Nodes, Some(trust), Some((leaf, intermediates))) = (peers, &trust, own) {
-            let as_client = (settings.client_auth != ClientAuth::None).then_some(Purpose::Client);
-            for purpose in [Purpose::Server].into_iter().chain(as_client) {
+        // Nodes share a trust store, so each must pass its own check, in every role that it has.
+        if peers == Peers::Nodes
+            && let Some(trust) = &trust
+            && let Some((leaf, intermediates)) = own_chain
+        {
+            let check = |purpose| {
                 trust
                     .verify(leaf, intermediates, purpose, time.now())
                     .map_err(|error| {
                         TlsError(format!(
                             "brokers would not accept each other with this key store: {error}"
                         ))
-                    })?;
+                    })
+            };
+            check(Purpose::Server)?;
+            if settings.client_auth != ClientAuth::None {
+                check(Purpose::Client)?;
             }
         }
 
@@ -118,34 +128,35 @@ impl Parts {
 
 impl Side for ServerConfig {
     fn checks_others(settings: &TlsSettings) -> Result<bool, TlsError> {
-        match (settings.client_auth, has_trust_store(settings)) {
-            (ClientAuth::None, _) => Ok(false),
-            (_, true) => Ok(true),
-            // Java would take the system's CAs, and so accept a certificate that anyone can get
-            (_, false) => Err(TlsError(
-                "ssl.client.auth needs ssl.truststore.location with the CA of the clients".into(),
-            )),
+        if settings.client_auth == ClientAuth::None {
+            return Ok(false);
         }
+
+        // Java would take the system's CAs, and so accept a certificate that anyone can get.
+        if !has_trust_store(settings) {
+            return Err(TlsError(
+                "ssl.client.auth needs ssl.truststore.location with the CA of the clients".into(),
+            ));
+        }
+        Ok(true)
     }
 
     fn build(settings: &TlsSettings, parts: Parts) -> Result<ServerConfig, TlsError> {
-        let key = parts.keys.first().cloned();
-        let key = key.ok_or_else(|| TlsError("a TLS server needs ssl.keystore.location".into()))?;
+        let Some(key) = parts.keys.first().cloned() else {
+            return Err(TlsError("a TLS server needs ssl.keystore.location".into()));
+        };
 
-        let builder = ServerConfig::builder_with_details(parts.provider, parts.time);
-        let builder = builder
+        let builder = ServerConfig::builder_with_details(parts.provider, parts.time)
             .with_protocol_versions(&parts.versions)
             .map_err(unusable)?;
-        let builder = match parts
-            .trust
-            .filter(|_| settings.client_auth != ClientAuth::None)
-        {
-            Some(trust) => {
+        let builder = match parts.trust {
+            Some(trust) if settings.client_auth != ClientAuth::None => {
                 let verifier = OfClients::new(trust, settings.client_auth == ClientAuth::Required);
                 builder.with_client_cert_verifier(Arc::new(verifier))
             }
-            None => builder.with_no_client_auth(),
+            _ => builder.with_no_client_auth(),
         };
+
         let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -160,21 +171,20 @@ impl Side for ClientConfig {
     }
 
     fn build(settings: &TlsSettings, parts: Parts) -> Result<ClientConfig, TlsError> {
-        let trust = parts
-            .trust
-            .ok_or_else(|| TlsError("ssl.keystore.location is not set".into()))?;
+        let Some(trust) = parts.trust else {
+            return Err(TlsError("ssl.keystore.location is not set".into()));
+        };
         let verifier = Arc::new(OfServers {
             trust,
             checks_host_name: settings.checks_host_name,
         });
-        let builder = ClientConfig::builder_with_details(parts.provider, parts.time);
-        let builder = builder
+
+        let mut config = ClientConfig::builder_with_details(parts.provider, parts.time)
             .with_protocol_versions(&parts.versions)
-            .map_err(unusable)?;
-        let builder = builder
+            .map_err(unusable)?
             .dangerous()
-            .with_custom_certificate_verifier(verifier);
-        let mut config = builder.with_client_cert_resolver(Arc::new(ClientKeys(parts.keys)));
+            .with_custom_certificate_verifier(verifier)
+            .with_client_cert_resolver(Arc::new(ClientKeys(parts.keys)));
         config.resumption = Resumption::disabled();
         Ok(config)
     }
@@ -204,25 +214,31 @@ fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsError> {
         return Ok(provider);
     }
 
-    let name = |suite: &SupportedCipherSuite| {
-        suite
-            .suite()
-            .as_str()
-            .unwrap_or_default()
-            .replace("TLS13_", "TLS_")
-    };
+    let supported = std::mem::take(&mut provider.cipher_suites);
+    for wanted in &settings.cipher_suites {
+        if let Some(suite) = supported.iter().find(|suite| java_name(suite) == *wanted) {
+            provider.cipher_suites.push(*suite);
+        }
+    }
 
-    let all = provider.cipher_suites;
-    let find = |wanted: &String| all.iter().find(|suite| name(suite) == *wanted).copied();
-    provider.cipher_suites = settings.cipher_suites.iter().filter_map(find).collect();
     if provider.cipher_suites.is_empty() {
-        let names = all.iter().map(name).collect::<Vec<_>>().join(", ");
+        let names = supported
+            .iter()
+            .map(java_name)
+            .collect::<Vec<_>>()
+            .join(", ");
         return Err(TlsError(format!(
             "ssl.cipher.suites has none of the supported suites: {names}"
         )));
     }
 
     Ok(provider)
+}
+
+/// The name of `suite` in `ssl.cipher.suites`. rustls has another prefix for those of TLS 1.3.
+fn java_name(suite: &SupportedCipherSuite) -> String {
+    let name = suite.suite().as_str().unwrap_or_default();
+    name.replace("TLS13_", "TLS_")
 }
 
 /// The enabled versions that have a cipher suite.
@@ -232,39 +248,35 @@ fn versions(
 ) -> Result<Vec<&'static SupportedProtocolVersion>, TlsError> {
     let known = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)];
     let wanted = &settings.enabled_protocols;
-    let is_unknown = |name: &&String| {
-        !OLD_VERSIONS.contains(&name.as_str()) && known.iter().all(|one| one.0 != *name)
-    };
-    if let Some(name) = wanted.iter().find(is_unknown) {
-        return Err(TlsError(format!(
-            "ssl.enabled.protocols has `{name}`; the versions are TLSv1.2 and TLSv1.3"
-        )));
+    for name in wanted {
+        let is_known = known.iter().any(|(known_name, _)| known_name == name);
+        if !is_known && !OLD_VERSIONS.contains(&name.as_str()) {
+            return Err(TlsError(format!(
+                "ssl.enabled.protocols has `{name}`; the versions are TLSv1.2 and TLSv1.3"
+            )));
+        }
     }
 
-    let enabled = known
-        .iter()
-        .filter(|(name, _)| wanted.is_empty() || wanted.iter().any(|one| one == name));
-    let mut versions: Vec<_> = enabled.map(|(_, version)| *version).collect();
+    let mut versions = Vec::new();
+    for (name, version) in known {
+        if wanted.is_empty() || wanted.iter().any(|wanted| wanted == name) {
+            versions.push(version);
+        }
+    }
     if versions.is_empty() {
         return Err(TlsError(
             "ssl.enabled.protocols must contain TLSv1.2 or TLSv1.3".into(),
         ));
     }
 
-    versions.retain(|version| {
-        provider
-            .cipher_suites
-            .iter()
-            .any(|suite| suite.version() == *version)
-    });
-
+    let suites = &provider.cipher_suites;
+    versions.retain(|version| suites.iter().any(|suite| suite.version() == *version));
     if versions.is_empty() {
-        Err(TlsError(
+        return Err(TlsError(
             "ssl.cipher.suites has no suite for the versions in ssl.enabled.protocols".into(),
-        ))
-    } else {
-        Ok(versions)
+        ));
     }
+    Ok(versions)
 }
 
 /// The wall clock of the seam, for rustls.
@@ -272,9 +284,8 @@ struct WallClock(Arc<dyn Clock>);
 
 impl WallClock {
     fn now(&self) -> UnixTime {
-        UnixTime::since_unix_epoch(Duration::from_millis(
-            u64::try_from(self.0.wall().0).unwrap_or(0),
-        ))
+        let millis = u64::try_from(self.0.wall().0).unwrap_or(0);
+        UnixTime::since_unix_epoch(Duration::from_millis(millis))
     }
 }
 

@@ -34,25 +34,21 @@ impl TlsConnector {
     /// Trusts only a server that has the certificate in the key store of `settings`, under any host
     /// name.
     pub fn pinned(settings: TlsSettings) -> TlsConnector {
-        TlsConnector::with(
-            TlsSettings {
-                checks_host_name: false,
-                ..settings
-            },
-            Peers::Itself,
-        )
+        let settings = TlsSettings {
+            checks_host_name: false,
+            ..settings
+        };
+        TlsConnector::with(settings, Peers::Itself)
     }
 
     /// Encrypts without checking the server's certificate, as Postgres does with `sslmode=require`.
     /// It does not protect against a false server.
     pub fn trusting_any(settings: TlsSettings) -> TlsConnector {
-        TlsConnector::with(
-            TlsSettings {
-                checks_host_name: false,
-                ..settings
-            },
-            Peers::Unchecked,
-        )
+        let settings = TlsSettings {
+            checks_host_name: false,
+            ..settings
+        };
+        TlsConnector::with(settings, Peers::Unchecked)
     }
 
     fn with(settings: TlsSettings, peers: Peers) -> TlsConnector {
@@ -78,16 +74,13 @@ impl TlsConnector {
         host: &str,
     ) -> Result<Connection, HandshakeError> {
         let config = self.stores.config(runtime).await?;
-        let name =
-            ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(|_| {
-                HandshakeError::Refused(format!("`{host}` is not a valid host name for TLS"))
-            })?;
-        handshake(
-            runtime,
-            ClientConnection::new(config, name)?.into(),
-            connection,
-        )
-        .await
+        let Ok(name) = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()) else {
+            let reason = format!("`{host}` is not a valid host name for TLS");
+            return Err(HandshakeError::Refused(reason));
+        };
+
+        let session = ClientConnection::new(config, name)?;
+        handshake(runtime, session.into(), connection).await
     }
 
     /// Uses the stores of `settings` for new connections. While they cannot be used, the earlier

@@ -92,11 +92,14 @@ pub(crate) fn dotted(id: &Oid<'_>) -> String {
 
 /// The content of the element at `index` in the encoded `sequence`.
 pub(crate) fn element(sequence: &[u8], index: usize) -> Option<&[u8]> {
-    let mut rest = Any::from_der(sequence).ok()?.1.data;
+    let (_, sequence) = Any::from_der(sequence).ok()?;
+    let mut rest = sequence.data;
     for _ in 0..index {
-        rest = Any::from_der(rest).ok()?.0;
+        (rest, _) = Any::from_der(rest).ok()?;
     }
-    Some(Any::from_der(rest).ok()?.1.data)
+
+    let (_, element) = Any::from_der(rest).ok()?;
+    Some(element.data)
 }
 
 /// The value with `tag` whose content is `parts`, one after the other.
@@ -106,12 +109,9 @@ pub(crate) fn value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     match u8::try_from(content.len()) {
         Ok(short) if short < 0x80 => encoded.push(short),
         _ => {
-            let digits: Vec<u8> = content
-                .len()
-                .to_be_bytes()
-                .into_iter()
-                .skip_while(|byte| *byte == 0)
-                .collect();
+            // The long form is the number of bytes of the length, and then those bytes.
+            let length = content.len().to_be_bytes();
+            let digits: Vec<u8> = length.into_iter().skip_while(|byte| *byte == 0).collect();
             encoded.push(0x80 | digits.len() as u8);
             encoded.extend(digits);
         }

@@ -79,6 +79,7 @@ fn is_about_certificate(alert: AlertDescription) -> bool {
     )
 }
 
+/// Says what `error` means, and which setting may help.
 fn sentence(error: &Error) -> String {
     use PeerIncompatible::{
         NoCipherSuitesInCommon, ServerDoesNotSupportTls12Or13,
@@ -89,16 +90,17 @@ fn sentence(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(CertificateError::Other(cause)) => cause.to_string(),
         Error::NoCertificatesPresented => {
-            "the client showed no certificate, but ssl.client.auth requires one; a client also shows none if its CA \
-             is not in the trust store, or its key is of an unsupported kind (P-521, Ed448, DSA, RSASSA-PSS)"
+            "the client showed no certificate, but ssl.client.auth requires one; \
+             a client also shows none if its CA is not in the trust store, \
+             or its key is of an unsupported kind (P-521, Ed448, DSA, RSASSA-PSS)"
                 .into()
         }
         Error::AlertReceived(AlertDescription::CertificateRequired) => {
             "the server requires a client certificate: set ssl.keystore.location".into()
         }
         Error::AlertReceived(alert) if is_about_certificate(*alert) => format!(
-            "the other side refused our certificate ({alert:?}): it must be valid, have the right host name, and be \
-             signed by a CA in the trust store there"
+            "the other side refused our certificate ({alert:?}): it must be valid, \
+             have the right host name, and be signed by a CA in the trust store there"
         ),
         Error::AlertReceived(AlertDescription::ProtocolVersion)
         | Error::PeerIncompatible(
@@ -112,8 +114,9 @@ fn sentence(error: &Error) -> String {
             "the two sides have no cipher suite in common: see ssl.cipher.suites".into()
         }
         Error::AlertReceived(AlertDescription::HandshakeFailure) => {
-            "the other side refused the TLS handshake: it may need a client certificate or another cipher suite, or \
-             have a key of an unsupported kind (P-521, Ed448, DSA, RSASSA-PSS)"
+            "the other side refused the TLS handshake: it may need a client certificate \
+             or another cipher suite, or have a key of an unsupported kind \
+             (P-521, Ed448, DSA, RSASSA-PSS)"
                 .into()
         }
         error => format!("TLS failed: {error}"),

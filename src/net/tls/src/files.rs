@@ -22,12 +22,9 @@ pub async fn read_file(runtime: &Runtime, path: &str) -> io::Result<Vec<u8>> {
         Some(parts) => parts,
         None => (".", path),
     };
-    let file = runtime
-        .storage
-        .attach(directory, false)
-        .await?
-        .open(name, Open::Read)
-        .await?;
+    let directory = runtime.storage.attach(directory, false).await?;
+    let file = directory.open(name, Open::Read).await?;
+
     let len = file.len().await?;
     if len > FILE_MAX {
         return Err(io::Error::new(
@@ -58,24 +55,22 @@ impl Contents {
     ) -> Result<Contents, TlsError> {
         let keystore = match (&settings.keystore_key, &settings.keystore_location) {
             (Some(key), _) => {
-                let chain = settings
-                    .keystore_certificate_chain
-                    .as_ref()
-                    .map_or("", |chain| chain.expose());
+                let chain = settings.keystore_certificate_chain.as_ref();
+                let chain = chain.map_or("", |chain| chain.expose());
                 Some([key.expose(), chain].join("\n").into_bytes())
             }
             (None, Some(path)) => Some(named_by("ssl.keystore.location", runtime, path).await?),
             (None, None) => None,
         };
 
-        let truststore = match (
-            &settings.truststore_certificates,
-            &settings.truststore_location,
-        ) {
-            _ if !needs_trust => None,
-            (Some(text), _) => Some(text.expose().as_bytes().to_vec()),
-            (None, Some(path)) => Some(named_by("ssl.truststore.location", runtime, path).await?),
-            (None, None) => Some(system_cas(runtime).await?),
+        let truststore = if !needs_trust {
+            None
+        } else if let Some(text) = &settings.truststore_certificates {
+            Some(text.expose().as_bytes().to_vec())
+        } else if let Some(path) = &settings.truststore_location {
+            Some(named_by("ssl.truststore.location", runtime, path).await?)
+        } else {
+            Some(system_cas(runtime).await?)
         };
 
         Ok(Contents {
@@ -85,6 +80,7 @@ impl Contents {
     }
 }
 
+/// The content of the file at `path`, which is the value of the setting `key`.
 async fn named_by(key: &str, runtime: &Runtime, path: &str) -> Result<Vec<u8>, TlsError> {
     if path.contains("-----BEGIN") {
         return Err(TlsError(format!(

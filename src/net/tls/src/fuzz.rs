@@ -28,11 +28,10 @@ pub fn open_untrusted(bytes: &[u8], password: Option<&str>) {
     }
 
     if let Ok(store) = Store::of_trust(&settings, bytes) {
-        for certificate in store
-            .certificates
-            .iter()
-            .filter_map(|der| Certificate::parse(der).ok())
-        {
+        for der in &store.certificates {
+            let Ok(certificate) = Certificate::parse(der) else {
+                continue;
+            };
             _ = certificate.subject();
             _ = certificate.alternative_names();
             _ = certificate.check_extensions();

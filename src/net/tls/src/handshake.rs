@@ -37,32 +37,24 @@ pub(crate) async fn handshake(
         }
 
         if let Err(error) = incoming.feed(&mut tls) {
-            let is_old = tls.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_2);
-            if is_old
-                && matches!(
-                    (&tls, &error),
-                    (
-                        rustls::Connection::Server(_),
-                        rustls::Error::NoCertificatesPresented
-                    )
-                )
-            {
-                // rustls would send certificate_required, which TLS 1.2 does not have
+            // An alert tells the other side why. The first error matters more than one in sending
+            // it.
+            let is_tls12 = tls.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_2);
+            let is_server = matches!(tls, rustls::Connection::Server(_));
+            if is_tls12 && is_server && error == rustls::Error::NoCertificatesPresented {
+                // rustls would send certificate_required, which TLS 1.2 does not have.
                 let _ = write.write_all(&BAD_CERTIFICATE).await;
-                return Err(error.into());
+            } else {
+                let _ = poll_fn(|cx| stream::poll_send(&mut tls, &mut *write, cx)).await;
             }
-
-            // the alert tells the other side why; the first error matters more than one in sending
-            // it
-            let _ = poll_fn(|cx| stream::poll_send(&mut tls, &mut *write, cx)).await;
             return Err(error.into());
         }
     }
 
-    let leaf = tls.peer_certificates().and_then(<[_]>::first);
-    let tls_identity = leaf
-        .map(|der| Certificate::parse(der).map(|leaf| leaf.subject()))
-        .transpose()?;
+    let tls_identity = match tls.peer_certificates() {
+        Some([leaf, ..]) => Some(Certificate::parse(leaf)?.subject()),
+        _ => None,
+    };
     let security = ConnectionSecurity {
         protocol: SecurityProtocol::Ssl,
         tls_identity,
@@ -81,7 +73,8 @@ pub(crate) async fn handshake(
 fn closed(tls: &rustls::Connection) -> io::Error {
     let text = match tls {
         rustls::Connection::Client(client) if client.protocol_version().is_none() => {
-            "the server closed the connection at the start of the TLS handshake; the listener may not use TLS"
+            "the server closed the connection at the start of the TLS handshake; \
+             the listener may not use TLS"
         }
         _ => "the connection was closed during the TLS handshake",
     };

@@ -20,27 +20,26 @@ pub(crate) fn certified_keys(
     store: &Store,
     now: UnixTime,
 ) -> Result<Vec<Arc<CertifiedKey>>, TlsError> {
-    let parsed: Result<Vec<_>, _> = store
-        .certificates
-        .iter()
-        .map(|der| Certificate::parse(der))
-        .collect();
-    let all = parsed.map_err(|_| store.refuse("has a certificate that cannot be parsed"))?;
+    let mut certificates = Vec::new();
+    for der in &store.certificates {
+        let Ok(certificate) = Certificate::parse(der) else {
+            return Err(store.refuse("has a certificate that cannot be parsed"));
+        };
+        certificates.push(certificate);
+    }
 
     let mut usable = Vec::new();
     let mut problems = Vec::new();
     for key in &store.keys {
-        match certified_key(key, &all, now) {
+        match certified_key(key, &certificates, now) {
             Ok(key) => usable.push(Arc::new(key)),
             Err(predicate) => problems.push(store.refuse(&predicate)),
         }
     }
 
     if usable.is_empty() {
-        return Err(problems
-            .into_iter()
-            .next()
-            .unwrap_or_else(|| store.refuse("has no private key")));
+        let first = problems.into_iter().next();
+        return Err(first.unwrap_or_else(|| store.refuse("has no private key")));
     }
     for problem in problems {
         tracing::warn!("one of several keys is not used: {problem}");
@@ -62,11 +61,8 @@ impl ResolvesClientCert for ClientKeys {
             Certificate::parse(der)
                 .is_ok_and(|link| wanted_issuers.contains(&link.x509.issuer().as_raw()))
         };
-        self.0
-            .iter()
-            .find(|key| key.cert.iter().any(is_wanted))
-            .or(self.0.first())
-            .cloned()
+        let preferred = self.0.iter().find(|key| key.cert.iter().any(is_wanted));
+        preferred.or(self.0.first()).cloned()
     }
 
     fn has_certs(&self) -> bool {
@@ -84,17 +80,20 @@ fn certified_key(
     if all.is_empty() {
         return Err("has no certificate for its private key".to_owned());
     }
+
     let matching = all
         .iter()
         .find_map(|certificate| Some((certificate, signer(key, certificate)?)));
     let Some((leaf, signer)) = matching else {
         let is_supported =
             any_supported_type(key).is_ok() || all.iter().all(Certificate::has_supported_key);
-        return Err(String::from(if is_supported {
+        let predicate = if is_supported {
             "has a private key that does not belong to its certificate"
         } else {
-            "has an unsupported kind of key: use RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519"
-        }));
+            "has an unsupported kind of key: use RSA with 2048 to 4096 bits, \
+             ECDSA with P-256 or P-384, or Ed25519"
+        };
+        return Err(predicate.to_owned());
     };
     leaf.check_validity(now)
         .map_err(|error| format!("cannot be used: {error}"))?;
@@ -118,19 +117,30 @@ fn next_issuer<'a>(
     now: UnixTime,
 ) -> Option<&'a Certificate<'a>> {
     let last = chain.last()?;
+    let is_candidate = |issuer: &Certificate<'_>| {
+        let is_in_chain = chain.iter().any(|link| link.der == issuer.der);
+        // Only a wrong signature rules an issuer out. The other side may be able to check one that
+        // is unsupported here.
+        last.names_issuer(issuer)
+            && !is_in_chain
+            && signature::verify(last, issuer) != Err(SignatureError::Wrong)
+    };
+
+    // Prefer the first one that is valid now.
     all.iter()
-        .filter(|issuer| {
-            last.names_issuer(issuer) && chain.iter().all(|link| link.der != issuer.der)
-        })
-        // the other side may be able to check a signature that is unsupported here
-        .filter(|issuer| signature::verify(last, issuer) != Err(SignatureError::Wrong))
+        .filter(|issuer| is_candidate(issuer))
         .min_by_key(|issuer| issuer.check_validity(now).is_err())
 }
 
 /// `key`, if it is the private key of `certificate`.
 fn signer(key: &PrivateKeyDer<'_>, certificate: &Certificate<'_>) -> Option<Arc<dyn SigningKey>> {
-    let completed = || any_supported_type(&with_public_point(key, certificate.public_key())?).ok();
-    let signer = any_supported_type(key).ok().or_else(completed)?;
+    let signer = match any_supported_type(key) {
+        Ok(signer) => signer,
+        Err(_) => {
+            let completed = with_public_point(key, certificate.public_key())?;
+            any_supported_type(&completed).ok()?
+        }
+    };
     let belongs = signer.public_key()?.as_ref() == certificate.public_key_info();
     belongs.then_some(signer)
 }
@@ -142,10 +152,11 @@ fn with_public_point(key: &PrivateKeyDer<'_>, point: &[u8]) -> Option<PrivateKey
         PrivateKeyDer::Pkcs8(key) => der::element(key.secret_pkcs8_der(), 2)?,
         key => key.secret_der(),
     };
+
     let version = der::value(INTEGER, &[&[1]]);
     let scalar = der::value(OCTET_STRING, &[der::element(sec1, 1)?]);
-    let public = der::value(EXPLICIT + 1, &[&der::value(BIT_STRING, &[&[0], point])]);
-    Some(PrivateKeyDer::Sec1(
-        der::value(SEQUENCE, &[&version, &scalar, &public]).into(),
-    ))
+    let point = der::value(BIT_STRING, &[&[0], point]);
+    let public = der::value(EXPLICIT + 1, &[&point]);
+    let completed = der::value(SEQUENCE, &[&version, &scalar, &public]);
+    Some(PrivateKeyDer::Sec1(completed.into()))
 }

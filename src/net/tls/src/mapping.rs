@@ -78,7 +78,10 @@ impl Rule {
         }
 
         let user = pattern.replace_all(name, replacement)?;
-        Ok(Some(case.map(|case| case(&user)).unwrap_or(user)))
+        Ok(Some(match case {
+            Some(change_case) => change_case(&user),
+            None => user,
+        }))
     }
 }
 
@@ -90,10 +93,8 @@ fn next_rule(text: &str) -> Result<(Rule, &str), String> {
         return Ok((Rule::Keep, rest));
     }
 
-    let (pattern, rest) = text
-        .strip_prefix("RULE:")
-        .and_then(until_slash)
-        .ok_or(MALFORMED)?;
+    let rest = text.strip_prefix("RULE:").ok_or(MALFORMED)?;
+    let (pattern, rest) = until_slash(rest).ok_or(MALFORMED)?;
     let (replacement, rest) = until_slash(rest).ok_or(MALFORMED)?;
     let (case, rest): (Option<ChangeCase>, _) = match rest.split_at_checked(1) {
         Some(("L", rest)) => (Some(str::to_lowercase), rest),
@@ -106,14 +107,12 @@ fn next_rule(text: &str) -> Result<(Rule, &str), String> {
     let replacement = pattern
         .lenient_replacement(replacement)
         .map_err(|error| format!("has an invalid replacement: {error}"))?;
-    Ok((
-        Rule::Replace {
-            pattern,
-            replacement,
-            case,
-        },
-        rest,
-    ))
+    let rule = Rule::Replace {
+        pattern,
+        replacement,
+        case,
+    };
+    Ok((rule, rest))
 }
 
 /// Splits at the first slash without a backslash before it.

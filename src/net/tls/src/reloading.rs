@@ -60,6 +60,7 @@ impl<C: Side> Reloading<C> {
         let now = runtime.clock.now();
         let mut state = self.state.lock().await;
         let wanted = state.wanted.clone();
+
         let Some(old) = state.loaded.clone() else {
             let first = self.load(runtime, wanted, None).await?;
             state.next_check = now.after(CHECK_INTERVAL);
@@ -71,11 +72,13 @@ impl<C: Side> Reloading<C> {
 
         state.next_check = now.after(CHECK_INTERVAL);
 
-        // other connections do not wait for the files
+        // Other connections do not wait for the files.
         drop(state);
         let new = self.load(runtime, wanted.clone(), Some(old.clone())).await;
         let mut state = self.state.lock().await;
+
         match new {
+            // The settings were replaced while the files were read, so the result is out of date.
             _ if !Arc::ptr_eq(&state.wanted, &wanted) => {}
             Ok(new) => {
                 if !Arc::ptr_eq(&new, &old) {
@@ -122,7 +125,7 @@ impl<C: Side> Reloading<C> {
         state.next_check = Instant(0);
         drop(state);
 
-        // without an earlier configuration, the next connection reports the error
+        // Without an earlier configuration, the next connection reports the error.
         let _ = self.config(runtime).await;
     }
 
@@ -139,9 +142,9 @@ impl<C: Side> Reloading<C> {
             Peers::Itself | Peers::Unchecked => false,
         };
         let contents = Contents::read(runtime, &settings, needs_trust).await?;
-        if let Some(old) = old
-            .as_ref()
-            .filter(|old| old.settings == settings && old.contents == contents)
+        if let Some(old) = &old
+            && old.settings == settings
+            && old.contents == contents
         {
             return Ok(old.clone());
         }
@@ -150,12 +153,11 @@ impl<C: Side> Reloading<C> {
         let build = move || {
             let parts = Parts::new(&settings, &contents, peers, clock)?;
             let key = parts.keys.first().cloned();
-            if let Some((old, new)) = old
-                .as_ref()
-                .and_then(|old| old.key.as_ref())
-                .zip(key.as_ref())
+            if let Some(old) = &old
+                && let Some(old_key) = &old.key
+                && let Some(new_key) = &key
             {
-                check_same_names(&settings, old, new)?;
+                check_same_names(&settings, old_key, new_key)?;
             }
 
             let config = Arc::new(C::build(&settings, parts)?);
@@ -176,12 +178,12 @@ fn check_same_names(
     old: &CertifiedKey,
     new: &CertifiedKey,
 ) -> Result<(), TlsError> {
-    let Some((old, new)) = old.cert.first().zip(new.cert.first()) else {
+    let (Some(old), Some(new)) = (old.cert.first(), new.cert.first()) else {
         return Ok(());
     };
-
     let old = Certificate::parse(old)?;
     let new = Certificate::parse(new)?;
+
     if !settings.allows_dn_changes && !old.subject().eq_ignore_ascii_case(&new.subject()) {
         let name = old.subject();
         return Err(new.refuse(&format!(
@@ -189,15 +191,15 @@ fn check_same_names(
         )));
     }
 
-    let names = new.alternative_names();
-    match old
-        .alternative_names()
-        .iter()
-        .find(|name| !settings.allows_san_changes && !names.contains(name))
-    {
-        Some(name) => Err(new.refuse(&format!(
-            "lacks the earlier name {name}, which needs ssl.allow.san.changes=true"
-        ))),
-        None => Ok(()),
+    if !settings.allows_san_changes {
+        let new_names = new.alternative_names();
+        for name in old.alternative_names() {
+            if !new_names.contains(&name) {
+                return Err(new.refuse(&format!(
+                    "lacks the earlier name {name}, which needs ssl.allow.san.changes=true"
+                )));
+            }
+        }
     }
+    Ok(())
 }

@@ -84,7 +84,7 @@ impl Incoming {
     /// Gives the next bytes to `tls`, which must have no unread plain text.
     pub(crate) fn feed(&mut self, tls: &mut rustls::Connection) -> Result<(), rustls::Error> {
         match tls.read_tls(&mut &self.bytes[self.used..]) {
-            // nothing is taken after the other side's close_notify
+            // Nothing is taken after the other side's close_notify.
             Ok(0) => self.used = self.bytes.len(),
             Ok(taken) => self.used += taken,
             Err(_) => return Err(rustls::Error::PeerSentOversizedRecord),
@@ -132,15 +132,17 @@ impl AsyncRead for TlsRead {
     ) -> Poll<io::Result<()>> {
         let room = out.remaining();
         loop {
-            if self.decrypt(out) || out.remaining() < room || room == 0 {
+            let is_closed = self.decrypt(out);
+            let has_read = out.remaining() < room;
+            if is_closed || has_read || room == 0 {
                 return Poll::Ready(Ok(()));
             }
             if let Some(failure) = &self.failure {
                 return Poll::Ready(Err(error::of_stream(failure)));
             }
 
-            // many clients close without close_notify; their messages have lengths, so a cut is
-            // noticed above
+            // Many clients close without close_notify, so that is no error. Their messages have
+            // lengths, so the layer above notices if one is cut off.
             if ready!(self.incoming.poll_fill(cx, room))? == 0 {
                 return Poll::Ready(Ok(()));
             }
@@ -150,8 +152,12 @@ impl AsyncRead for TlsRead {
 
 impl ReadHalf for TlsRead {}
 
-/// A read of a file at an offset. It owns the buffer and gives it back.
-type Reading = (u64, BoxFuture<'static, (Vec<u8>, io::Result<usize>)>);
+/// A read of a file that is under way.
+struct Reading {
+    offset: u64,
+    /// It owns the buffer and gives it back.
+    future: BoxFuture<'static, (Vec<u8>, io::Result<usize>)>,
+}
 
 struct TlsWrite {
     tls: Shared<rustls::Connection>,
@@ -166,10 +172,10 @@ struct TlsWrite {
 
 impl TlsWrite {
     fn poll_drain(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(
-            self.tls
-                .with_now(|tls| poll_send(tls, &mut *self.socket, cx))
-        )?;
+        let sent = self
+            .tls
+            .with_now(|tls| poll_send(tls, &mut *self.socket, cx));
+        ready!(sent)?;
         self.queued = 0;
         Poll::Ready(Ok(()))
     }
@@ -192,13 +198,11 @@ impl TlsWrite {
     }
 
     fn start_reading(&mut self, file: &dyn File, offset: u64, len: usize) -> io::Result<Reading> {
-        let unsupported = || {
-            io::Error::new(
-                io::ErrorKind::Unsupported,
-                "this file cannot be sent over TLS",
-            )
+        let Some(file) = file.handle() else {
+            let reason = "this file cannot be sent over TLS";
+            return Err(io::Error::new(io::ErrorKind::Unsupported, reason));
         };
-        let file = file.handle().ok_or_else(unsupported)?;
+
         let mut buffer = std::mem::take(&mut self.buffer);
         let len = len.min(CHUNK);
         if buffer.len() < len {
@@ -209,7 +213,10 @@ impl TlsWrite {
             let read = file.read_at(offset, &mut buffer[..len]).await;
             (buffer, read)
         };
-        Ok((offset, Box::pin(read)))
+        Ok(Reading {
+            offset,
+            future: Box::pin(read),
+        })
     }
 }
 
@@ -260,10 +267,10 @@ impl WriteHalf for TlsWrite {
     ) -> Poll<io::Result<usize>> {
         ready!(self.poll_room(cx))?;
         let mut reading = match self.reading.take() {
-            Some(reading) if reading.0 == offset => reading,
+            Some(reading) if reading.offset == offset => reading,
             _ => self.start_reading(file, offset, len)?,
         };
-        let Poll::Ready((buffer, read)) = reading.1.as_mut().poll(cx) else {
+        let Poll::Ready((buffer, read)) = reading.future.as_mut().poll(cx) else {
             self.reading = Some(reading);
             return Poll::Pending;
         };

@@ -39,18 +39,14 @@ pub(crate) struct OfClients {
 
 impl OfClients {
     pub(crate) fn new(trust: Trust, is_required: bool) -> OfClients {
-        let names = trust
-            .certificates()
-            .into_iter()
-            .map(|trusted| trusted.encoded_subject().to_vec());
+        let mut hints = Vec::new();
+        for trusted in trust.certificates() {
+            hints.push(DistinguishedName::from(trusted.encoded_subject().to_vec()));
+        }
 
-        let mut hints: Vec<DistinguishedName> = names.map(DistinguishedName::from).collect();
-        if hints
-            .iter()
-            .map(|name| name.as_ref().len() + 2)
-            .sum::<usize>()
-            > HINTS_MAX
-        {
+        // Each name is sent with a length of two bytes.
+        let hint_bytes: usize = hints.iter().map(|name| name.as_ref().len() + 2).sum();
+        if hint_bytes > HINTS_MAX {
             hints.clear();
         }
 
@@ -163,26 +159,20 @@ fn check_host(
     };
 
     let mut known = leaf.alternative_names();
-    if !known.iter().any(|name| matches!(name, HostName::Dns(_))) {
-        known.extend(
-            leaf.common_name()
-                .filter(|name| verified.may_name(name))
-                .map(HostName::Dns),
-        );
+    let has_dns_name = known.iter().any(|name| matches!(name, HostName::Dns(_)));
+    if !has_dns_name
+        && let Some(name) = leaf.common_name()
+        && verified.may_name(&name)
+    {
+        known.push(HostName::Dns(name));
     }
 
     if known.iter().any(|name| name.covers(&host)) {
         return Ok(());
     }
 
-    let known = names::shown(
-        &known
-            .iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join(", "),
-    );
-
+    let known: Vec<String> = known.iter().map(HostName::to_string).collect();
+    let known = names::shown(&known.join(", "));
     Err(leaf.refuse(&format!(
         "is for [{known}], not for {host}: add it to the subject alternative names, or set \
          ssl.endpoint.identification.algorithm to nothing"
@@ -196,18 +186,15 @@ fn tls12_signature(
     leaf: &CertificateDer<'_>,
     signed: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
-    let of_scheme = trust
+    let leaf = Certificate::parse(leaf).map_err(invalid)?;
+    let algorithms = trust
         .algorithms
         .mapping
         .iter()
-        .filter(|(scheme, _)| *scheme == signed.scheme);
+        .filter(|(scheme, _)| *scheme == signed.scheme)
+        .flat_map(|(_, algorithms)| algorithms.iter());
 
-    let algorithms = of_scheme.flat_map(|(_, algorithms)| algorithms.iter());
-    if Certificate::parse(leaf).map_err(invalid)?.has_signed(
-        message,
-        signed.signature(),
-        algorithms,
-    ) {
+    if leaf.has_signed(message, signed.signature(), algorithms) {
         Ok(HandshakeSignatureValid::assertion())
     } else {
         Err(CertificateError::BadSignature.into())

@@ -82,13 +82,14 @@ impl Audit {
                     } else {
                         format!(" suppressed={suppressed}")
                     };
-                    let user = user
-                        .as_ref()
-                        .map(|user| format!(" user={user:?}"))
-                        .unwrap_or_default();
+                    let user = match user {
+                        Some(user) => format!(" user={user:?}"),
+                        None => String::new(),
+                    };
                     tracing::info!(
                         target: AUDIT_TARGET,
-                        "login-failed listener={listener} method={method} host={host}{counted}{user}: {}",
+                        "login-failed listener={listener} method={method} \
+                         host={host}{counted}{user}: {}",
                         printable(reason)
                     );
                 };

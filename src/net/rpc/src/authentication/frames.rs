@@ -19,14 +19,15 @@ pub(super) async fn read(
     max: usize,
     memory: &RequestMemory,
 ) -> Result<Bytes, Rejection> {
-    let field = from.read_i32().await.map_err(|_| Rejection::Left)?;
-    let len = checked_len(field, max)
+    let length_field = from.read_i32().await.map_err(|_| Rejection::Left)?;
+    let len = checked_len(length_field, max)
         .map_err(|error| Rejection::Protocol(format!("during SASL, {error}")))?;
     let permit = if len > SMALL_FRAME_BYTES {
         Some(memory.claim(len).await)
     } else {
         None
     };
+
     let mut frame = vec![0; len];
     from.read_exact(&mut frame)
         .await

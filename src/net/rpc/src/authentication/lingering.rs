@@ -37,7 +37,7 @@ impl ReadHalf for Lent {}
 impl Drop for Lent {
     fn drop(&mut self) {
         if let Some((half, sender)) = self.0.take() {
-            // without a keeper, the half is dropped here
+            // Without a keeper, the half is dropped here.
             let _ = sender.send(half);
         }
     }

@@ -103,13 +103,11 @@ impl Login {
 
     /// Handles the next frame. It owns the login, so that it can run on another thread.
     pub(super) async fn step(mut self, frame: Bytes) -> (Login, Step) {
-        let step = self.handle(frame).await;
-        (
-            self,
-            step.unwrap_or_else(|mistake| {
-                Step::Failed(Reply::Nothing, Rejection::Protocol(mistake))
-            }),
-        )
+        let step = match self.handle(frame).await {
+            Ok(step) => step,
+            Err(mistake) => Step::Failed(Reply::Nothing, Rejection::Protocol(mistake)),
+        };
+        (self, step)
     }
 
     /// An error is a mistake of the client that gets no answer.
@@ -132,10 +130,13 @@ impl Login {
             let (ticket, mut body) = header(frame.clone())?;
             return match ticket.key {
                 ApiKey::ApiVersions => Ok(Step::Versions(frame)),
-                ApiKey::SaslHandshake => Ok(self.handshake(ticket, &decode(ticket, &mut body)?)),
+                ApiKey::SaslHandshake => {
+                    let request = decode(ticket, &mut body)?;
+                    Ok(self.handshake(ticket, &request))
+                }
                 key => Err(format!(
-                    "it sent {} without authenticating, but this listener requires SASL: check the client's \
-                     security.protocol",
+                    "it sent {} without authenticating, but this listener requires SASL: \
+                     check the client's security.protocol",
                     key.name()
                 )),
             };
@@ -157,14 +158,11 @@ impl Login {
                 .iter()
                 .map(|mechanism| Str::from(mechanism.name()))
                 .collect();
-
-            Reply::of(
-                ticket,
-                &SaslHandshakeResponse {
-                    error_code: error.code(),
-                    mechanisms,
-                },
-            )
+            let response = SaslHandshakeResponse {
+                error_code: error.code(),
+                mechanisms,
+            };
+            Reply::of(ticket, &response)
         };
 
         let random = self.runtime.entropy.random();
@@ -199,61 +197,54 @@ impl Login {
         match ticket.key {
             ApiKey::SaslAuthenticate => {
                 let request: SaslAuthenticateRequest = decode(ticket, &mut body)?;
-                Ok(self
-                    .authenticate(server, Some(ticket), &request.auth_bytes)
-                    .await)
+                let message = &request.auth_bytes;
+                Ok(self.authenticate(server, Some(ticket), message).await)
             }
             ApiKey::SaslHandshake => {
                 decode::<SaslHandshakeRequest>(ticket, &mut body)?;
-                let error_code = ErrorCode::IllegalSaslState.code();
-                let reply = Reply::of(
-                    ticket,
-                    &SaslHandshakeResponse {
-                        error_code,
-                        mechanisms: Vec::new(),
-                    },
-                );
+                let response = SaslHandshakeResponse {
+                    error_code: ErrorCode::IllegalSaslState.code(),
+                    mechanisms: Vec::new(),
+                };
+                let reply = Reply::of(ticket, &response);
                 Ok(Step::Failed(reply, Rejection::Protocol(unexpected)))
             }
             _ => Err(unexpected),
         }
     }
 
-    /// Passes `message` to the mechanism. `to` is `None` for a bare frame.
+    /// Passes `message` to the mechanism. `ticket` is `None` for a bare frame.
     async fn authenticate(
         &self,
         server: &mut ServerExchange,
-        to: Option<Ticket>,
+        ticket: Option<Ticket>,
         message: &[u8],
     ) -> Step {
         let mechanism = server.mechanism();
-        if let Some(previous) = self
-            .previous
-            .as_ref()
-            .filter(|previous| previous.mechanism != mechanism)
+        if let Some(previous) = &self.previous
+            && previous.mechanism != mechanism
         {
             let text = format!(
-                "SASL mechanism '{}' requested by client is not supported for re-authentication of mechanism '{}'",
+                "SASL mechanism '{}' requested by client is not supported for \
+                 re-authentication of mechanism '{}'",
                 mechanism.name(),
                 previous.mechanism.name()
             );
-            return self.fail(mechanism, to, told(text));
+            return self.fail(mechanism, ticket, public_failure(text));
         }
 
         server.prepare(message).await;
         let now = self.runtime.clock.wall();
         match server.step(message, &*self.sasl.credentials, now) {
-            ServerStep::Challenge(challenge) => Step::Reply(answer(to, challenge, None)),
-            ServerStep::Failed(failure) => self.fail(mechanism, to, failure),
+            ServerStep::Challenge(challenge) => Step::Reply(answer(ticket, challenge, None)),
+            ServerStep::Failed(failure) => self.fail(mechanism, ticket, failure),
             ServerStep::Done {
                 reply,
                 identity,
                 expires,
             } => {
-                if let Some(previous) = self
-                    .previous
-                    .as_ref()
-                    .filter(|previous| previous.identity != identity)
+                if let Some(previous) = &self.previous
+                    && previous.identity != identity
                 {
                     let old = &previous.identity.principal;
                     let new = &identity.principal;
@@ -264,32 +255,33 @@ impl Login {
                         new.kind(),
                         new.name()
                     );
-                    return self.fail(mechanism, to, told(text));
+                    return self.fail(mechanism, ticket, public_failure(text));
                 }
 
-                let lifetime = lifetime(
-                    self.sasl.max_reauth.get(mechanism.name()).copied(),
-                    expires,
-                    now,
-                );
-
-                Step::Done(
-                    answer(to, reply, lifetime),
-                    Authenticated {
-                        identity,
-                        mechanism,
-                        lifetime,
-                    },
-                )
+                let max_lifetime = self.sasl.max_reauth.get(mechanism.name()).copied();
+                let lifetime = lifetime(max_lifetime, expires, now);
+                let authenticated = Authenticated {
+                    identity,
+                    mechanism,
+                    lifetime,
+                };
+                Step::Done(answer(ticket, reply, lifetime), authenticated)
             }
         }
     }
 
-    fn fail(&self, mechanism: Mechanism, to: Option<Ticket>, failure: Failure) -> Step {
+    fn fail(&self, mechanism: Mechanism, ticket: Option<Ticket>, failure: Failure) -> Step {
         let method = mechanism.name();
         let message = failure.message.unwrap_or_else(|| {
-            let during = if self.previous.is_some() { "re-authentication" } else { "authentication" };
-            format!("Authentication failed during {during} due to invalid credentials with SASL mechanism {method}")
+            let during = if self.previous.is_some() {
+                "re-authentication"
+            } else {
+                "authentication"
+            };
+            format!(
+                "Authentication failed during {during} due to invalid credentials \
+                 with SASL mechanism {method}"
+            )
         });
         let response = SaslAuthenticateResponse {
             error_code: ErrorCode::SaslAuthenticationFailed.code(),
@@ -297,21 +289,19 @@ impl Login {
             ..SaslAuthenticateResponse::default()
         };
 
-        // a bare frame has no room for an error
-        let reply = to.map_or(Reply::Nothing, |ticket| Reply::of(ticket, &response));
-        Step::Failed(
-            reply,
-            Rejection::Failed {
-                method,
-                user: failure.user,
-                reason: failure.reason,
-            },
-        )
+        // A bare frame has no room for an error.
+        let reply = ticket.map_or(Reply::Nothing, |ticket| Reply::of(ticket, &response));
+        let rejection = Rejection::Failed {
+            method,
+            user: failure.user,
+            reason: failure.reason,
+        };
+        Step::Failed(reply, rejection)
     }
 }
 
 /// A failure whose reason the client may know.
-fn told(text: String) -> Failure {
+fn public_failure(text: String) -> Failure {
     Failure {
         message: Some(text.clone()),
         reason: text,
@@ -321,31 +311,28 @@ fn told(text: String) -> Failure {
 
 /// A session ends with its credential, or after the configured maximum.
 fn lifetime(max: Option<Duration>, expires: Option<Timestamp>, now: Timestamp) -> Option<Duration> {
+    let max = max.filter(|max| !max.is_zero());
     let left = expires.map(|expires| {
-        expires
-            .get()
-            .saturating_sub(now.get())
-            .max(0)
-            .unsigned_abs()
+        let millis_left = expires.get().saturating_sub(now.get());
+        Duration::from_millis(millis_left.max(0).unsigned_abs())
     });
-
-    max.filter(|max| !max.is_zero())
-        .into_iter()
-        .chain(left.map(Duration::from_millis))
-        .min()
+    max.into_iter().chain(left).min()
 }
 
 /// The reply with the mechanism's `message`.
-fn answer(to: Option<Ticket>, message: Vec<u8>, lifetime: Option<Duration>) -> Reply {
-    let Some(ticket) = to else {
+fn answer(ticket: Option<Ticket>, message: Vec<u8>, lifetime: Option<Duration>) -> Reply {
+    let Some(ticket) = ticket else {
         let len = Bytes::copy_from_slice(&(message.len() as u32).to_be_bytes());
         return Reply::Send(Response {
             pieces: [len, message.into()].map(ResponsePiece::Bytes).into(),
         });
     };
 
-    // version 0 cannot tell the lifetime, but the session ends all the same
-    let lifetime = lifetime.filter(|_| ticket.version > 0).unwrap_or_default();
+    // Version 0 cannot tell the lifetime, but the session ends all the same.
+    let lifetime = match lifetime {
+        Some(lifetime) if ticket.version > 0 => lifetime,
+        _ => Duration::ZERO,
+    };
     let response = SaslAuthenticateResponse {
         auth_bytes: message.into(),
         session_lifetime_ms: i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX),
@@ -365,14 +352,12 @@ fn header(mut frame: Bytes) -> Result<(Ticket, Bytes), String> {
         )
     })?;
 
-    Ok((
-        Ticket {
-            key,
-            version: header.api_version,
-            correlation_id: header.correlation_id,
-        },
-        frame,
-    ))
+    let ticket = Ticket {
+        key,
+        version: header.api_version,
+        correlation_id: header.correlation_id,
+    };
+    Ok((ticket, frame))
 }
 
 fn decode<R: milena_wire::Request>(ticket: Ticket, body: &mut Bytes) -> Result<R, String> {

@@ -97,8 +97,8 @@ impl Authenticator {
             return None;
         }
 
-        let computing =
-            (runtime.tasks.parallelism() / 2).clamp(*COMPUTING.start(), *COMPUTING.end());
+        let half_of_cores = runtime.tasks.parallelism() / 2;
+        let computing = half_of_cores.clamp(*COMPUTING.start(), *COMPUTING.end());
         Some(Arc::new(Authenticator {
             runtime: runtime.clone(),
             security,
@@ -121,11 +121,8 @@ impl Authenticator {
 
         let info = Arc::new(info);
         let deadline = self.security.deadline;
-        let rejection = match self
-            .runtime
-            .timeout(deadline, self.establish(connection, &info, service))
-            .await
-        {
+        let establishing = self.establish(connection, &info, service);
+        let rejection = match self.runtime.timeout(deadline, establishing).await {
             Ok(Ok(established)) => {
                 let principal = established.info.identity.principal.as_str();
                 tracing::debug!(
@@ -137,7 +134,8 @@ impl Authenticator {
                 return Some(established);
             }
             Ok(Err(rejection)) => rejection,
-            // no warning: controllers watch each broker through a connection that sends nothing
+            // This gets no warning: controllers watch each broker through a connection that sends
+            // nothing.
             Err(_) => Rejection::Left,
         };
         self.audit.report(&info, &rejection).await;
@@ -187,15 +185,20 @@ impl Authenticator {
     ) -> Result<Connection, Rejection> {
         let acceptor = tls.clone();
         let (connection, _keeper) = lingering::keep_open(connection);
-        let rejection = match self.compute(async move { acceptor.accept(connection).await }).await {
+        let handshake = async move { acceptor.accept(connection).await };
+        let rejection = match self.compute(handshake).await {
             Ok(connection) => return Ok(connection),
             Err(HandshakeError::Io(_)) => return Err(Rejection::Left),
             Err(HandshakeError::NotTls) => Rejection::Protocol(
-                "the client does not use TLS, but this listener does: check its security.protocol and the port"
+                "the client does not use TLS, but this listener does: \
+                 check its security.protocol and the port"
                     .to_owned(),
             ),
             Err(HandshakeError::Refused(reason)) => Rejection::of_tls(&reason),
         };
+
+        // The failure is reported here, before the pause. `Left` keeps the caller from reporting it
+        // again.
         self.audit.report(info, &rejection).await;
         self.runtime.sleep(self.security.failure_delay).await;
         Err(Rejection::Left)
@@ -210,26 +213,26 @@ impl Authenticator {
     ) -> Result<Authenticated, Rejection> {
         let mut login = Login::new(&self.runtime, sasl, None);
         loop {
-            let frame =
-                frames::read(&mut *connection.read, login.max_frame_bytes(), &self.memory).await;
-            let frame = frame.map_err(|rejection| login.interrupted(rejection))?;
+            let max_bytes = login.max_frame_bytes();
+            let frame = frames::read(&mut *connection.read, max_bytes, &self.memory)
+                .await
+                .map_err(|rejection| login.interrupted(rejection))?;
             let step;
             (login, step) = self.compute(login.step(frame)).await;
 
             match step {
                 Step::Versions(frame) => {
-                    frames::write(&mut *connection.write, versions(frame, info, service).await)
-                        .await?;
+                    let reply = api_versions(frame, info, service).await;
+                    frames::write(&mut *connection.write, reply).await?;
                 }
                 Step::Reply(reply) => frames::write(&mut *connection.write, reply).await?,
                 Step::Done(reply, authenticated) => {
-                    return frames::write(&mut *connection.write, reply)
-                        .await
-                        .map(|()| authenticated);
+                    frames::write(&mut *connection.write, reply).await?;
+                    return Ok(authenticated);
                 }
                 Step::Failed(reply, rejection) => {
-                    // logged first, so that a client cannot hide the attempt by having its
-                    // connection replaced
+                    // The failure is logged first, so that a client cannot hide the attempt by
+                    // having its connection replaced.
                     self.audit.report(info, &rejection).await;
                     self.runtime.sleep(self.security.failure_delay).await;
                     frames::write(&mut *connection.write, reply).await?;
@@ -239,6 +242,7 @@ impl Authenticator {
         }
     }
 
+    /// Runs `future` outside the lanes, within the listener's limit; see [`COMPUTING`].
     async fn compute<T: Send + 'static>(
         &self,
         future: impl Future<Output = T> + Send + 'static,
@@ -248,7 +252,11 @@ impl Authenticator {
 }
 
 /// The service's answer to the ApiVersions request in `frame`.
-async fn versions(frame: bytes::Bytes, info: &Arc<ConnectionInfo>, service: &dyn Service) -> Reply {
+async fn api_versions(
+    frame: bytes::Bytes,
+    info: &Arc<ConnectionInfo>,
+    service: &dyn Service,
+) -> Reply {
     match admit(frame, info, service) {
         Admission::Call(request) => match service.call(request).await.answer {
             Answer::Ready(reply) => reply,

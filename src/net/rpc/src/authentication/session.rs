@@ -96,11 +96,8 @@ impl Session {
                 .is_none_or(|renewed| now.since(renewed) >= RENEWAL_INTERVAL);
             if state.login.is_none() && is_handshake && may_renew {
                 state.renewed = Some(now);
-                state.login = Some(Login::new(
-                    runtime,
-                    &state.sasl,
-                    Some(state.current.clone()),
-                ));
+                let previous = state.current.clone();
+                state.login = Some(Login::new(runtime, &state.sasl, Some(previous)));
             }
 
             (state.login.take(), now >= state.expires)
@@ -123,22 +120,22 @@ impl Session {
 
         let (login, step) = self.authenticator.compute(login.step(frame)).await;
         match step {
-            Step::Versions(_) => Reply::Close {
-                reason: "ApiVersions during re-authentication".to_owned(),
+            Step::Versions(_) => {
+                let reason = "ApiVersions during re-authentication".to_owned();
+                Call::ready(Reply::Close { reason })
             }
-            .into(),
             Step::Reply(reply) => {
                 self.state.with_now(|state| state.login = Some(login));
-                reply.into()
+                Call::ready(reply)
             }
             Step::Done(reply, renewed) => {
-                let expires = runtime
-                    .clock
-                    .now()
-                    .after(renewed.lifetime.unwrap_or(Duration::MAX));
-                self.state
-                    .with_now(|state| (state.current, state.expires) = (renewed, expires));
-                reply.into()
+                let lifetime = renewed.lifetime.unwrap_or(Duration::MAX);
+                let expires = runtime.clock.now().after(lifetime);
+                self.state.with_now(|state| {
+                    state.current = renewed;
+                    state.expires = expires;
+                });
+                Call::ready(reply)
             }
             Step::Failed(reply, rejection) => {
                 self.state.with_now(|state| state.has_failed = true);

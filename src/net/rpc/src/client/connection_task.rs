@@ -37,9 +37,10 @@ pub(super) enum Expects {
     Nothing(oneshot::Sender<()>),
 }
 
+/// A request that waits for its reply.
 struct Waiting {
     correlation_id: i32,
-    until: Instant,
+    deadline: Instant,
     reply: oneshot::Sender<Bytes>,
 }
 
@@ -67,8 +68,7 @@ pub(super) async fn run(
         read: connection.read,
         write: connection.write,
         queue: Some(queue),
-        // replies do not count against the memory budget, because their size is limited by the
-        // request
+        // Replies do not count against the memory budget, because the request limits their size.
         cutter: FrameCutter::new(config.max_frame_bytes, usize::MAX),
         outbox: Outbox::default(),
         waiting: VecDeque::new(),
@@ -81,6 +81,7 @@ pub(super) async fn run(
         config: &config,
     };
     let end = std::future::poll_fn(|cx| task.poll(cx)).await;
+
     let reason = end.err().unwrap_or(RpcError::Disconnected {
         reason: "closed by this client".to_owned(),
     });
@@ -114,16 +115,21 @@ struct ConnectionTask<'r> {
 
 impl ConnectionTask<'_> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), RpcError>> {
+        // Each round does everything that is possible without waiting. The last one has registered
+        // all wakers.
         loop {
             let mut progress = self.poll_queue(cx);
             progress |= self.poll_renewal(cx)?;
-            progress |= self
-                .poll_send(cx)
-                .map_err(|error| self.alert(cx).unwrap_or(error))?;
-            progress |= self
-                .poll_receive(cx)
-                .map_err(|error| self.refusal(cx).unwrap_or(error))?;
+            progress |= match self.poll_send(cx) {
+                Ok(progress) => progress,
+                Err(error) => return Poll::Ready(Err(self.tls_alert(cx).unwrap_or(error))),
+            };
+            progress |= match self.poll_receive(cx) {
+                Ok(progress) => progress,
+                Err(error) => return Poll::Ready(Err(self.renewal_refusal(cx).unwrap_or(error))),
+            };
             progress |= self.poll_timer(cx)?;
+
             if self.queue.is_none() && self.waiting.is_empty() && self.outbox.is_empty() {
                 return Poll::Ready(Ok(()));
             }
@@ -145,18 +151,18 @@ impl ConnectionTask<'_> {
             match queue.poll_recv(cx) {
                 Poll::Ready(Some(request)) => match self.due_renewal() {
                     Some(renewal) => self.renew(renewal, request),
-                    None => self.take(request),
+                    None => self.submit(request),
                 },
                 Poll::Ready(None) => self.queue = None,
                 Poll::Pending => break,
             }
-
             progress = true;
         }
 
         progress
     }
 
+    /// Takes the renewal of the SASL session, if its time has come.
     fn due_renewal(&self) -> Option<Renewal> {
         if !self.config.security.protocol().uses_sasl() {
             return None;
@@ -169,6 +175,7 @@ impl ConnectionTask<'_> {
         })
     }
 
+    /// Starts to log in again, through a client with a queue of its own. `held` is sent afterwards.
     fn renew(&mut self, renewal: Renewal, held: Outgoing) {
         let (sender, queue) = mpsc::channel(1);
         let client = RpcClient {
@@ -178,24 +185,28 @@ impl ConnectionTask<'_> {
             client_id: self.config.client_id.as_str().into(),
         };
 
-        // the login may wait for earlier requests, and for a token
-        let runtime = self.runtime;
-        let patience = self
+        // The login may wait for earlier requests, and for a token.
+        let timeout = self
             .config
             .request_timeout
             .saturating_add(self.config.connect_timeout);
-
+        let runtime = self.runtime;
         let login = Box::pin(async move {
-            let renewed = runtime
-                .timeout(patience, renewal.run(runtime, &client))
-                .await;
-            renewed.unwrap_or_else(|_| {
-                Err(RpcError::TimedOut {
+            match runtime
+                .timeout(timeout, renewal.run(runtime, &client))
+                .await
+            {
+                Ok(renewed) => renewed,
+                Err(_) => Err(RpcError::TimedOut {
                     what: "authenticating again".to_owned(),
-                })
-            })
+                }),
+            }
         });
 
+        always!(
+            self.renewing.is_none(),
+            "no request leaves the queue during a re-authentication"
+        );
         self.renewing = Some(Renewing {
             held,
             queue,
@@ -211,23 +222,22 @@ impl ConnectionTask<'_> {
 
         if let Some(failure) = &renewing.failure {
             let is_drained = self.waiting.is_empty() && self.unanswered.is_empty();
-            return if is_drained {
-                Err(failure.clone())
-            } else {
-                Ok(false)
-            };
+            if is_drained {
+                return Err(failure.clone());
+            }
+            return Ok(false);
         }
 
         match renewing.login.as_mut().poll(cx) {
             Poll::Ready(Ok(next)) => {
                 self.state.with_now(|state| state.renewal = next);
                 if let Some(renewing) = self.renewing.take() {
-                    self.take(renewing.held);
+                    self.submit(renewing.held);
                 }
             }
             Poll::Ready(Err(failure)) => renewing.failure = Some(failure),
             Poll::Pending => match renewing.queue.poll_recv(cx) {
-                Poll::Ready(Some(request)) => self.take(request),
+                Poll::Ready(Some(request)) => self.submit(request),
                 _ => return Ok(false),
             },
         }
@@ -237,27 +247,30 @@ impl ConnectionTask<'_> {
 
     /// A server closes the connection right after it has refused a re-authentication. The refusal
     /// is the reason.
-    fn refusal(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
-        let failure = self
-            .poll_renewal(cx)
-            .err()
-            .or_else(|| self.renewing.take()?.failure)?;
-        (failure.is_authentication() && self.waiting.is_empty() && self.unanswered.is_empty())
-            .then_some(failure)
+    fn renewal_refusal(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
+        let failure = match self.poll_renewal(cx) {
+            Err(failure) => failure,
+            Ok(_) => self.renewing.take()?.failure?,
+        };
+        let is_refusal =
+            failure.is_authentication() && self.waiting.is_empty() && self.unanswered.is_empty();
+        is_refusal.then_some(failure)
     }
 
     /// A write may fail because the server has refused the client's certificate. Its alert can
     /// still be read.
-    fn alert(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
+    fn tls_alert(&mut self, cx: &mut Context<'_>) -> Option<RpcError> {
         if !self.config.security.protocol().uses_tls() {
             return None;
         }
-        self.poll_receive(cx)
-            .err()
-            .filter(RpcError::is_authentication)
+        match self.poll_receive(cx) {
+            Err(error) if error.is_authentication() => Some(error),
+            _ => None,
+        }
     }
 
-    fn take(&mut self, request: Outgoing) {
+    /// Hands `request` to the outbox. Its timeout starts now.
+    fn submit(&mut self, request: Outgoing) {
         let pieces = request
             .pieces
             .into_iter()
@@ -265,14 +278,14 @@ impl ConnectionTask<'_> {
             .collect();
         self.outbox
             .push(Answer::Ready(Reply::Send(Response { pieces })));
-        let until = self.runtime.clock.now().after(self.config.request_timeout);
 
+        let deadline = self.runtime.clock.now().after(self.config.request_timeout);
         match request.expects {
-            Expects::Nothing(written) => self.unanswered.push((until, written)),
+            Expects::Nothing(written) => self.unanswered.push((deadline, written)),
             Expects::Reply(reply) => {
                 self.waiting.push_back(Waiting {
                     correlation_id: request.correlation_id,
-                    until,
+                    deadline,
                     reply,
                 });
             }
@@ -290,7 +303,7 @@ impl ConnectionTask<'_> {
 
             if self.outbox.is_sent() {
                 for (_, written) in self.unanswered.drain(..) {
-                    // this fails only if the caller has stopped waiting
+                    // This fails only if the caller has stopped waiting.
                     let _ = written.send(());
                     progress = true;
                 }
@@ -311,7 +324,7 @@ impl ConnectionTask<'_> {
         loop {
             match self.cutter.cut().map_err(|error| self.malformed(error))? {
                 Cut::Frame(frame) => {
-                    self.answer(frame)?;
+                    self.deliver(frame)?;
                     progress = true;
                     continue;
                 }
@@ -335,28 +348,30 @@ impl ConnectionTask<'_> {
         }
     }
 
-    fn answer(&mut self, frame: Bytes) -> Result<(), RpcError> {
+    /// Passes a reply to the oldest request, which must have its correlation id.
+    fn deliver(&mut self, frame: Bytes) -> Result<(), RpcError> {
         let Some(correlation_id) = frame.get(..4).map(|mut id| id.get_i32()) else {
             return Err(disconnected(
                 &"a reply is too short to have a correlation id",
             ));
         };
 
-        match self.waiting.pop_front() {
-            Some(waiting) if waiting.correlation_id == correlation_id => {
-                self.is_in_use = self.is_in_use || self.is_established();
-                // this fails only if the caller has stopped waiting
-                let _ = waiting.reply.send(frame);
-                Ok(())
-            }
-            Some(waiting) => Err(disconnected(&format!(
+        let Some(waiting) = self.waiting.pop_front() else {
+            return Err(disconnected(&format!(
+                "received a reply with correlation id {correlation_id}, but no request is pending"
+            )));
+        };
+        if waiting.correlation_id != correlation_id {
+            return Err(disconnected(&format!(
                 "received the reply with correlation id {correlation_id}, expected {}",
                 waiting.correlation_id
-            ))),
-            None => Err(disconnected(&format!(
-                "received a reply with correlation id {correlation_id}, but no request is pending"
-            ))),
+            )));
         }
+
+        self.is_in_use = self.is_in_use || self.is_established();
+        // This fails only if the caller has stopped waiting.
+        let _ = waiting.reply.send(frame);
+        Ok(())
     }
 
     fn is_established(&self) -> bool {
@@ -367,16 +382,18 @@ impl ConnectionTask<'_> {
     /// without a login.
     fn closed(&self) -> RpcError {
         let is_first = !self.is_in_use && !self.waiting.is_empty() && self.is_established();
-        disconnected(&if is_first && self.config.security.sasl.is_none() {
-            "closed by the server at the first request; if this port requires SASL, set security.protocol"
+        let reason = if is_first && self.config.security.sasl.is_none() {
+            "closed by the server at the first request; \
+             if this port requires SASL, set security.protocol"
         } else {
             "closed by the server"
-        })
+        };
+        disconnected(&reason)
     }
 
     fn broken(&self, error: &io::Error) -> RpcError {
-        // with TLS 1.3, the server refuses a client's certificate after the client's part of the
-        // handshake
+        // With TLS 1.3, the server refuses a client's certificate after the client's part of the
+        // handshake.
         let is_refusal =
             error.kind() == io::ErrorKind::PermissionDenied && self.config.security.tls.is_some();
         if is_refusal && !self.is_established() {
@@ -400,36 +417,37 @@ impl ConnectionTask<'_> {
     }
 
     fn poll_timer(&mut self, cx: &mut Context<'_>) -> Result<bool, RpcError> {
-        // the oldest request is answered first, so its deadline counts
-        let reply = self.waiting.front().map(|waiting| waiting.until);
-        let taken = self.unanswered.first().map(|(until, _)| *until);
-        let Some(until) = reply.into_iter().chain(taken).min() else {
+        // The oldest request is answered first, so its deadline counts.
+        let reply_deadline = self.waiting.front().map(|waiting| waiting.deadline);
+        let write_deadline = self.unanswered.first().map(|(deadline, _)| *deadline);
+        let Some(deadline) = reply_deadline.into_iter().chain(write_deadline).min() else {
             return Ok(false);
         };
 
         let timer = self
             .timer
-            .get_or_insert_with(|| self.runtime.sleep_until(until));
+            .get_or_insert_with(|| self.runtime.sleep_until(deadline));
         if timer.as_mut().poll(cx).is_pending() {
             return Ok(false);
         }
 
         self.timer = None;
-        if self.runtime.clock.now() < until {
+        // The timer may have been set for an earlier request, which is complete by now.
+        if self.runtime.clock.now() < deadline {
             return Ok(true);
         }
         if self.extend_for_throttle() {
             return Ok(true);
         }
 
-        let span = self.config.request_timeout.as_secs_f64();
-        let lacks = if reply == Some(until) {
+        let seconds = self.config.request_timeout.as_secs_f64();
+        let problem = if reply_deadline == Some(deadline) {
             "no reply"
         } else {
             "the server did not read a request"
         };
         Err(RpcError::TimedOut {
-            what: format!("{lacks} within {span} s"),
+            what: format!("{problem} within {seconds} s"),
         })
     }
 
@@ -444,15 +462,14 @@ impl ConnectionTask<'_> {
             return false;
         }
 
-        let deadline = self
-            .runtime
-            .clock
-            .now()
-            .after(throttle.max(self.config.request_timeout));
-        let replies = self.waiting.iter_mut().map(|waiting| &mut waiting.until);
-        replies
-            .chain(self.unanswered.iter_mut().map(|(until, _)| until))
-            .for_each(|until| *until = deadline);
+        let extension = throttle.max(self.config.request_timeout);
+        let extended = self.runtime.clock.now().after(extension);
+        for waiting in &mut self.waiting {
+            waiting.deadline = extended;
+        }
+        for (deadline, _) in &mut self.unanswered {
+            *deadline = extended;
+        }
         true
     }
 }

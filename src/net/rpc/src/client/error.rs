@@ -68,13 +68,11 @@ pub enum RpcError {
 impl RpcError {
     pub(crate) fn connect(host: &str, port: u16, error: &io::Error) -> RpcError {
         let refused = error.kind() == io::ErrorKind::ConnectionRefused;
-        let said = error.to_string();
+        let message = error.to_string();
 
-        // the error of `host` already contains the address
-        let reason = said
-            .strip_prefix(&format!("cannot connect to {host}:{port}: "))
-            .unwrap_or(&said)
-            .to_owned();
+        // The errors of the real network already contain the address.
+        let prefix = format!("cannot connect to {host}:{port}: ");
+        let reason = message.strip_prefix(&prefix).unwrap_or(&message).to_owned();
         RpcError::Connect {
             host: host.to_owned(),
             port,

@@ -19,7 +19,7 @@ pub struct FetchSession<K, V> {
     /// session.
     epoch: i32,
     /// The epoch of the last request.
-    asked: i32,
+    last_epoch: i32,
     /// The partitions in the last request, in order.
     known: Vec<(K, V)>,
 }
@@ -42,7 +42,7 @@ impl<K, V> Default for FetchSession<K, V> {
         FetchSession {
             id: 0,
             epoch: INITIAL,
-            asked: INITIAL,
+            last_epoch: INITIAL,
             known: Vec::new(),
         }
     }
@@ -75,14 +75,16 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
     /// partitions. The list must be sorted and without duplicates.
     pub fn next_request(&mut self, wanted: Vec<(K, V)>) -> SessionRequest<K, V> {
         assert!(
-            wanted.is_sorted_by(|(one, _), (next, _)| one < next),
+            wanted.is_sorted_by(|(key, _), (next_key, _)| key < next_key),
             "partitions are sorted and unique"
         );
-        self.asked = std::mem::replace(&mut self.epoch, INITIAL);
+
+        // If no answer arrives, it is unknown what the broker remembers. So the next request starts
+        // a new session, unless `handle_response` says otherwise.
+        let epoch = std::mem::replace(&mut self.epoch, INITIAL);
+        self.last_epoch = epoch;
         let before = std::mem::replace(&mut self.known, wanted);
         let id = self.id;
-
-        let epoch = self.asked;
         if epoch == INITIAL {
             return SessionRequest {
                 id,
@@ -92,7 +94,8 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
             };
         }
 
-        let mut news = Vec::new();
+        // Both lists are sorted, so one pass finds the differences.
+        let mut changed = Vec::new();
         let mut forgotten = Vec::new();
         let mut before = before.into_iter().peekable();
         for (key, value) in &self.known {
@@ -100,17 +103,17 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
                 forgotten.push(gone);
             }
 
-            let said = before.next_if(|(old, _)| old == key);
-            if said.is_none_or(|(_, said)| said != *value) {
-                news.push((key.clone(), value.clone()));
+            let known_to_broker = before.next_if(|(old, _)| old == key);
+            if known_to_broker.is_none_or(|(_, old_value)| old_value != *value) {
+                changed.push((key.clone(), value.clone()));
             }
         }
-
         forgotten.extend(before.map(|(gone, _)| gone));
+
         SessionRequest {
             id,
             epoch,
-            wanted: news,
+            wanted: changed,
             forgotten,
         }
     }
@@ -123,21 +126,21 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
             ErrorCode::None => {
                 self.id = id;
 
-                // a broker without a session returns 0
+                // A broker without a session returns 0.
                 self.epoch = if id == 0 {
                     INITIAL
                 } else {
-                    following(self.asked)
+                    next_epoch(self.last_epoch)
                 };
                 true
             }
             ErrorCode::FetchSessionIdNotFound => {
                 self.id = 0;
-                self.asked == INITIAL
+                self.last_epoch == INITIAL
             }
-            // the next request replaces the session
+            // The next request replaces the session.
             ErrorCode::InvalidFetchSessionEpoch | ErrorCode::FetchSessionTopicIdError => {
-                self.asked == INITIAL
+                self.last_epoch == INITIAL
             }
             _ => true,
         }
@@ -146,19 +149,19 @@ impl<K: Clone + Ord, V: Clone + PartialEq> FetchSession<K, V> {
 
 /// Groups the partitions that are no longer requested by topic, as the request needs it.
 pub fn forgotten_topics(partitions: &[TopicIdPartition]) -> Vec<ForgottenTopic> {
-    let of_topic = |of: &[TopicIdPartition]| ForgottenTopic {
-        topic_id: of[0].topic_id,
-        partitions: of.iter().map(|id| id.partition.get()).collect(),
-        ..Default::default()
-    };
-    partitions
-        .chunk_by(|one, next| one.topic_id == next.topic_id)
-        .map(of_topic)
-        .collect()
+    let mut topics = Vec::new();
+    for of_topic in partitions.chunk_by(|id, next| id.topic_id == next.topic_id) {
+        topics.push(ForgottenTopic {
+            topic_id: of_topic[0].topic_id,
+            partitions: of_topic.iter().map(|id| id.partition.get()).collect(),
+            ..Default::default()
+        });
+    }
+    topics
 }
 
 /// The epoch after `epoch`. It skips 0, which would start a new session.
-fn following(epoch: i32) -> i32 {
+fn next_epoch(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(1)
 }
 

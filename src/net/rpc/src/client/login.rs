@@ -91,20 +91,22 @@ async fn start_tls(
     host: &str,
     port: u16,
 ) -> Result<Connection, RpcError> {
-    let own = runtime.clone();
-    let tls = tls.clone();
-    let name = host.to_owned();
-    let handshake = async move { tls.connect(&own, connection, &name).await };
-    off_lane::run(runtime, None, handshake)
-        .await
-        .map_err(|error| match error {
-            // a server without TLS just closes the connection, and so does one that stops
-            HandshakeError::Io(error) => RpcError::connect(host, port, &error),
-            HandshakeError::NotTls => failed(format!(
-                "{host}:{port} does not use TLS: check security.protocol and the port"
-            )),
-            HandshakeError::Refused(reason) => failed(format!("TLS with {host}:{port}: {reason}")),
-        })
+    let handshake = {
+        let runtime = runtime.clone();
+        let tls = tls.clone();
+        let host = host.to_owned();
+        async move { tls.connect(&runtime, connection, &host).await }
+    };
+
+    let connected = off_lane::run(runtime, None, handshake).await;
+    connected.map_err(|error| match error {
+        // A server without TLS just closes the connection, and so does one that stops.
+        HandshakeError::Io(error) => RpcError::connect(host, port, &error),
+        HandshakeError::NotTls => failed(format!(
+            "{host}:{port} does not use TLS: check security.protocol and the port"
+        )),
+        HandshakeError::Refused(reason) => failed(format!("TLS with {host}:{port}: {reason}")),
+    })
 }
 
 /// Logs in on `client`, which must carry no other request meanwhile. Returns `None` if the session
@@ -123,26 +125,24 @@ async fn log_in(
     handshake(client, sasl.mechanism().name()).await?;
 
     loop {
-        // the session begins at the server, some time after this
+        // The session begins at the server, some time after this.
         let sent = runtime.clock.now();
         let request = SaslAuthenticateRequest {
             auth_bytes: message.into(),
             ..Default::default()
         };
-
         let answer = client.call(&request).await?;
         if answer.error_code != 0 {
-            let said = answer.error_message.filter(|said| !said.is_empty());
-            return Err(failed(said.map_or_else(
-                || name_of(answer.error_code),
-                |said| said.to_string(),
-            )));
+            let reason = match answer.error_message {
+                Some(text) if !text.is_empty() => text.to_string(),
+                _ => name_of(answer.error_code),
+            };
+            return Err(failed(reason));
         }
 
-        let step;
-
-        // SCRAM derives a key from the password
+        // The step blocks, because SCRAM derives a key from the password.
         let compute = move || (exchange.step(&answer.auth_bytes), exchange);
+        let step;
         (step, exchange) = runtime.blocking(compute).await;
 
         match step? {
@@ -151,11 +151,8 @@ async fn log_in(
             ClientStep::Done => {
                 let percent = RENEW_PERCENT.start
                     + runtime.random_below(RENEW_PERCENT.end - RENEW_PERCENT.start);
-                let millis = answer
-                    .session_lifetime_ms
-                    .unsigned_abs()
-                    .saturating_mul(percent)
-                    / 100;
+                let lifetime_ms = answer.session_lifetime_ms.unsigned_abs();
+                let millis = lifetime_ms.saturating_mul(percent) / 100;
                 let due = sent.after(Duration::from_millis(millis));
                 return Ok(Some(Renewal {
                     due,
@@ -169,11 +166,10 @@ async fn log_in(
 }
 
 async fn handshake(client: &RpcClient, mechanism: &'static str) -> Result<(), RpcError> {
-    let answer = client
-        .call(&SaslHandshakeRequest {
-            mechanism: Str::from(mechanism),
-        })
-        .await?;
+    let request = SaslHandshakeRequest {
+        mechanism: Str::from(mechanism),
+    };
+    let answer = client.call(&request).await?;
 
     match ErrorCode::from_wire(answer.error_code) {
         Some(ErrorCode::None) => Ok(()),
@@ -181,7 +177,8 @@ async fn handshake(client: &RpcClient, mechanism: &'static str) -> Result<(), Rp
         Some(ErrorCode::UnsupportedSaslMechanism) => {
             let enabled: Vec<&str> = answer.mechanisms.iter().map(|name| &**name).collect();
             Err(failed(format!(
-                "the server does not accept the SASL mechanism {mechanism}: set sasl.mechanism to one of {}",
+                "the server does not accept the SASL mechanism {mechanism}: \
+                 set sasl.mechanism to one of {}",
                 enabled.join(", ")
             )))
         }
@@ -196,7 +193,7 @@ fn name_of(code: i16) -> String {
 }
 
 fn failed(reason: String) -> RpcError {
-    // the text may come from the server, and goes to logs and terminals
+    // The text may come from the server, and goes to logs and terminals.
     RpcError::Authentication {
         reason: reason.replace(char::is_control, " "),
     }

@@ -19,7 +19,7 @@ use std::future::Future;
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -129,17 +129,15 @@ impl RpcClient {
                 .security
                 .encrypt(runtime, connection, host, port)
                 .await?;
-            let (queue, requests) = mpsc::channel(config.max_in_flight.max(1));
 
-            let state = State {
+            let (queue, requests) = mpsc::channel(config.max_in_flight.max(1));
+            let state = runtime.shared(State {
                 next_correlation: 0,
                 broken: None,
                 is_established: false,
                 renewal: None,
                 throttle: Duration::ZERO,
-            };
-
-            let state = runtime.shared(state);
+            });
             let task = connection_task::run(
                 runtime.clone(),
                 connection,
@@ -149,23 +147,23 @@ impl RpcClient {
             );
             runtime.spawn(config.lane, "rpc-client", task);
 
-            let versions = Arc::new(Versions::default());
             let mut client = RpcClient {
                 queue,
                 state,
-                versions,
+                versions: Arc::new(Versions::default()),
                 client_id: config.client_id.as_str().into(),
             };
             client.versions = Arc::new(client.negotiate().await?);
 
             let renewal = config.security.log_in(runtime, &client).await?;
-            client
-                .state
-                .with_now(|state| (state.is_established, state.renewal) = (true, renewal));
+            client.state.with_now(|state| {
+                state.is_established = true;
+                state.renewal = renewal;
+            });
             Ok(client)
         });
 
-        // on a timeout only waits are dropped; the connection's task ends when `client` is dropped
+        // A timeout drops only waits. The connection's task ends when `client` is dropped.
         match runtime.timeout(config.connect_timeout, connecting).await {
             Ok(connected) => connected,
             Err(_) => Err(RpcError::TimedOut {
@@ -191,7 +189,8 @@ impl RpcClient {
 
     /// Sends `request` in the newest common version, and waits for its reply.
     pub async fn call<R: Request>(&self, request: &R) -> Result<R::Response, RpcError> {
-        self.start(self.versions.pick::<R>()?, request).await?.await
+        let version = self.versions.pick::<R>()?;
+        self.call_at(version, request).await
     }
 
     /// Sends `request` in `version` and waits for its reply.
@@ -200,7 +199,8 @@ impl RpcClient {
         version: i16,
         request: &R,
     ) -> Result<R::Response, RpcError> {
-        self.start(version, request).await?.await
+        let pending = self.start(version, request).await?;
+        pending.await
     }
 
     /// Sends `request`, and returns a future for its reply. Requests are sent in the order of the
@@ -211,11 +211,11 @@ impl RpcClient {
         version: i16,
         request: &R,
     ) -> Result<Pending<R>, RpcError> {
-        let (reply, waits) = oneshot::channel();
-        self.enqueue(version, request, Expects::Reply(reply))
+        let (sender, reply) = oneshot::channel();
+        self.enqueue(version, request, Expects::Reply(sender))
             .await?;
         Ok(Pending {
-            waits,
+            reply,
             version,
             state: self.state.clone(),
             request: PhantomData,
@@ -226,10 +226,10 @@ impl RpcClient {
     /// system has accepted it. If the server does not read it within the request timeout, the
     /// connection is closed.
     pub async fn send<R: Request>(&self, version: i16, request: &R) -> Result<(), RpcError> {
-        let (written, waits) = oneshot::channel();
-        self.enqueue(version, request, Expects::Nothing(written))
+        let (sender, written) = oneshot::channel();
+        self.enqueue(version, request, Expects::Nothing(sender))
             .await?;
-        waits.await.map_err(|_| self.why_broken())
+        written.await.map_err(|_| self.why_broken())
     }
 
     async fn enqueue<R: Request>(
@@ -247,6 +247,7 @@ impl RpcClient {
                 id
             })
             .await;
+
         let pieces =
             frame::encode_request(correlation_id, Some(&self.client_id), version, request)?;
         let pieces = pieces.into_iter().map(|piece| match piece {
@@ -259,8 +260,8 @@ impl RpcClient {
             expects,
         });
 
-        // the connection's task may have ended after the slot was reserved; then the request is
-        // never processed, and the caller would wait forever
+        // The connection's task may have ended after the slot was reserved. Then the request is
+        // never processed, and the caller would wait forever.
         if self.queue.is_closed() {
             return Err(self.why_broken());
         }
@@ -285,11 +286,11 @@ impl RpcClient {
             Ok(answer) => return Ok(Versions::of(&answer)),
             Err(refused) => refused,
         };
+
         let offered = refused
             .api_keys
             .iter()
             .find(|api| api.api_key == ApiKey::ApiVersions.code());
-
         let version = offered.map_or(0, |api| api.max_version.clamp(0, newest));
         match self.ask_versions(version, &request).await? {
             Ok(answer) => Ok(Versions::of(&answer)),
@@ -309,8 +310,8 @@ impl RpcClient {
         let mut reply = pending.raw().await?;
         frame::decode_response_header(&mut reply, ApiKey::ApiVersions, version)?;
 
-        // the error code is the first field in every version, and `UNSUPPORTED_VERSION` is always
-        // encoded as version 0
+        // The error code is the first field in every version, and `UNSUPPORTED_VERSION` is always
+        // encoded as version 0.
         let error = reply
             .get(..2)
             .map_or(0, |code| i16::from_be_bytes([code[0], code[1]]));
@@ -343,7 +344,7 @@ fn why_broken(state: &Shared<State>) -> RpcError {
 
 /// A future for a reply. Dropping it does not cancel the request.
 pub struct Pending<R> {
-    waits: oneshot::Receiver<Bytes>,
+    reply: oneshot::Receiver<Bytes>,
     version: i16,
     state: Shared<State>,
     request: PhantomData<fn() -> R>,
@@ -352,8 +353,8 @@ pub struct Pending<R> {
 impl<R: Request> Pending<R> {
     /// The complete reply frame, undecoded.
     pub(crate) async fn raw(self) -> Result<Bytes, RpcError> {
-        let Pending { waits, state, .. } = self;
-        waits.await.map_err(|_| why_broken(&state))
+        let Pending { reply, state, .. } = self;
+        reply.await.map_err(|_| why_broken(&state))
     }
 }
 
@@ -361,32 +362,25 @@ impl<R: Request> Future for Pending<R> {
     type Output = Result<R::Response, RpcError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Poll::Ready(reply) = Pin::new(&mut self.waits).poll(cx) else {
-            return Poll::Pending;
-        };
-        let Ok(mut reply) = reply else {
+        let Ok(mut reply) = ready!(Pin::new(&mut self.reply).poll(cx)) else {
             return Poll::Ready(Err(why_broken(&self.state)));
         };
 
-        Poll::Ready((|| {
-            frame::decode_response_header(&mut reply, R::KEY, self.version)?;
-            let response = milena_wire::decode::<R::Response>(reply, self.version)?;
-            if let Some(throttle) = throttle_time(&response) {
-                self.state.with_now(|state| state.throttle = throttle);
-            }
-            Ok(response)
-        })())
+        frame::decode_response_header(&mut reply, R::KEY, self.version)?;
+        let response = milena_wire::decode::<R::Response>(reply, self.version)?;
+        if let Some(throttle) = throttle_time(&response) {
+            self.state.with_now(|state| state.throttle = throttle);
+        }
+        Poll::Ready(Ok(response))
     }
 }
 
 /// The throttle time of the responses to which byte rates apply. It can be far longer than a
 /// request timeout.
 fn throttle_time(response: &dyn Any) -> Option<Duration> {
-    let of_produce = response
-        .downcast_ref()
-        .map(|it: &ProduceResponse| it.throttle_time_ms);
-    let millis = of_produce.or(response
-        .downcast_ref()
-        .map(|it: &FetchResponse| it.throttle_time_ms))?;
+    let millis = match response.downcast_ref::<ProduceResponse>() {
+        Some(produce) => produce.throttle_time_ms,
+        None => response.downcast_ref::<FetchResponse>()?.throttle_time_ms,
+    };
     Some(Duration::from_millis(millis.try_into().unwrap_or(0)))
 }

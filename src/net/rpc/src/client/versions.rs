@@ -35,22 +35,25 @@ impl Versions {
         self.pick_up_to::<R>(i16::MAX)
     }
 
-    /// The newest common version of `R` up to `most`.
-    pub fn pick_up_to<R: Request>(&self, most: i16) -> Result<i16, RpcError> {
-        let ours = R::KEY.versions();
-        let theirs = self.ranges.get(&R::KEY.code());
-        let common =
-            theirs.map(|(low, high)| (*low.max(ours.start()), *high.min(ours.end()).min(&most)));
-        match common {
-            Some((low, high)) if low <= high => Ok(high),
-            _ => Err(RpcError::Unsupported {
-                api: R::KEY.name(),
-                ours: format!("{} to {}", ours.start(), ours.end().min(&most)),
-                theirs: match theirs {
-                    Some((low, high)) => format!("supports versions {low} to {high}"),
-                    None => "does not support it".to_owned(),
-                },
-            }),
-        }
+    /// The newest common version of `R` up to `max`.
+    pub fn pick_up_to<R: Request>(&self, max: i16) -> Result<i16, RpcError> {
+        let our_low = *R::KEY.versions().start();
+        let our_high = max.min(*R::KEY.versions().end());
+
+        let theirs = match self.ranges.get(&R::KEY.code()) {
+            Some(&(low, high)) => {
+                let newest = high.min(our_high);
+                if newest >= low.max(our_low) {
+                    return Ok(newest);
+                }
+                format!("supports versions {low} to {high}")
+            }
+            None => "does not support it".to_owned(),
+        };
+        Err(RpcError::Unsupported {
+            api: R::KEY.name(),
+            ours: format!("{our_low} to {our_high}"),
+            theirs,
+        })
     }
 }

@@ -68,11 +68,13 @@ pub(crate) fn entries<'a>(
     let content = &bytes[..bytes.len() - reader.rest.len()];
     let checksum = reader.take(Sha1::output_size())?;
     if let Some(password) = password {
-        // the phrase is part of the format
-        let salted = Sha1::new()
+        // The phrase is part of the format.
+        let expected = Sha1::new()
             .chain_update(pbe::utf16(password))
-            .chain_update("Mighty Aphrodite");
-        if salted.chain_update(content).finalize()[..] != *checksum {
+            .chain_update("Mighty Aphrodite")
+            .chain_update(content)
+            .finalize();
+        if expected[..] != *checksum {
             return Err(WrongPassword);
         }
     }
@@ -94,17 +96,24 @@ impl<'a> Reader<'a> {
                 let encrypted = self.bytes()?;
                 let count = self.number(4)?;
                 if count > CHAIN_MAX {
-                    return Err(Unsupported(format!("has a key with more than {CHAIN_MAX} certificates")));
+                    return Err(Unsupported(format!(
+                        "has a key with more than {CHAIN_MAX} certificates"
+                    )));
                 }
 
-                let chain = (0..count).map(|_| self.certificate(version)).collect::<Result<_, _>>()?;
+                let mut chain = Vec::new();
+                for _ in 0..count {
+                    chain.push(self.certificate(version)?);
+                }
                 Ok(Entry::Key { encrypted, chain })
             }
             TRUSTED_CERTIFICATE => Ok(Entry::Trusted(self.certificate(version)?)),
             // It is a serialized Java object without a length, so the entries after it cannot be
             // found.
             SECRET_KEY => Err(Unsupported(
-                "has a secret key, which is not supported in JCEKS: remove it with `keytool -delete`".into(),
+                "has a secret key, which is not supported in JCEKS: \
+                 remove it with `keytool -delete`"
+                    .into(),
             )),
             _ => Err(Damaged),
         }
@@ -127,11 +136,13 @@ impl<'a> Reader<'a> {
         self.take(len)
     }
 
+    /// A big-endian number of `len` bytes.
     fn number(&mut self, len: usize) -> Result<usize, StoreError> {
-        Ok(self
-            .take(len)?
-            .iter()
-            .fold(0, |number, byte| (number << 8) | usize::from(*byte)))
+        let mut number = 0;
+        for byte in self.take(len)? {
+            number = (number << 8) | usize::from(*byte);
+        }
+        Ok(number)
     }
 
     fn take(&mut self, len: usize) -> Result<&'a [u8], StoreError> {

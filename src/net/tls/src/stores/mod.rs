@@ -57,9 +57,10 @@ impl<'a> Password<'a> {
 impl Store {
     pub(crate) fn of_keys(settings: &TlsSettings, bytes: &[u8]) -> Result<Store, TlsError> {
         let path = settings.keystore_location.as_deref();
-        let mut store = Store::new(path.map_or("ssl.keystore.key".into(), |path| {
-            format!("the key store {path}")
-        }));
+        let mut store = Store::new(match path {
+            Some(path) => format!("the key store {path}"),
+            None => "ssl.keystore.key".into(),
+        });
         let of_store = Password::new("ssl.keystore.password", settings.keystore_password.as_ref());
         let of_key = Password::new("ssl.key.password", settings.key_password.as_ref());
 
@@ -97,17 +98,17 @@ impl Store {
         } else if path.is_none() || pem::is_pem(bytes) {
             store.read_pem(bytes)?;
         } else if Certificate::parse(bytes).is_ok() {
-            // one certificate in DER, as Windows exports it and the Postgres JDBC driver takes it
+            // This is one certificate in DER, as Windows exports it and the Postgres JDBC driver
+            // takes it.
             store.certificates.push(bytes.to_vec().into());
         } else {
             return Err(store.unknown_format(bytes));
         }
 
         if store.certificates.is_empty() {
-            Err(store.refuse("has no certificate"))
-        } else {
-            Ok(store)
+            return Err(store.refuse("has no certificate"));
         }
+        Ok(store)
     }
 
     /// The error that says `predicate` about this store.
@@ -125,9 +126,8 @@ impl Store {
     }
 
     fn read_pem(&mut self, bytes: &[u8]) -> Result<(), TlsError> {
-        for pem::Section { label, der } in
-            pem::sections(bytes).map_err(|problem| self.refuse(problem))?
-        {
+        let sections = pem::sections(bytes).map_err(|problem| self.refuse(problem))?;
+        for pem::Section { label, der } in sections {
             match label.as_str() {
                 "CERTIFICATE" | "X509 CERTIFICATE" => self.certificates.push(der.into()),
                 "PRIVATE KEY" => self.keys.push(PrivateKeyDer::Pkcs8(der.into())),
@@ -142,7 +142,9 @@ impl Store {
     }
 
     fn read_pkcs12(&mut self, bytes: &[u8], password: Password<'_>) -> Result<(), TlsError> {
-        for bag in pfx::bags(bytes, password.text).map_err(|error| self.explain(error, password))? {
+        let bags =
+            pfx::bags(bytes, password.text).map_err(|error| self.explain(error, password))?;
+        for bag in bags {
             match bag {
                 Bag::Key(der) => self.keys.push(PrivateKeyDer::Pkcs8(der.into())),
                 Bag::EncryptedKey(der) => self.encrypted_keys.push(der),
@@ -161,19 +163,17 @@ impl Store {
         password: Password<'_>,
         per_key: usize,
     ) -> Result<(), TlsError> {
+        let entries =
+            jks::entries(bytes, password.text).map_err(|error| self.explain(error, password))?;
+
         let mut trusted = Vec::new();
-        for entry in
-            jks::entries(bytes, password.text).map_err(|error| self.explain(error, password))?
-        {
+        for entry in entries {
             match entry {
                 Entry::Key { encrypted, chain } => {
                     self.encrypted_keys.push(encrypted.to_vec());
-                    self.certificates.extend(
-                        chain
-                            .iter()
-                            .take(per_key)
-                            .map(|der| CertificateDer::from(der.to_vec())),
-                    );
+                    for der in chain.into_iter().take(per_key) {
+                        self.certificates.push(CertificateDer::from(der.to_vec()));
+                    }
                 }
                 Entry::Trusted(der) => trusted.push(CertificateDer::from(der.to_vec())),
             }
@@ -193,19 +193,19 @@ impl Store {
             return Err(self.refuse(&format!("has more than {KEYS_MAX} private keys")));
         }
 
+        let has_only_store_password = of_key.text.is_none() && of_store.text.is_some();
         for encrypted in std::mem::take(&mut self.encrypted_keys) {
-            // keytool ignores `-keypass` for PKCS12, so the password of the store may be right
-            // although both are set
             let decrypt = |password: Password<'_>| {
                 pbe::decrypt_key(&encrypted, password.text.unwrap_or_default())
             };
+            // keytool ignores `-keypass` for PKCS12, so the password of the store may be right
+            // although both are set.
             match decrypt(of_key.or(of_store)).or_else(|_| decrypt(of_store)) {
                 Ok(key) => self.keys.push(PrivateKeyDer::Pkcs8(key.into())),
-                Err(StoreError::WrongPassword)
-                    if of_key.text.is_none() && of_store.text.is_some() =>
-                {
+                Err(StoreError::WrongPassword) if has_only_store_password => {
                     return Err(self.refuse(
-                        "has a key that cannot be decrypted with ssl.keystore.password: set ssl.key.password",
+                        "has a key that cannot be decrypted with ssl.keystore.password: \
+                         set ssl.key.password",
                     ));
                 }
                 Err(error) => return Err(self.explain(error, of_key)),
@@ -229,7 +229,7 @@ impl Store {
     fn unknown_format(&self, bytes: &[u8]) -> TlsError {
         self.refuse(match bytes {
             [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] => "is text in UTF-16: save it as UTF-8",
-            // what a text filter of a build tool makes of the first byte of JKS
+            // This is what a text filter of a build tool makes of the first byte of JKS.
             [0xEF, 0xBF, 0xBD, ..] => "was damaged by a program that took it for text",
             _ => "is neither PEM nor PKCS12 nor JKS",
         })

@@ -60,9 +60,11 @@ pub(crate) fn decrypt(
         "1.3.6.1.4.1.42.2.19.1" => with_jceks(parameters()?, data, password)?,
         _ => return Err(unsupported(&format!("the scheme {id}"))),
     };
-    plain
-        .filter(|plain| is_sequence(plain))
-        .ok_or(WrongPassword)
+
+    match plain {
+        Some(plain) if is_sequence(&plain) => Ok(plain),
+        _ => Err(WrongPassword),
+    }
 }
 
 /// The password as Java's `char`s, the high byte first.
@@ -105,10 +107,8 @@ fn is_sequence(plain: &[u8]) -> bool {
 
 fn salt_and_iterations(parameters: Value<'_>) -> Result<(&[u8], i32), StoreError> {
     let [salt, count] = parameters.fields().ok_or(Damaged)?;
-    Ok((
-        salt.content,
-        checked_iterations(count.integer().ok_or(Damaged)?)?,
-    ))
+    let count = count.integer().ok_or(Damaged)?;
+    Ok((salt.content, checked_iterations(count)?))
 }
 
 /// PBES2 (RFC 8018, 6.2), the default of today's keytool and OpenSSL.
@@ -223,10 +223,8 @@ fn with_jceks(
 }
 
 fn cbc<C: KeyInit + BlockCipherDecrypt>(key: &[u8], vector: &[u8], data: &[u8]) -> Option<Vec<u8>> {
-    cbc::Decryptor::<C>::new_from_slices(key, vector)
-        .ok()?
-        .decrypt_padded_vec::<Pkcs7>(data)
-        .ok()
+    let decryptor = cbc::Decryptor::<C>::new_from_slices(key, vector).ok()?;
+    decryptor.decrypt_padded_vec::<Pkcs7>(data).ok()
 }
 
 fn rc4(key: &[u8], _vector: &[u8], data: &[u8]) -> Option<Vec<u8>> {

@@ -38,7 +38,7 @@ pub(crate) fn sections(bytes: &[u8]) -> Result<Vec<Section>, &'static str> {
             );
         }
 
-        // environment variables often have the two characters `\n` for a line break
+        // Environment variables often have the two characters `\n` for a line break.
         let digits: String = body
             .replace("\\n", "")
             .split(|c: char| c.is_whitespace() || c == '\\')

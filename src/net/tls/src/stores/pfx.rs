@@ -36,10 +36,8 @@ pub(crate) fn is_pfx(bytes: &[u8]) -> bool {
     };
 
     let further_length_bytes = usize::from(length.saturating_sub(0x80));
-    rest.get(further_length_bytes..)
-        .and_then(Value::first)
-        .and_then(Value::integer)
-        == Some(3)
+    let first_field = rest.get(further_length_bytes..).and_then(Value::first);
+    first_field.and_then(Value::integer) == Some(3)
 }
 
 /// The keys and certificates in the order of the file. As in Java, the MAC is not checked without a
@@ -50,6 +48,7 @@ pub(crate) fn bags(bytes: &[u8], password: Option<&str>) -> Result<Vec<Bag>, Sto
     if kind != PLAIN_SAFE {
         return Err(protected_by_public_key());
     }
+
     let content = content.octets().ok_or(Damaged)?;
     if let (Some(mac), Some(password)) = (fields.get(2), password) {
         check_mac(*mac, &content, password)?;
@@ -61,6 +60,7 @@ pub(crate) fn bags(bytes: &[u8], password: Option<&str>) -> Result<Vec<Bag>, Sto
     if safes.len() > SAFES_MAX {
         return Err(Unsupported(format!("has more than {SAFES_MAX} safes")));
     }
+
     let mut bags = Vec::new();
     for safe in safes {
         let safe = open_safe(safe, password.unwrap_or_default())?;
@@ -135,10 +135,10 @@ fn check_mac(mac: Value<'_>, content: &[u8], password: &str) -> Result<(), Store
             )));
         }
     };
+
     for password in pbe::pkcs12_passwords(password) {
-        if compute(&password, salt.content, iterations, content).as_deref()
-            == Some(expected.content)
-        {
+        let computed = compute(&password, salt.content, iterations, content);
+        if computed.as_deref() == Some(expected.content) {
             return Ok(());
         }
     }

@@ -49,7 +49,6 @@ pub(crate) enum KeyKind {
 
 impl KeyKind {
     pub(crate) fn of(key: &SubjectPublicKeyInfo<'_>) -> KeyKind {
-        let id = dotted(&key.algorithm.algorithm);
         if let Ok(PublicKey::RSA(rsa)) = key.parsed() {
             let bits = 8 * rsa.modulus.iter().skip_while(|byte| **byte == 0).count();
             return match bits {
@@ -58,13 +57,13 @@ impl KeyKind {
             };
         }
 
-        let curve = key
-            .algorithm
-            .parameters
-            .as_ref()
-            .and_then(|curve| curve.as_oid().ok());
-
-        match curve.as_ref().map_or(id, dotted).as_str() {
+        // An elliptic curve is named in the parameters. Other kinds have only their algorithm.
+        let parameters = key.algorithm.parameters.as_ref();
+        let id = match parameters.and_then(|parameters| parameters.as_oid().ok()) {
+            Some(curve) => dotted(&curve),
+            None => dotted(&key.algorithm.algorithm),
+        };
+        match id.as_str() {
             "1.2.840.10045.3.1.7" => KeyKind::P256,
             "1.3.132.0.34" => KeyKind::P384,
             ED25519 => KeyKind::Ed25519,
@@ -76,8 +75,8 @@ impl KeyKind {
 
 /// What messages call the algorithm `id`.
 pub(crate) fn name(id: &str) -> String {
-    NAMES
-        .iter()
-        .find(|(known, _)| *known == id)
-        .map_or_else(|| names::shown(id), |(_, name)| (*name).to_owned())
+    match NAMES.iter().find(|(known, _)| *known == id) {
+        Some((_, name)) => (*name).to_owned(),
+        None => names::shown(id),
+    }
 }

@@ -101,7 +101,7 @@ impl<'a> Certificate<'a> {
     /// Checks that this certificate of a trust store may sign others. If all might, a client whose
     /// own certificate is trusted could give itself any name.
     pub(crate) fn check_anchor(&self) -> Result<(), TlsError> {
-        // a root of version 1 cannot say that it is a CA
+        // A root of version 1 cannot say that it is a CA.
         if self.x509.version() == X509Version::V1 && self.is_self_issued() {
             return Ok(());
         }
@@ -110,26 +110,25 @@ impl<'a> Certificate<'a> {
 
     /// Checks that this is a CA that may have `cas_below` other CAs between itself and a leaf.
     pub(crate) fn check_issuer(&self, cas_below: u32) -> Result<(), TlsError> {
-        let constraints = self.x509.basic_constraints().ok().flatten();
-        let Some(constraints) = constraints.filter(|constraints| constraints.value.ca) else {
-            return Err(self.refuse("has signed another, but lacks basicConstraints=CA:TRUE"));
+        let constraints = match self.x509.basic_constraints() {
+            Ok(Some(constraints)) if constraints.value.ca => constraints.value,
+            _ => return Err(self.refuse("has signed another, but lacks basicConstraints=CA:TRUE")),
         };
 
-        if let Some(most) = constraints
-            .value
-            .path_len_constraint
-            .filter(|most| cas_below > *most)
+        if let Some(max) = constraints.path_len_constraint
+            && cas_below > max
         {
             return Err(self.refuse(&format!(
-                "has more CAs below it than its pathlen of {most} allows"
+                "has more CAs below it than its pathlen of {max} allows"
             )));
         }
 
-        if !self
-            .x509
-            .key_usage()
-            .is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign()))
-        {
+        let may_sign = match self.x509.key_usage() {
+            Ok(Some(usage)) => usage.value.key_cert_sign(),
+            Ok(None) => true,
+            Err(_) => false,
+        };
+        if !may_sign {
             return Err(self.refuse("has signed another, but lacks keyCertSign in its key usage"));
         }
 
@@ -204,7 +203,7 @@ impl<'a> Certificate<'a> {
     pub(crate) fn check_purpose(&self, purpose: Purpose) -> Result<(), TlsError> {
         self.check_extended_usage(purpose)?;
 
-        // with every supported cipher suite, a side proves its key by signing
+        // With every supported cipher suite, a side proves its key by signing.
         let usage = self
             .x509
             .key_usage()
@@ -233,17 +232,21 @@ impl<'a> Certificate<'a> {
             return Vec::new();
         };
 
-        let host = |name: &GeneralName<'_>| match name {
-            GeneralName::DNSName(name) => Some(HostName::Dns((*name).to_owned())),
-            GeneralName::IPAddress(bytes) => {
-                let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
-                v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from))
-                    .ok()
-                    .map(HostName::Ip)
+        let mut hosts = Vec::new();
+        for name in &names.value.general_names {
+            match name {
+                GeneralName::DNSName(name) => hosts.push(HostName::Dns((*name).to_owned())),
+                GeneralName::IPAddress(bytes) => {
+                    if let Ok(v4) = <[u8; 4]>::try_from(*bytes) {
+                        hosts.push(HostName::Ip(IpAddr::from(v4)));
+                    } else if let Ok(v6) = <[u8; 16]>::try_from(*bytes) {
+                        hosts.push(HostName::Ip(IpAddr::from(v6)));
+                    }
+                }
+                _ => {}
             }
-            _ => None,
-        };
-        names.value.general_names.iter().filter_map(host).collect()
+        }
+        hosts
     }
 
     /// The most specific common name.

@@ -142,11 +142,8 @@ impl<'a> Search<'a> {
     }
 
     fn record(&mut self, progress: Progress, error: impl FnOnce() -> TlsError) {
-        if self
-            .failure
-            .as_ref()
-            .is_none_or(|(best, _)| progress > *best)
-        {
+        let best = self.failure.as_ref().map(|(best, _)| *best);
+        if best.is_none_or(|best| progress > best) {
             self.failure = Some((progress, error()));
         }
     }
@@ -171,7 +168,9 @@ impl<'a> Search<'a> {
             if depth > 0 {
                 certificate.check_issuer(cas_below)?;
                 self.check_names(certificate, &chain[..depth], true)?;
-                cas_below += u32::from(!certificate.is_self_issued());
+                if !certificate.is_self_issued() {
+                    cas_below += 1;
+                }
             }
         }
 
@@ -208,9 +207,12 @@ impl<'a> Search<'a> {
             if depth > 0 && certificate.is_self_issued() {
                 continue;
             }
-            let mut all = name_constraints::names_of(certificate).ok_or_else(|| {
-                certificate.refuse("has an invalid name, and its CA has nameConstraints")
-            })?;
+
+            let Some(mut all) = name_constraints::names_of(certificate) else {
+                return Err(
+                    certificate.refuse("has an invalid name, and its CA has nameConstraints")
+                );
+            };
             if includes_common_name {
                 all.extend(name_constraints::host_in_common_name(certificate));
             }
@@ -220,6 +222,7 @@ impl<'a> Search<'a> {
                 return Err(certificate
                     .refuse("has too many names to compare with the nameConstraints of its CAs"));
             }
+
             if let Some(name) = all.iter().find(|name| !constraints.allows(name)) {
                 let ca = names::shown(&ca.subject());
                 return Err(certificate.refuse(&format!(

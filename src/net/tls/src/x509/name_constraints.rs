@@ -41,16 +41,13 @@ impl NameConstraints {
     pub(crate) fn of(ca: &Certificate<'_>) -> Result<Option<NameConstraints>, TlsError> {
         let invalid =
             || ca.refuse("has nameConstraints that are invalid or have a minimum or maximum");
-        match ca
-            .x509
-            .get_extension_unique(&OID_X509_EXT_NAME_CONSTRAINTS)
-            .map_err(|_| invalid())?
-        {
-            Some(extension) => NameConstraints::parse(extension.value)
-                .map(Some)
-                .ok_or_else(invalid),
-            None => Ok(None),
-        }
+        let extension = ca.x509.get_extension_unique(&OID_X509_EXT_NAME_CONSTRAINTS);
+        let Some(extension) = extension.map_err(|_| invalid())? else {
+            return Ok(None);
+        };
+
+        let constraints = NameConstraints::parse(extension.value).ok_or_else(invalid)?;
+        Ok(Some(constraints))
     }
 
     /// x509-parser takes a list of subtrees that it cannot read for a missing one, which would
@@ -81,18 +78,15 @@ impl NameConstraints {
     }
 
     pub(crate) fn allows(&self, name: &Name) -> bool {
-        let is_excluded = self
-            .excluded
-            .iter()
-            .any(|subtree| name.is_like(subtree) && name.may_be_in(subtree));
-        let mut permitted = self
-            .permitted
-            .iter()
-            .filter(|subtree| name.is_like(subtree))
-            .peekable();
-        let is_permitted =
-            permitted.peek().is_none() || permitted.any(|subtree| name.is_in(subtree));
-        is_permitted && !is_excluded
+        let is_same_kind = |subtree: &&Name| name.is_like(subtree);
+        let mut excluded = self.excluded.iter().filter(is_same_kind);
+        if excluded.any(|subtree| name.may_be_in(subtree)) {
+            return false;
+        }
+
+        let mut permitted = self.permitted.iter().filter(is_same_kind).peekable();
+        let is_unrestricted = permitted.peek().is_none();
+        is_unrestricted || permitted.any(|subtree| name.is_in(subtree))
     }
 }
 
@@ -142,7 +136,8 @@ pub(crate) fn host_in_common_name(certificate: &Certificate<'_>) -> Option<Name>
     let is_replaced = alternatives
         .iter()
         .any(|name| matches!(name, HostName::Dns(_)));
-    (text.split('.').all(is_label) && !is_replaced).then(|| Name::dns(&text))
+    let is_host = text.split('.').all(is_label);
+    (is_host && !is_replaced).then(|| Name::dns(&text))
 }
 
 impl Name {

@@ -28,10 +28,11 @@ const SHOWN_MAX: usize = 200;
 
 /// `name` as `X500Principal.getName()` returns it.
 pub(crate) fn rfc2253(name: &X509Name<'_>) -> String {
-    let mut parts: Vec<String> = name
-        .iter_rdn()
-        .map(|part| part.iter().map(attribute).collect::<Vec<_>>().join("+"))
-        .collect();
+    let mut parts = Vec::new();
+    for part in name.iter_rdn() {
+        let attributes: Vec<String> = part.iter().map(attribute).collect();
+        parts.push(attributes.join("+"));
+    }
     parts.reverse();
     parts.join(",")
 }
@@ -50,13 +51,15 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
         .iter()
         .find(|(known, _)| *known == id)
         .map(|(_, keyword)| *keyword);
-    if let Some((keyword, text)) = keyword.zip(text(attribute)) {
+    if let Some(keyword) = keyword
+        && let Some(text) = text(attribute)
+    {
         return format!("{keyword}={}", escaped(&text));
     }
 
     let mut written = format!("{}=#", keyword.unwrap_or(&id));
     for byte in attribute.attr_value().to_der_vec().unwrap_or_default() {
-        // writing to a string cannot fail
+        // Writing to a string cannot fail.
         let _ = write!(written, "{byte:02x}");
     }
 
@@ -72,11 +75,11 @@ pub(crate) fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
             Some(value.data.iter().copied().map(char::from).collect())
         }
         Tag::BmpString => {
-            let units = value
-                .data
-                .chunks(2)
-                .map(|pair| pair.try_into().ok().map(u16::from_be_bytes));
-            String::from_utf16(&units.collect::<Option<Vec<u16>>>()?).ok()
+            let mut units = Vec::new();
+            for pair in value.data.chunks(2) {
+                units.push(u16::from_be_bytes(pair.try_into().ok()?));
+            }
+            String::from_utf16(&units).ok()
         }
         _ => None,
     }
@@ -85,8 +88,10 @@ pub(crate) fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
 fn escaped(text: &str) -> String {
     const BLANKS: [char; 2] = [' ', '\r'];
 
-    let inner =
-        text.len() - text.trim_start_matches(BLANKS).len()..text.trim_end_matches(BLANKS).len();
+    // Blanks are escaped only at either end.
+    let start = text.len() - text.trim_start_matches(BLANKS).len();
+    let end = text.trim_end_matches(BLANKS).len();
+    let inner = start..end;
 
     let mut escaped = String::new();
     for (index, c) in text.char_indices() {
@@ -178,21 +183,22 @@ impl HostName {
             return self == host;
         };
 
-        let [pattern, host] =
-            [pattern, host].map(|name| name.trim_end_matches('.').to_ascii_lowercase());
-        let (Some((first, domain)), Some((label, of_host))) =
-            (pattern.split_once('.'), host.split_once('.'))
-        else {
+        let pattern = pattern.trim_end_matches('.').to_ascii_lowercase();
+        let host = host.trim_end_matches('.').to_ascii_lowercase();
+        let Some((pattern_label, pattern_domain)) = pattern.split_once('.') else {
             return pattern == host;
         };
+        let Some((host_label, host_domain)) = host.split_once('.') else {
+            return false;
+        };
 
-        let fits = match first.split_once('*') {
-            Some((start, end)) => label
+        let label_matches = match pattern_label.split_once('*') {
+            Some((start, end)) => host_label
                 .strip_prefix(start)
                 .is_some_and(|rest| rest.ends_with(end)),
-            None => first == label,
+            None => pattern_label == host_label,
         };
-        fits && domain == of_host
+        label_matches && pattern_domain == host_domain
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), TlsError> {
     for (depth, certificate) in chain.iter().enumerate().rev() {
         let is_leaf = depth == 0;
         let extensions = Extensions::of(certificate);
-        // a CA that certifies its own new key is not a step of its own
+        // A CA that certifies its own new key is not a step of its own.
         let is_renewal = !is_leaf && certificate.is_self_issued();
 
         if extensions.has_critical_qualifiers && !valid.is_empty() {
@@ -37,7 +37,8 @@ pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), TlsError> {
                 "has critical certificatePolicies with qualifiers, which Java refuses too",
             ));
         }
-        valid = narrowed(&valid, extensions.policies, until_no_any > 0 || is_renewal);
+        let allows_any = until_no_any > 0 || is_renewal;
+        valid = narrowed(&valid, extensions.policies, allows_any);
 
         let is_required = if is_leaf {
             until_required <= 1 || extensions.require_after == Some(0)
@@ -55,9 +56,11 @@ pub(crate) fn check(chain: &[&Certificate<'_>]) -> Result<(), TlsError> {
 
         valid = mapped(&valid, extensions.mappings, until_no_mapping > 0)
             .ok_or_else(|| certificate.refuse("has anyPolicy in its policyMappings"))?;
+
+        let steps = if is_renewal { 0 } else { 1 };
         let count_down = |remaining: u32, limit: Option<u32>| {
             remaining
-                .saturating_sub(u32::from(!is_renewal))
+                .saturating_sub(steps)
                 .min(limit.unwrap_or(u32::MAX))
         };
         until_required = count_down(until_required, extensions.require_after);
@@ -126,11 +129,8 @@ struct Extensions<'a> {
 impl<'a> Extensions<'a> {
     fn of(certificate: &'a Certificate<'a>) -> Extensions<'a> {
         let is_qualified = |policy: &PolicyInformation<'_>| {
-            policy.policy_id.as_bytes() != ANY
-                && policy
-                    .policy_qualifiers
-                    .as_ref()
-                    .is_some_and(|all| !all.is_empty())
+            let qualifiers = policy.policy_qualifiers.as_deref().unwrap_or_default();
+            policy.policy_id.as_bytes() != ANY && !qualifiers.is_empty()
         };
 
         let mut found = Extensions::default();
@@ -146,7 +146,7 @@ impl<'a> Extensions<'a> {
                     found.require_after = constraints.require_explicit_policy;
                     found.inhibit_mapping_after = constraints.inhibit_policy_mapping;
                 }
-                // the RFC requires it to be critical, and Java ignores it otherwise
+                // The RFC requires it to be critical, and Java ignores it otherwise.
                 ParsedExtension::InhibitAnyPolicy(inhibit) if extension.critical => {
                     found.inhibit_any_after = Some(inhibit.skip_certs)
                 }

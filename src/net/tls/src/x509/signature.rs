@@ -29,7 +29,7 @@ pub(crate) fn verify(
 ) -> Result<(), SignatureError> {
     let x509 = &certificate.x509;
 
-    // the algorithm is named twice, and only the name within the certificate is signed
+    // The algorithm is named twice, and only the name within the certificate is signed.
     if x509.signature_algorithm.algorithm != x509.tbs_certificate.signature.algorithm {
         return Err(SignatureError::Wrong);
     }
@@ -84,10 +84,8 @@ fn choose_pss(algorithm: &AlgorithmIdentifier<'_>) -> Option<&'static dyn Verifi
         return None;
     };
 
-    match (
-        dotted(parameters.hash_algorithm_oid()).as_str(),
-        parameters.salt_length(),
-    ) {
+    let hash = dotted(parameters.hash_algorithm_oid());
+    match (hash.as_str(), parameters.salt_length()) {
         ("2.16.840.1.101.3.4.2.1", 32) => Some(&algorithms::RSA_PSS_2048_8192_SHA256),
         ("2.16.840.1.101.3.4.2.2", 48) => Some(&algorithms::RSA_PSS_2048_8192_SHA384),
         ("2.16.840.1.101.3.4.2.3", 64) => Some(&algorithms::RSA_PSS_2048_8192_SHA512),

@@ -54,20 +54,19 @@ impl Trust {
     ) -> Trust {
         let mut certificates = Vec::new();
         for der in all {
-            if let Ok(subject) =
-                Certificate::parse(&der).map(|certificate| certificate.canonical_subject)
-            {
-                certificates.push((subject, der));
-            }
+            let subject = match Certificate::parse(&der) {
+                Ok(certificate) => certificate.canonical_subject,
+                Err(_) => continue,
+            };
+            certificates.push((subject, der));
         }
 
-        let algorithms = provider.signature_verification_algorithms;
         Trust {
             certificates,
             vouches: true,
             source,
             accepts_everything: false,
-            algorithms,
+            algorithms: provider.signature_verification_algorithms,
         }
     }
 
@@ -113,13 +112,15 @@ impl Trust {
         if let KeyKind::Unsupported(kind) = leaf.key_kind() {
             return Err(leaf.refuse(&format!("has an unsupported kind of key: {kind}")));
         }
-        if self
+
+        let is_trusted_itself = self
             .certificates
             .iter()
-            .any(|(_, trusted)| trusted.as_ref() == der.as_ref())
-        {
+            .any(|(_, trusted)| trusted.as_ref() == der.as_ref());
+        if is_trusted_itself {
             return Ok(Verified::default());
         }
+
         leaf.check_purpose(purpose)?;
         if intermediates.len() > INTERMEDIATES_MAX {
             return Err(leaf.refuse(&format!("comes with more than {INTERMEDIATES_MAX} others")));
@@ -139,6 +140,7 @@ impl Trust {
                 trusted.push(Certificate::parse(der)?);
             }
         }
+
         let chain = Search::new(&trusted, &sent, self.source, purpose, now).run(&leaf);
         let chain = chain.map_err(|error| about(&leaf, error))?;
 
