@@ -171,13 +171,19 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
 
         #[test]
-        fn no_location_leaves_https_or_breaks_the_request(location in "(https?:|//|/|\\.\\.|[?#@: \r\n]|a|\\PC){0,12}") {
+        fn no_location_leaves_https_or_breaks_the_request(
+            location in "(https?:|//|/|\\.\\.|[?#@: \r\n]|a|\\PC){0,12}"
+        ) {
             if let Ok(next) = from_provider(&location) {
                 prop_assert!(next.origin.is_https() && !next.origin.has_credentials());
-                prop_assert!(next.target.starts_with('/') && next.target.bytes().all(|byte| byte.is_ascii_graphic()));
+                prop_assert!(next.target.starts_with('/'));
+                prop_assert!(next.target.bytes().all(|byte| byte.is_ascii_graphic()));
             }
         }
     }

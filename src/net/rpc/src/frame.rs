@@ -327,11 +327,17 @@ mod tests {
     proptest! {
         #[test]
         fn frames_are_unchanged_whatever_the_read_sizes(
-            lens in prop::collection::vec(prop_oneof![0usize..40, 4000usize..4200, 60_000usize..140_000], 0..12),
+            lens in prop::collection::vec(
+                prop_oneof![0usize..40, 4000usize..4200, 60_000usize..140_000],
+                0..12,
+            ),
             sizes in prop::collection::vec(1usize..70_000, 1..6),
         ) {
-            let frames: Vec<Vec<u8>> =
-                lens.iter().enumerate().map(|(i, len)| (0..*len).map(|at| (at + i) as u8).collect()).collect();
+            let mut frames: Vec<Vec<u8>> = Vec::new();
+            for (index, len) in lens.into_iter().enumerate() {
+                frames.push((0..len).map(|position| (position + index) as u8).collect());
+            }
+
             let mut cutter = FrameCutter::new(1 << 20, 4096);
             let cut = cut_all(&mut cutter, &stream_of(&frames), &sizes).unwrap();
             prop_assert_eq!(cut, frames);

@@ -224,7 +224,9 @@ impl Acceptor {
         let listener = &self.name;
         let peer = connection.peer;
         let reason = "its address exceeds its connection_creation_rate";
-        let log = |suppressed| tracing::warn!(listener, %peer, suppressed, "connection rejected: {reason}");
+        let log = |suppressed| {
+            tracing::warn!(listener, %peer, suppressed, "connection rejected: {reason}");
+        };
         self.limit_log.log(log).await;
 
         let Ok(place) = self.delayed.clone().try_acquire_owned() else {
@@ -366,7 +368,9 @@ impl Acceptor {
             Err(full) => {
                 let listener = &self.name;
                 let peer = connection.peer;
-                let log = |suppressed| tracing::warn!(listener, %peer, suppressed, "connection rejected: {full}");
+                let log = |suppressed| {
+                    tracing::warn!(listener, %peer, suppressed, "connection rejected: {full}");
+                };
                 self.limit_log.log(log).await;
                 return;
             }

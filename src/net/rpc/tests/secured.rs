@@ -190,7 +190,7 @@ pub fn sasl(users: Arc<Users>, max_reauth: Option<Duration>) -> SaslListener {
         max_receive_bytes: 512 * 1024,
         max_reauth: all
             .into_iter()
-            .filter_map(|one| Some((one.mechanism, one.max_reauth?)))
+            .filter_map(|settings| Some((settings.mechanism, settings.max_reauth?)))
             .collect(),
     }
 }

@@ -88,6 +88,7 @@ impl ApiKey {
     /// The header version of a response with this `version`, known or not.
     pub const fn response_header_version(self, version: i16) -> i16 {
         match self {
+            // The reader of this response may not know its version yet (KIP-511).
             ApiKey::ApiVersions => 0,
             _ if version >= self.facts().response_flexible_from => 1,
             _ => 0,

@@ -57,10 +57,8 @@ pub(crate) fn decode_type<'a>(
 /// The error for an unknown type. Newer versions of Kafka may define it, so a reader may skip the
 /// record.
 pub(crate) fn unknown(d: &Decoder<'_>, record_type: i16) -> DecodeError {
-    d.error(
-        "record type",
-        DecodeProblem::UnknownCoordinatorRecord(record_type),
-    )
+    let problem = DecodeProblem::UnknownCoordinatorRecord(record_type);
+    d.error("record type", problem)
 }
 
 /// Decodes the rest of the pair, which must end there.

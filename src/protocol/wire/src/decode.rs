@@ -30,6 +30,11 @@ pub const BUDGET_BYTES_MAX: usize = 512 << 20;
 /// error.
 pub const BESIDE_BUDGET_BYTES_MAX: usize = 256;
 
+/// The maximum size of a varint of 32 bits.
+const VARINT_BYTES_MAX: usize = 5;
+/// The maximum size of a varint of 64 bits.
+const VARLONG_BYTES_MAX: usize = 10;
+
 /// The memory budget for a frame of `bytes`.
 pub const fn budget_of(bytes: usize) -> usize {
     let budget = bytes.saturating_mul(BUDGET_PER_BYTE);
@@ -132,13 +137,8 @@ impl<'a> Decoder<'a> {
 
     #[cold]
     fn truncated(&self, needs: usize, field: Field) -> DecodeError {
-        self.error(
-            field,
-            DecodeProblem::Truncated {
-                needs,
-                has: self.remaining(),
-            },
-        )
+        let has = self.remaining();
+        self.error(field, DecodeProblem::Truncated { needs, has })
     }
 
     #[inline]
@@ -227,21 +227,21 @@ impl<'a> Decoder<'a> {
     #[cold]
     fn long_unsigned_varint(&mut self, field: Field) -> Result<u32, DecodeError> {
         let mut value = 0;
-        for (length, byte) in (1..=5).zip(self.rest) {
-            value |= u32::from(byte & 0x7f) << (7 * (length - 1));
+        for (index, byte) in self.rest.iter().take(VARINT_BYTES_MAX).enumerate() {
+            value |= u32::from(byte & 0x7f) << (7 * index);
             if *byte < 0x80 {
-                self.rest = &self.rest[length..];
+                self.rest = &self.rest[index + 1..];
                 return Ok(value);
             }
         }
 
-        let read = self.rest.len().min(5);
+        // The error has the position after the bytes that were read.
+        let read = self.rest.len().min(VARINT_BYTES_MAX);
         self.rest = &self.rest[read..];
-        if read < 5 {
+        if read < VARINT_BYTES_MAX {
             return Err(self.truncated(1, field));
         }
-
-        Err(self.error(field, DecodeProblem::VarintTooLong(5)))
+        Err(self.error(field, DecodeProblem::VarintTooLong(VARINT_BYTES_MAX)))
     }
 
     /// Decodes a zigzag varint of 32 bits.
@@ -253,15 +253,15 @@ impl<'a> Decoder<'a> {
     /// Decodes a zigzag varint of 64 bits and at most ten bytes.
     pub fn varlong(&mut self, field: Field) -> Result<i64, DecodeError> {
         let mut value = 0u64;
-        for shift in (0..70).step_by(7) {
-            let byte = self.fixed::<1>(field)?[0];
-            value |= u64::from(byte & 0x7f) << shift;
+        for index in 0..VARLONG_BYTES_MAX {
+            let [byte] = self.fixed(field)?;
+            value |= u64::from(byte & 0x7f) << (7 * index);
             if byte < 0x80 {
                 return Ok((value >> 1) as i64 ^ -((value & 1) as i64));
             }
         }
 
-        Err(self.error(field, DecodeProblem::VarintTooLong(10)))
+        Err(self.error(field, DecodeProblem::VarintTooLong(VARLONG_BYTES_MAX)))
     }
 
     /// Returns the next `length` bytes as a slice of the frame.
@@ -335,6 +335,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
+    /// Converts invalid UTF-8 as Java does. The result is a copy, so it is charged to the budget.
     #[cold]
     fn replaced(&mut self, bytes: &[u8], field: Field) -> Result<Str, DecodeError> {
         let text = Replaced::of(bytes);
@@ -491,12 +492,8 @@ impl<'a> Decoder<'a> {
         };
 
         self.rest = rest;
-        Ok(bytes
-            .as_chunks::<N>()
-            .0
-            .iter()
-            .map(|bytes| read(*bytes))
-            .collect())
+        let (numbers, _) = bytes.as_chunks::<N>();
+        Ok(numbers.iter().map(|number| read(*number)).collect())
     }
 
     /// Checks the length of an array and charges its memory to the budget.
@@ -504,13 +501,11 @@ impl<'a> Decoder<'a> {
     fn check_array<T>(&mut self, length: usize, field: Field) -> Result<(), DecodeError> {
         let limit = self.remaining().min(ARRAY_LENGTH_MAX);
         if length > limit {
-            return Err(self.error(
-                field,
-                DecodeProblem::ArrayTooLong {
-                    length: length as u64,
-                    limit,
-                },
-            ));
+            let problem = DecodeProblem::ArrayTooLong {
+                length: length as u64,
+                limit,
+            };
+            return Err(self.error(field, problem));
         }
 
         self.charge(length * size_of::<T>(), field)
@@ -519,19 +514,15 @@ impl<'a> Decoder<'a> {
     /// Charges `bytes` to the budget.
     #[inline]
     fn charge(&mut self, bytes: usize, field: Field) -> Result<(), DecodeError> {
-        match self.budget.checked_sub(bytes) {
-            Some(left) => {
-                self.budget = left;
-                Ok(())
-            }
-            None => Err(self.error(
-                field,
-                DecodeProblem::Budget {
-                    asked: bytes,
-                    left: self.budget,
-                },
-            )),
-        }
+        let Some(left) = self.budget.checked_sub(bytes) else {
+            let problem = DecodeProblem::Budget {
+                asked: bytes,
+                left: self.budget,
+            };
+            return Err(self.error(field, problem));
+        };
+        self.budget = left;
+        Ok(())
     }
 
     /// Decodes the tagged fields of a struct that defines none.
@@ -563,13 +554,11 @@ impl<'a> Decoder<'a> {
     ) -> Result<UnknownTags, DecodeError> {
         let limit = self.remaining().min(TAGS_MAX);
         if count > limit {
-            return Err(self.error(
-                field,
-                DecodeProblem::TooManyTags {
-                    count: count as u64,
-                    limit,
-                },
-            ));
+            let problem = DecodeProblem::TooManyTags {
+                count: count as u64,
+                limit,
+            };
+            return Err(self.error(field, problem));
         }
 
         let mut unknown = Vec::new();
@@ -580,6 +569,7 @@ impl<'a> Decoder<'a> {
                 return Err(self.truncated(size, field));
             };
 
+            // `known` sees only the content of this field.
             self.rest = inside;
             if known(self, tag)? {
                 if !self.rest.is_empty() {
@@ -587,6 +577,8 @@ impl<'a> Decoder<'a> {
                     return Err(self.error(field, DecodeProblem::TagLength { tag, size, used }));
                 }
             } else {
+                // The first unknown field reserves space for all that are left, so the list never
+                // grows.
                 if unknown.is_empty() {
                     self.charge(UnknownTags::bytes_of(left), field)?;
                     unknown.reserve_exact(left);

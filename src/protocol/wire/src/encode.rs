@@ -8,6 +8,7 @@ use milena_types::Uuid;
 
 use crate::decode::STRING_BYTES_MAX;
 use crate::error::{EncodeErrorDetails, EncodeProblem, Field};
+use crate::frame::LENGTH_BYTES;
 use crate::records::{Content, Piece, Records, join};
 use crate::{EncodeError, Str, TaggedField};
 
@@ -23,7 +24,7 @@ const ROOM_BYTES_MAX: usize = 1 << 20;
 const COMPACT_SHORT: usize = 0x1f_ffff;
 
 /// How many pieces of records are reserved with the first one.
-const GIVEN_INITIAL: usize = 16;
+const REFERENCED_INITIAL: usize = 16;
 
 /// Encodes primitive types.
 #[derive(Debug)]
@@ -32,8 +33,8 @@ pub struct Encoder {
     /// slower.
     buffer: Vec<u8>,
     /// The records, each with its position in `buffer`.
-    given: Vec<(usize, Piece)>,
-    given_bytes: usize,
+    referenced: Vec<(usize, Piece)>,
+    referenced_bytes: usize,
     message: &'static str,
     version: i16,
 }
@@ -54,8 +55,8 @@ impl Encoder {
     pub fn with_capacity(bytes: usize) -> Encoder {
         Encoder {
             buffer: Vec::with_capacity(bytes),
-            given: Vec::new(),
-            given_bytes: 0,
+            referenced: Vec::new(),
+            referenced_bytes: 0,
             message: "a message",
             version: -1,
         }
@@ -71,9 +72,9 @@ impl Encoder {
     /// Returns the encoded pieces in order.
     pub fn into_pieces(self) -> Vec<Piece> {
         let written = Bytes::from(self.buffer);
-        let mut pieces = Vec::with_capacity(2 * self.given.len() + 1);
+        let mut pieces = Vec::with_capacity(2 * self.referenced.len() + 1);
         let mut start = 0;
-        for (end, piece) in self.given {
+        for (end, piece) in self.referenced {
             if end > start {
                 pieces.push(Piece::Bytes(written.slice(start..end)));
                 start = end;
@@ -91,7 +92,7 @@ impl Encoder {
     /// Returns the encoded bytes as one buffer. This copies only if there are records, and fails if
     /// there is a hole.
     pub fn into_bytes(self) -> Result<Bytes, EncodeError> {
-        if self.given.is_empty() {
+        if self.referenced.is_empty() {
             return Ok(Bytes::from(self.buffer));
         }
         let hole = self.error("its records", EncodeProblem::Hole);
@@ -102,16 +103,16 @@ impl Encoder {
     /// bytes.
     pub fn into_frame(mut self) -> Result<Vec<Piece>, EncodeError> {
         assert!(
-            self.buffer.len() >= 4,
+            self.buffer.len() >= LENGTH_BYTES,
             "a frame starts with space for its length"
         );
 
-        let length = self.len() - 4;
-        let Ok(short) = i32::try_from(length) else {
+        let length = self.len() - LENGTH_BYTES;
+        let Ok(length_field) = i32::try_from(length) else {
             return Err(self.error("the frame", EncodeProblem::TooLong(length)));
         };
 
-        self.buffer[..4].copy_from_slice(&short.to_be_bytes());
+        self.buffer[..LENGTH_BYTES].copy_from_slice(&length_field.to_be_bytes());
         Ok(self.into_pieces())
     }
 
@@ -121,7 +122,7 @@ impl Encoder {
         reason = "an empty encoder has no special meaning"
     )]
     pub fn len(&self) -> usize {
-        self.buffer.len() + self.given_bytes
+        self.buffer.len() + self.referenced_bytes
     }
 
     /// Starts a message, whose name is used in errors. Fails if it does not have this version.
@@ -242,6 +243,7 @@ impl Encoder {
     /// Encodes an unsigned varint.
     #[inline(always)]
     pub fn unsigned_varint(&mut self, value: u32) {
+        // The seven bits at `shift`, with the flag that another byte follows.
         let more = |shift: u32| (value >> shift) as u8 | 0x80;
         match value {
             0..0x80 => self.buffer.push(value as u8),
@@ -285,9 +287,11 @@ impl Encoder {
         let out = self.buffer[start..]
             .first_chunk_mut()
             .expect("the buffer has this many bytes");
-        let mut fixed = Fixed { out, at: 0 };
+
+        let mut fixed = Fixed { out, len: 0 };
         write(&mut fixed);
-        let end = start + fixed.at;
+
+        let end = start + fixed.len;
         self.buffer.truncate(end);
     }
 
@@ -333,7 +337,7 @@ impl Encoder {
             return Ok(());
         }
 
-        // lengths in Java have 31 bits, and a longer one would be read as null
+        // Lengths in Java have 31 bits, and a longer one would be read as null.
         match u32::try_from(length) {
             Ok(short) if short < i32::MAX as u32 => {
                 self.unsigned_varint(short + 1);
@@ -434,7 +438,7 @@ impl Encoder {
             }
             Content::Hole { id, len } => {
                 self.long_length(compact, *len as usize, field)?;
-                self.give(*len as usize, Piece::Hole { id: *id, len: *len });
+                self.insert_piece(*len as usize, Piece::Hole { id: *id, len: *len });
             }
             Content::Pieces(pieces) => {
                 self.long_length(compact, value.len(), field)?;
@@ -450,7 +454,7 @@ impl Encoder {
         if bytes.len() <= COPIED_BYTES_MAX {
             self.buffer.extend_from_slice(bytes);
         } else {
-            self.give(bytes.len(), Piece::Bytes(bytes.clone()));
+            self.insert_piece(bytes.len(), Piece::Bytes(bytes.clone()));
         }
     }
 
@@ -459,7 +463,7 @@ impl Encoder {
             match piece {
                 Piece::Bytes(bytes) => self.record_bytes(bytes),
                 Piece::Hole { id, len } => {
-                    self.give(*len as usize, Piece::Hole { id: *id, len: *len })
+                    self.insert_piece(*len as usize, Piece::Hole { id: *id, len: *len })
                 }
             }
         }
@@ -467,12 +471,12 @@ impl Encoder {
 
     /// Inserts `piece` of `len` bytes at the current position.
     #[inline(always)]
-    fn give(&mut self, len: usize, piece: Piece) {
-        if self.given.len() == self.given.capacity() {
-            self.given.reserve(GIVEN_INITIAL);
+    fn insert_piece(&mut self, len: usize, piece: Piece) {
+        if self.referenced.len() == self.referenced.capacity() {
+            self.referenced.reserve(REFERENCED_INITIAL);
         }
-        self.given_bytes += len;
-        self.given.push((self.buffer.len(), piece));
+        self.referenced_bytes += len;
+        self.referenced.push((self.buffer.len(), piece));
     }
 
     /// Encodes a nullable struct. A byte before it marks null.
@@ -499,8 +503,16 @@ impl Encoder {
         value: &Option<T>,
         write: impl FnOnce(&mut Encoder, &T) -> Result<(), EncodeError>,
     ) -> Result<(), EncodeError> {
-        self.unsigned_varint(u32::from(value.is_some()));
-        value.as_ref().map_or(Ok(()), |value| write(self, value))
+        match value {
+            Some(value) => {
+                self.unsigned_varint(1);
+                write(self, value)
+            }
+            None => {
+                self.unsigned_varint(0);
+                Ok(())
+            }
+        }
     }
 
     /// Encodes a nullable array. `write` encodes one element.
@@ -531,11 +543,14 @@ impl Encoder {
         mut write: impl FnMut(&mut Encoder, &T) -> Result<(), EncodeError>,
     ) -> Result<(), EncodeError> {
         self.long_length(compact, values.len(), field)?;
+
         let start = self.buffer.len();
         for (index, value) in values.iter().enumerate() {
             write(self, value)?;
             if index == 0 {
-                self.reserve((values.len() - 1).saturating_mul(self.buffer.len() - start));
+                // The other elements are probably about as large as the first.
+                let first_bytes = self.buffer.len() - start;
+                self.reserve((values.len() - 1).saturating_mul(first_bytes));
             }
         }
         Ok(())
@@ -599,12 +614,8 @@ impl Encoder {
         let start = self.buffer.len();
         self.buffer.resize(start + values.len() * N, 0);
 
-        for (slot, value) in self.buffer[start..]
-            .as_chunks_mut::<N>()
-            .0
-            .iter_mut()
-            .zip(values)
-        {
+        let (slots, _) = self.buffer[start..].as_chunks_mut::<N>();
+        for (slot, value) in slots.iter_mut().zip(values) {
             *slot = bytes_of(*value);
         }
     }
@@ -628,14 +639,15 @@ impl Encoder {
 #[derive(Debug)]
 pub struct Fixed<'a, const MAX: usize> {
     out: &'a mut [u8; MAX],
-    at: usize,
+    /// How many bytes of `out` are used.
+    len: usize,
 }
 
 impl<const MAX: usize> Fixed<'_, MAX> {
     #[inline]
     fn put<const N: usize>(&mut self, bytes: [u8; N]) {
-        self.out[self.at..self.at + N].copy_from_slice(&bytes);
-        self.at += N;
+        self.out[self.len..self.len + N].copy_from_slice(&bytes);
+        self.len += N;
     }
 
     /// Encodes a `bool`.
@@ -684,7 +696,7 @@ pub struct Tags<'a> {
     /// The position of the count. One byte is reserved for it, and a longer count moves the rest.
     start: usize,
     count: u32,
-    tag_last: Option<u32>,
+    last_tag: Option<u32>,
 }
 
 impl<'a> Tags<'a> {
@@ -699,7 +711,7 @@ impl<'a> Tags<'a> {
             field,
             start,
             count: 0,
-            tag_last: None,
+            last_tag: None,
         }
     }
 
@@ -712,16 +724,17 @@ impl<'a> Tags<'a> {
     ) -> Result<(), EncodeError> {
         self.unknown_below(e, Some(tag))?;
         self.count += 1;
-        self.tag_last = Some(tag);
+        self.last_tag = Some(tag);
         e.unsigned_varint(tag);
 
-        let given = e.given.len();
+        // The size is known only after the content is written, so one byte is reserved for it.
+        let pieces_before = e.referenced.len();
         let start = e.buffer.len();
         e.buffer.push(0);
         write(e)?;
         assert_eq!(
-            given,
-            e.given.len(),
+            pieces_before,
+            e.referenced.len(),
             "no definition has records in a tagged field"
         );
 
@@ -751,13 +764,19 @@ impl<'a> Tags<'a> {
         Ok(())
     }
 
-    /// Encodes the unknown fields before the tag `own`, or all of them if it is `None`.
-    fn unknown_below(&mut self, e: &mut Encoder, own: Option<u32>) -> Result<(), EncodeError> {
+    /// Encodes the unknown fields before `known_tag`, or all of them if it is `None`.
+    fn unknown_below(
+        &mut self,
+        e: &mut Encoder,
+        known_tag: Option<u32>,
+    ) -> Result<(), EncodeError> {
         while let Some((first, rest)) = self.unknown.split_first() {
-            if own.is_some_and(|own| first.tag > own) {
+            if known_tag.is_some_and(|known| first.tag > known) {
                 break;
             }
-            if own == Some(first.tag) || self.tag_last.is_some_and(|last| first.tag <= last) {
+
+            let is_out_of_order = self.last_tag.is_some_and(|last| first.tag <= last);
+            if known_tag == Some(first.tag) || is_out_of_order {
                 return Err(e.error(self.field, EncodeProblem::TagOrder(first.tag)));
             }
 
@@ -767,8 +786,9 @@ impl<'a> Tags<'a> {
                 .map_err(|_| e.error(self.field, EncodeProblem::TooLong(length)))?;
             e.unsigned_varint(size);
             e.buffer.extend_from_slice(&first.data);
+
             self.count += 1;
-            self.tag_last = Some(first.tag);
+            self.last_tag = Some(first.tag);
             self.unknown = rest;
         }
 
@@ -777,27 +797,32 @@ impl<'a> Tags<'a> {
 }
 
 /// Writes a varint to a position where one byte is reserved, and moves the rest if it needs more.
-fn put_varint_at(buffer: &mut Vec<u8>, at: usize, value: u32) {
+fn put_varint_at(buffer: &mut Vec<u8>, position: usize, value: u32) {
     let (bytes, length) = varint_bytes(value);
     if length > 1 {
         let end = buffer.len();
         buffer.extend_from_slice(&[0; 4][..length - 1]);
-        buffer.copy_within(at + 1..end, at + length);
+        buffer.copy_within(position + 1..end, position + length);
     }
-    buffer[at..at + length].copy_from_slice(&bytes[..length]);
+    buffer[position..position + length].copy_from_slice(&bytes[..length]);
 }
 
 /// The bytes of a varint, and how many of them are used.
 #[inline]
 fn varint_bytes(value: u32) -> ([u8; 8], usize) {
+    // Move each group of seven bits into a byte of its own.
     let bits = u64::from(value);
     let groups = bits & 0x7f
         | (bits & 0x3f80) << 1
         | (bits & 0x1f_c000) << 2
         | (bits & 0xfe0_0000) << 3
         | (bits & 0xf000_0000) << 4;
-    let length = (38 - (value | 1).leading_zeros()) / 7;
+
+    let significant_bits = u32::BITS - (value | 1).leading_zeros();
+    let length = significant_bits.div_ceil(7);
+
+    // Every byte but the last has the flag that another one follows.
     let all_but_the_last = (1 << (8 * (length - 1))) - 1;
-    let more = 0x80_8080_8080 & all_but_the_last;
-    ((groups | more).to_le_bytes(), length as usize)
+    let flags = 0x80_8080_8080 & all_but_the_last;
+    ((groups | flags).to_le_bytes(), length as usize)
 }

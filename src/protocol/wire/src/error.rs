@@ -75,7 +75,8 @@ pub enum DecodeProblem {
     },
     /// The message needs more memory than the size of its frame allows.
     #[error(
-        "{asked} bytes of memory are needed, but only {left} are left in the budget of a frame of this size"
+        "{asked} bytes of memory are needed, \
+         but only {left} are left in the budget of a frame of this size"
     )]
     Budget {
         /// The memory that the field needs.

@@ -46,6 +46,8 @@ pub fn decode_request_header(frame: &mut Bytes) -> Result<RequestHeader, DecodeE
         return Ok(header);
     };
 
+    // The key and the version tell the format of the header, so it is now read again from its
+    // start.
     let mut whole = Decoder::new(frame);
     match HeaderMessage::decode(&mut whole, key.request_header_version(header.api_version)) {
         Ok(message) => {

@@ -30,12 +30,10 @@ pub(crate) fn decode_header(frame: &Bytes) -> Result<(u32, i16, Decoder<'_>), De
 
     let record_type = d.unsigned_varint("record type")?;
     let version = d.unsigned_varint("record version")?;
-    let version = i16::try_from(version).map_err(|_| {
-        d.error(
-            "record version",
-            DecodeProblem::UnsupportedVersion(0..=i16::MAX),
-        )
-    })?;
+    let Ok(version) = i16::try_from(version) else {
+        let problem = DecodeProblem::UnsupportedVersion(0..=i16::MAX);
+        return Err(d.error("record version", problem));
+    };
     Ok((record_type, version, d))
 }
 

@@ -118,12 +118,12 @@ impl Records {
 
     /// The pieces, in order.
     pub fn pieces(&self) -> impl Iterator<Item = Piece> + '_ {
-        let (one, pieces) = match &self.content {
+        let (single, several) = match &self.content {
             Content::Whole(bytes) => (Some(Piece::Bytes(bytes.clone())), [].as_slice()),
             Content::Hole { id, len } => (Some(Piece::Hole { id: *id, len: *len }), [].as_slice()),
             Content::Pieces(pieces) => (None, &**pieces),
         };
-        one.into_iter().chain(pieces.iter().cloned())
+        single.into_iter().chain(several.iter().cloned())
     }
 
     /// The content.

@@ -76,27 +76,31 @@ impl<'a> Replaced<'a> {
     }
 }
 
+/// The valid parts of `bytes`, and U+FFFD for each invalid sequence.
 fn pieces(bytes: &[u8]) -> impl Iterator<Item = &str> {
-    // how many bytes of half a surrogate pair were read
-    let mut half = 0;
+    // Half of a surrogate pair is 0xED and two more bytes. This counts how many of them were read.
+    let mut surrogate_bytes = 0;
     bytes.utf8_chunks().flat_map(move |chunk| {
-        let goes_on = chunk.valid().is_empty()
+        let continues_surrogate = chunk.valid().is_empty()
             && matches!(
-                (half, chunk.invalid()),
+                (surrogate_bytes, chunk.invalid()),
                 (1, [0xa0..=0xbf]) | (2, [0x80..=0xbf])
             );
-        half = if goes_on {
-            half + 1
-        } else {
-            usize::from(chunk.invalid() == [0xed])
-        };
+        if continues_surrogate {
+            surrogate_bytes += 1;
+            return ["", ""];
+        }
 
-        let mark = if goes_on || chunk.invalid().is_empty() {
-            ""
-        } else {
-            "\u{fffd}"
-        };
-        [chunk.valid(), mark]
+        match chunk.invalid() {
+            [] => {
+                surrogate_bytes = 0;
+                [chunk.valid(), ""]
+            }
+            invalid => {
+                surrogate_bytes = if invalid == [0xed] { 1 } else { 0 };
+                [chunk.valid(), "\u{fffd}"]
+            }
+        }
     })
 }
 

@@ -167,7 +167,7 @@ fn a_fetch_response_can_have_holes_for_its_records() {
     let lengths: Vec<usize> = back.responses[0]
         .partitions
         .iter()
-        .map(|it| it.records.as_ref().expect("records").len())
+        .map(|partition| partition.records.as_ref().expect("records").len())
         .collect();
     assert_eq!(lengths, [70_000, 5]);
 }

@@ -85,7 +85,9 @@ fn value_of(name: &str, text: &str, fields: &Option<Names>) -> Value {
 fn remove(path: &str, value: &mut Value) {
     match value {
         Value::One(_) => {}
-        Value::Array(elements) => elements.iter_mut().for_each(|one| remove(path, one)),
+        Value::Array(elements) => elements
+            .iter_mut()
+            .for_each(|element| remove(path, element)),
         Value::Struct(fields) => {
             fields.retain(|(name, _)| !IN_NO_VERSION.contains(&&*format!("{path}.{name}")));
             fields
@@ -201,7 +203,9 @@ fn structs<'a>(
 ) {
     match value {
         Value::One(_) => {}
-        Value::Array(elements) => elements.iter().for_each(|one| structs(path, one, found)),
+        Value::Array(elements) => elements
+            .iter()
+            .for_each(|element| structs(path, element, found)),
         Value::Struct(fields) => {
             found.entry(path.to_owned()).or_default().push(fields);
             fields

@@ -9,6 +9,8 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 
+use milena_probe::always;
+
 /// An AVL tree. A clone takes constant time, and a change copies only the shared nodes on its path.
 pub struct SharedMap<K, V> {
     root: Link<K, V>,
@@ -59,9 +61,8 @@ impl<K, V> SharedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.floor(key)
-            .filter(|(found, _)| (*found).borrow() == key)
-            .map(|(_, value)| value)
+        let (found, value) = self.floor(key)?;
+        (found.borrow() == key).then_some(value)
     }
 
     /// Whether `key` has a value.
@@ -119,7 +120,9 @@ impl<K, V> SharedMap<K, V> {
         K: Ord,
     {
         let is_new = insert(&mut self.root, Arc::new((key, value)));
-        self.len += usize::from(is_new);
+        if is_new {
+            self.len += 1;
+        }
         is_new
     }
 
@@ -150,12 +153,15 @@ impl<K, V> Node<K, V> {
 /// Makes the child on `side` the root of this subtree.
 fn rotate<K, V>(root: &mut Arc<Node<K, V>>, side: usize) {
     let old = Arc::make_mut(root);
-    let Some(mut child) = old.children[side].take() else {
-        return;
-    };
+    let mut child = old.children[side]
+        .take()
+        .expect("only the higher side is rotated up");
+
+    // The inner subtree of the child moves to the old root, which becomes a child itself.
 
     old.children[side] = Arc::make_mut(&mut child).children[1 - side].take();
     old.update_height();
+
     let old = std::mem::replace(root, child);
     let new = Arc::make_mut(root);
     new.children[1 - side] = Some(old);
@@ -167,11 +173,17 @@ fn balance<K, V>(root: &mut Arc<Node<K, V>>) {
     let node = Arc::make_mut(root);
     let left = height(&node.children[LEFT]);
     let right = height(&node.children[RIGHT]);
+    always!(
+        left.abs_diff(right) <= 2,
+        "one change unbalances a node by at most one level"
+    );
     if left.abs_diff(right) < 2 {
-        return node.update_height();
+        node.update_height();
+        return;
     }
 
     let side = if left > right { LEFT } else { RIGHT };
+    // If the inner grandchild is the higher one, a single rotation would only mirror the imbalance.
     if let Some(child) = &mut node.children[side]
         && height(&child.children[1 - side]) > height(&child.children[side])
     {
@@ -323,8 +335,12 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(40))]
 
         #[test]
-        fn each_clone_stays_equal_to_an_ordinary_map(changes in prop::collection::vec((0..60_u8, 0..3_u8), 0..200)) {
-            let (mut map, mut model, mut clones) = (SharedMap::new(), BTreeMap::new(), Vec::new());
+        fn each_clone_stays_equal_to_an_ordinary_map(
+            changes in prop::collection::vec((0..60_u8, 0..3_u8), 0..200)
+        ) {
+            let mut map = SharedMap::new();
+            let mut model = BTreeMap::new();
+            let mut clones = Vec::new();
             for (key, value) in changes {
                 match value {
                     0 => assert_eq!(map.remove(&key), model.remove(&key).is_some()),

@@ -67,7 +67,9 @@ impl Audit {
             }
             Rejection::Protocol(reason) => {
                 let reason = printable(reason);
-                let log = |suppressed| tracing::warn!(listener, %peer, suppressed, "connection closed: {reason}");
+                let log = |suppressed| {
+                    tracing::warn!(listener, %peer, suppressed, "connection closed: {reason}");
+                };
                 self.mistakes.log(log).await;
             }
             Rejection::Failed {

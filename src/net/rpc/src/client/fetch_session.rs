@@ -248,6 +248,6 @@ mod tests {
 
     #[test]
     fn epochs_wrap_to_1_without_starting_a_session() {
-        assert_eq!((following(0), following(i32::MAX)), (1, 1));
+        assert_eq!((next_epoch(0), next_epoch(i32::MAX)), (1, 1));
     }
 }

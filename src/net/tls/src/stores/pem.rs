@@ -87,7 +87,8 @@ mod tests {
         fn no_text_gives_more_sections_than_it_begins(
             text in "(-----BEGIN |-----END |-----|AQID|=|\n|\\\\|\\PC){0,30}"
         ) {
-            prop_assert!(sections(text.as_bytes()).map_or(0, |all| all.len()) <= text.matches(BEGIN).count());
+            let found = sections(text.as_bytes()).map_or(0, |all| all.len());
+            prop_assert!(found <= text.matches(BEGIN).count());
         }
     }
 }

@@ -41,15 +41,15 @@ impl Access {
     /// The permissions of the same request under newer ACLs.
     #[inline]
     pub fn under(&self, acls: &Acls) -> Access {
-        self.0.as_deref().map_or(
-            Access::OPEN,
-            |Checked {
-                 authorizer,
-                 caller,
-                 now,
-                 ..
-             }| { Access::new(authorizer, acls, caller.clone(), *now) },
-        )
+        match &self.0 {
+            Some(checked) => Access::new(
+                &checked.authorizer,
+                acls,
+                checked.caller.clone(),
+                checked.now,
+            ),
+            None => Access::OPEN,
+        }
     }
 
     /// The sender; `None` without an authorizer.
@@ -67,9 +67,10 @@ impl Access {
     /// Whether `operation` on the resource is allowed. Logs nothing.
     #[inline]
     pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        self.0
-            .as_ref()
-            .is_none_or(|checked| checked.allows(operation, resource_type, name))
+        match &self.0 {
+            Some(checked) => checked.allows(operation, resource_type, name),
+            None => true,
+        }
     }
 
     /// As [`Access::allows`], for the cluster.
@@ -80,21 +81,14 @@ impl Access {
 
     /// As [`Authorizer::allows_any`]. Logs nothing.
     pub fn allows_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
-        self.0.as_deref().is_none_or(
-            |Checked {
-                 authorizer,
-                 acls,
-                 caller,
-                 ..
-             }| {
-                authorizer.allows_any(
-                    acls,
-                    (&caller.principal, caller.address),
-                    operation,
-                    resource_type,
-                )
-            },
-        )
+        let Some(checked) = &self.0 else {
+            return true;
+        };
+
+        let sender = (&checked.caller.principal, checked.caller.address);
+        checked
+            .authorizer
+            .allows_any(&checked.acls, sender, operation, resource_type)
     }
 
     /// `Ok` if `operation` on the resource is allowed, otherwise the error for its type. Writes to
@@ -107,9 +101,10 @@ impl Access {
         resource_type: ResourceType,
         name: &str,
     ) -> Result<(), ErrorCode> {
-        self.0.as_ref().map_or(Ok(()), |checked| {
-            checked.check(operation, resource_type, name)
-        })
+        match &self.0 {
+            Some(checked) => checked.check(operation, resource_type, name),
+            None => Ok(()),
+        }
     }
 
     /// As [`Access::check`], for the cluster.
@@ -121,11 +116,13 @@ impl Access {
     /// The allowed operations on a resource, each as the bit with the number of its code (KIP-430).
     /// Logs nothing.
     pub fn authorized_operations(&self, resource_type: ResourceType, name: &str) -> i32 {
-        let allowed = resource_type
-            .operations()
-            .iter()
-            .filter(|it| self.allows(**it, resource_type, name));
-        allowed.fold(0, |bits, operation| bits | 1 << operation.code())
+        let mut bits = 0;
+        for &operation in resource_type.operations() {
+            if self.allows(operation, resource_type, name) {
+                bits |= 1 << operation.code();
+            }
+        }
+        bits
     }
 
     /// Writes the details of a change to the audit log, if there is an authorizer. See [`audit`].

@@ -70,7 +70,11 @@ pub fn audit_as(
         Outcome::Allowed => ("allowed", 0),
         Outcome::Changed => ("changed", 0),
     };
-    tracing::info!(target: AUDIT_TARGET, "{}", line(verdict, api, (principal, address), suppressed, action));
+    tracing::info!(
+        target: AUDIT_TARGET,
+        "{}",
+        line(verdict, api, (principal, address), suppressed, action)
+    );
 }
 
 pub(super) fn line(
@@ -95,15 +99,21 @@ pub(super) fn line(
     )
 }
 
+/// `text` with control characters escaped, cut at [`TEXT_CHARS_MAX`] characters.
 fn printable(text: fmt::Arguments<'_>) -> String {
-    struct Limited(String, usize);
+    /// Fails when it is full, which ends the formatting.
+    struct Limited {
+        text: String,
+        chars_left: usize,
+    }
+
     impl Write for Limited {
         fn write_str(&mut self, text: &str) -> fmt::Result {
             for character in text.chars() {
-                self.1 = self.1.checked_sub(1).ok_or(fmt::Error)?;
+                self.chars_left = self.chars_left.checked_sub(1).ok_or(fmt::Error)?;
                 match character {
-                    '"' | '\'' | '\\' => self.0.push(character),
-                    other => self.0.extend(other.escape_debug()),
+                    '"' | '\'' | '\\' => self.text.push(character),
+                    other => self.text.extend(other.escape_debug()),
                 }
             }
 
@@ -111,12 +121,14 @@ fn printable(text: fmt::Arguments<'_>) -> String {
         }
     }
 
-    let mut limited = Limited(String::new(), TEXT_CHARS_MAX);
+    let mut limited = Limited {
+        text: String::new(),
+        chars_left: TEXT_CHARS_MAX,
+    };
     if limited.write_fmt(text).is_err() {
-        limited.0.push_str("...");
+        limited.text.push_str("...");
     }
-
-    limited.0
+    limited.text
 }
 
 /// Limits the denials in the audit log to 20 per second for a principal and 320 in all. The next
@@ -133,19 +145,19 @@ impl DenialLimit {
     /// `None` if the denial is left out; otherwise the number left out since the last one that was
     /// logged.
     pub(super) fn admit(&self, principal: &Principal, now: Instant) -> Option<u64> {
-        let hash = principal.as_str().bytes().fold(0usize, |hash, byte| {
-            hash.wrapping_mul(31) ^ usize::from(byte)
-        });
-        let earlier = now.since(Instant(0)).as_secs() * DENIALS_PER_SECOND;
-        let take = |used: u64| (used < earlier + DENIALS_PER_SECOND).then(|| used.max(earlier) + 1);
-        if self.used[hash % BUCKETS]
-            .fetch_update(Relaxed, Relaxed, take)
-            .is_ok()
-        {
-            return Some(self.suppressed.swap(0, Relaxed));
+        let mut hash: usize = 0;
+        for byte in principal.as_str().bytes() {
+            hash = hash.wrapping_mul(31) ^ usize::from(byte);
         }
+        let bucket = &self.used[hash % BUCKETS];
 
-        self.suppressed.fetch_add(1, Relaxed);
-        None
+        let second_start = now.since(Instant(0)).as_secs() * DENIALS_PER_SECOND;
+        let second_end = second_start + DENIALS_PER_SECOND;
+        let take_line = |used: u64| (used < second_end).then(|| used.max(second_start) + 1);
+        if bucket.fetch_update(Relaxed, Relaxed, take_line).is_err() {
+            self.suppressed.fetch_add(1, Relaxed);
+            return None;
+        }
+        Some(self.suppressed.swap(0, Relaxed))
     }
 }

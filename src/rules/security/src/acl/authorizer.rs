@@ -40,9 +40,8 @@ impl Authorizer {
         super_users: impl IntoIterator<Item = String>,
         allows_without_acls: bool,
     ) -> Authorizer {
-        let super_users = super_users.into_iter().collect();
         Authorizer(Arc::new(Settings {
-            super_users,
+            super_users: super_users.into_iter().collect(),
             allows_without_acls,
             denials: DenialLimit::default(),
         }))
@@ -84,21 +83,26 @@ impl Authorizer {
             for principal in [principal.as_str(), WILDCARD_PRINCIPAL] {
                 acls.each_on(pattern, principal, |acl| {
                     let allows = acl.permission == Permission::Allow;
-                    let is_about =
-                        names(acl, operation) || (allows && acl.operation.implies(operation));
-                    if is_about && host::includes(&acl.host, address) {
+                    let has_operation = names_operation(acl, operation)
+                        || (allows && acl.operation.implies(operation));
+                    if !has_operation || !host::includes(&acl.host, address) {
+                        return;
+                    }
+
+                    if allows {
+                        is_allowed = true;
+                    } else {
                         // As in Kafka, an unknown permission denies.
-                        *(if allows {
-                            &mut is_allowed
-                        } else {
-                            &mut is_denied
-                        }) = true;
+                        is_denied = true;
                     }
                 });
             }
         });
 
-        !is_denied && (is_allowed || (!has_acls && self.0.allows_without_acls))
+        if !has_acls {
+            return self.0.allows_without_acls;
+        }
+        is_allowed && !is_denied
     }
 
     /// Whether `principal` may do `operation` to at least one resource of the type, existing or
@@ -111,13 +115,8 @@ impl Authorizer {
         operation: Operation,
         resource_type: ResourceType,
     ) -> bool {
-        if self.allows(
-            acls,
-            (principal, address),
-            operation,
-            resource_type,
-            PROBE_NAME,
-        ) {
+        let sender = (principal, address);
+        if self.allows(acls, sender, operation, resource_type, PROBE_NAME) {
             return true;
         }
 
@@ -126,7 +125,7 @@ impl Authorizer {
         let mut denied_prefixes = Vec::new();
         for principal in [principal.as_str(), WILDCARD_PRINCIPAL] {
             acls.each_of(resource_type, principal, |acl| {
-                if !names(acl, operation) || !host::includes(&acl.host, address) {
+                if !names_operation(acl, operation) || !host::includes(&acl.host, address) {
                     return;
                 }
 
@@ -145,10 +144,13 @@ impl Authorizer {
             });
         }
 
+        if denied_names.contains(WILDCARD) {
+            return false;
+        }
+
         // Without prefixes of each other, only the greatest one up to a name can be its prefix.
         denied_prefixes.sort_unstable();
         denied_prefixes.dedup_by(|longer, shorter| longer.starts_with(*shorter));
-
         let denied_prefixes: BTreeSet<&str> = denied_prefixes.into_iter().collect();
         let has_denied_prefix = |name: &str| {
             let mut up_to =
@@ -158,16 +160,15 @@ impl Authorizer {
                 .is_some_and(|prefix| name.starts_with(*prefix))
         };
 
-        !denied_names.contains(WILDCARD)
-            && allowed
-                .iter()
-                .any(|acl| match (acl.pattern_type, acl.name.as_str()) {
-                    (PatternType::Literal, WILDCARD) => true,
-                    (PatternType::Literal, name) => {
-                        !denied_names.contains(name) && !has_denied_prefix(name)
-                    }
-                    (_, prefix) => !has_denied_prefix(prefix),
-                })
+        allowed
+            .iter()
+            .any(|acl| match (acl.pattern_type, acl.name.as_str()) {
+                (PatternType::Literal, WILDCARD) => true,
+                (PatternType::Literal, name) => {
+                    !denied_names.contains(name) && !has_denied_prefix(name)
+                }
+                (_, prefix) => !has_denied_prefix(prefix),
+            })
     }
 
     /// The limit on denials in the audit log.
@@ -176,6 +177,7 @@ impl Authorizer {
     }
 }
 
-fn names(acl: &AclBinding, operation: Operation) -> bool {
+/// Whether `acl` is about `operation` itself, and does not merely imply it.
+fn names_operation(acl: &AclBinding, operation: Operation) -> bool {
     acl.operation == Operation::All || acl.operation == operation
 }

@@ -105,7 +105,8 @@ impl fmt::Display for AclBinding {
 
         write!(
             f,
-            "{permission} {principal:?} from {host:?} to {operation} {pattern_type} {resource_type} {name:?}"
+            "{permission} {principal:?} from {host:?} \
+             to {operation} {pattern_type} {resource_type} {name:?}"
         )
     }
 }
@@ -170,18 +171,19 @@ impl AclFilter {
 
     /// Whether the filter selects `acl`.
     pub fn matches(&self, acl: &AclBinding) -> bool {
-        let is = |wanted: &Option<String>, text: &str| {
+        let selects = |wanted: &Option<String>, text: &str| {
             wanted.as_ref().is_none_or(|wanted| wanted == text)
         };
         let has_pattern = match self.pattern_type {
             PatternType::Match => self.name.as_ref().is_none_or(|name| acl.applies_to(name)),
-            PatternType::Any => is(&self.name, &acl.name),
-            wanted => wanted == acl.pattern_type && is(&self.name, &acl.name),
+            PatternType::Any => selects(&self.name, &acl.name),
+            wanted => wanted == acl.pattern_type && selects(&self.name, &acl.name),
         };
+
         has_pattern
             && (self.resource_type == ResourceType::Any || self.resource_type == acl.resource_type)
-            && is(&self.principal, &acl.principal)
-            && is(&self.host, &acl.host)
+            && selects(&self.principal, &acl.principal)
+            && selects(&self.host, &acl.host)
             && (self.operation == Operation::Any || self.operation == acl.operation)
             && (self.permission == Permission::Any || self.permission == acl.permission)
     }

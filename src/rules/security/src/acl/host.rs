@@ -64,15 +64,18 @@ impl FromStr for Cidr {
     type Err = InvalidCidr;
 
     fn from_str(text: &str) -> Result<Cidr, InvalidCidr> {
-        let parse = || {
-            let (network, bits) = text.split_once('/')?;
-            let network: IpAddr = network.parse().ok()?;
-            let prefix_bits: u32 = bits.parse().ok().filter(|_| !bits.starts_with('+'))?;
-            (prefix_bits <= if network.is_ipv4() { 32 } else { 128 }).then_some(Cidr {
-                network,
-                prefix_bits,
-            })
-        };
-        parse().ok_or_else(|| InvalidCidr(text.to_owned()))
+        let invalid = || InvalidCidr(text.to_owned());
+        let (network, bits) = text.split_once('/').ok_or_else(invalid)?;
+        let network: IpAddr = network.parse().map_err(|_| invalid())?;
+        let prefix_bits: u32 = bits.parse().map_err(|_| invalid())?;
+
+        let address_bits = if network.is_ipv4() { 32 } else { 128 };
+        if bits.starts_with('+') || prefix_bits > address_bits {
+            return Err(invalid());
+        }
+        Ok(Cidr {
+            network,
+            prefix_bits,
+        })
     }
 }

@@ -6,6 +6,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 
+use milena_probe::always;
 use milena_types::Uuid;
 
 use super::{AclBinding, AclFilter, PatternType, ResourceType, WILDCARD};
@@ -53,9 +54,14 @@ impl Acls {
     /// Adds an ACL, or replaces the one with this id.
     pub fn insert(&mut self, id: Uuid, acl: AclBinding) {
         self.remove(id);
+
         let entry = Arc::new(Entry { id, acl });
-        self.by_pattern.insert(ByPattern(entry.clone()), ());
-        self.by_principal.insert(ByPrincipal(entry.clone()), ());
+        let is_new_by_pattern = self.by_pattern.insert(ByPattern(entry.clone()), ());
+        let is_new_by_principal = self.by_principal.insert(ByPrincipal(entry.clone()), ());
+        always!(
+            is_new_by_pattern && is_new_by_principal,
+            "the keys of both indexes contain the id, which is new"
+        );
         self.by_id.insert(id, entry);
         self.fingerprint = self.fingerprint.wrapping_add(u128::from_le_bytes(id.0));
     }
@@ -68,8 +74,13 @@ impl Acls {
 
         self.by_id.remove(&id);
         self.fingerprint = self.fingerprint.wrapping_sub(u128::from_le_bytes(id.0));
-        self.by_pattern.remove(&ByPattern(entry.clone()));
-        self.by_principal.remove(&ByPrincipal(entry));
+
+        let was_by_pattern = self.by_pattern.remove(&ByPattern(entry.clone()));
+        let was_by_principal = self.by_principal.remove(&ByPrincipal(entry));
+        always!(
+            was_by_pattern && was_by_principal,
+            "every ACL is in both indexes"
+        );
         true
     }
 
@@ -81,10 +92,10 @@ impl Acls {
     /// Whether an equal ACL exists.
     pub fn contains(&self, acl: &AclBinding) -> bool {
         let start = pattern_key(acl, Uuid([0; 16]));
-        self.by_pattern
-            .range_from(&start as &dyn Keyed)
+        let mut entries = self.by_pattern.range_from(&start as &dyn Keyed);
+        entries
             .next()
-            .is_some_and(|(found, _)| found.0.acl == *acl)
+            .is_some_and(|(ByPattern(entry), _)| entry.acl == *acl)
     }
 
     /// All ACLs by id.
@@ -95,17 +106,16 @@ impl Acls {
     /// The ACLs that `filter` selects; those of one pattern are adjacent. A filter with a name or a
     /// principal reads only the ACLs with that name or principal, if it also has a resource type;
     /// any other reads all.
-    pub fn matching(&self, filter: &AclFilter) -> Vec<(Uuid, &AclBinding)> {
-        let mut found: Vec<&Entry> = Vec::new();
-        let resource_type = filter.resource_type;
-        let has_type = resource_type != ResourceType::Any;
-        let mut keep = |entry| {
-            let entry: &Entry = entry;
+    pub fn matching<'a>(&'a self, filter: &AclFilter) -> Vec<(Uuid, &'a AclBinding)> {
+        let mut found = Vec::new();
+        let mut keep = |entry: &'a Entry| {
             if filter.matches(&entry.acl) {
-                found.push(entry);
+                found.push((entry.id, &entry.acl));
             }
         };
 
+        let resource_type = filter.resource_type;
+        let has_type = resource_type != ResourceType::Any;
         match (&filter.name, filter.pattern_type, &filter.principal) {
             (Some(name), PatternType::Match, _) if has_type => {
                 self.each_pattern(resource_type, name, |pattern| {
@@ -123,13 +133,14 @@ impl Acls {
             (_, _, Some(principal)) if has_type => {
                 self.each_entry_of(resource_type, principal, keep)
             }
-            _ => self.by_pattern.iter().for_each(|(entry, _)| keep(&entry.0)),
+            _ => {
+                for (ByPattern(entry), _) in self.by_pattern.iter() {
+                    keep(entry);
+                }
+            }
         }
 
         found
-            .into_iter()
-            .map(|entry| (entry.id, &entry.acl))
-            .collect()
     }
 
     /// Visits each pattern that has ACLs and includes the resource `name`, once.
@@ -139,37 +150,36 @@ impl Acls {
         name: &str,
         mut visit: impl FnMut(Pattern<'a>),
     ) {
-        for literal in [Some(name), (name != WILDCARD).then_some(WILDCARD)]
-            .into_iter()
-            .flatten()
+        if let Some(pattern) = self.literal_pattern(resource_type, name) {
+            visit(pattern);
+        }
+        if name != WILDCARD
+            && let Some(pattern) = self.literal_pattern(resource_type, WILDCARD)
         {
-            let found = self.last_pattern(resource_type, PatternType::Literal, literal.as_bytes());
-            found
-                .filter(|pattern| pattern.name == literal)
-                .into_iter()
-                .for_each(&mut visit);
+            visit(pattern);
         }
 
         // The greatest prefix pattern up to `rest` is a prefix of the name, or tells how long the
         // next one can be.
         let mut rest = name.as_bytes();
         while let Some(pattern) = self.last_pattern(resource_type, PatternType::Prefixed, rest) {
-            let mut common = pattern
-                .name
-                .bytes()
-                .zip(rest)
-                .take_while(|(left, right)| left == *right)
-                .count();
+            let pairs = pattern.name.bytes().zip(rest);
+            let common = pairs.take_while(|(left, right)| left == *right).count();
 
+            let mut next_len = common;
             if common == pattern.name.len() {
                 visit(pattern);
-                let Some(shorter) = common.checked_sub(1) else {
+                if common == 0 {
                     return;
-                };
-                common = shorter;
+                }
+                next_len = common - 1;
             }
 
-            rest = &rest[..common];
+            always!(
+                next_len < rest.len(),
+                "each look-up is for a shorter prefix"
+            );
+            rest = &rest[..next_len];
         }
     }
 
@@ -193,6 +203,12 @@ impl Acls {
         self.each_entry_of(resource_type, principal, |entry| visit(&entry.acl));
     }
 
+    /// The literal pattern `name`, if it has ACLs.
+    fn literal_pattern(&self, resource_type: ResourceType, name: &str) -> Option<Pattern<'_>> {
+        let last = self.last_pattern(resource_type, PatternType::Literal, name.as_bytes());
+        last.filter(|pattern| pattern.name == name)
+    }
+
     /// The pattern with the greatest name that is at most `name`.
     fn last_pattern(
         &self,
@@ -205,7 +221,9 @@ impl Acls {
             is_end: true,
             ..Key::start(section, name, "")
         };
-        let acl = &self.by_pattern.floor(&end as &dyn Keyed)?.0.0.acl;
+        let (ByPattern(entry), _) = self.by_pattern.floor(&end as &dyn Keyed)?;
+
+        let acl = &entry.acl;
         let is_in_section = acl.resource_type == resource_type && acl.pattern_type == pattern_type;
         is_in_section.then_some(Pattern {
             resource_type,
@@ -214,6 +232,7 @@ impl Acls {
         })
     }
 
+    /// Visits the entries on `pattern`: those of `principal`, or all.
     fn each_entry<'a>(
         &'a self,
         pattern: Pattern<'_>,
@@ -224,9 +243,9 @@ impl Acls {
         let start = Key::start(section, pattern.name.as_bytes(), principal.unwrap_or(""));
         for (entry, _) in self.by_pattern.range_from(&start as &dyn Keyed) {
             let key = entry.key();
-            if (key.section, key.first) != (section, start.first)
-                || principal.is_some_and(|it| it != key.second)
-            {
+            let is_on_pattern = key.section == section && key.first == start.first;
+            let is_of_principal = principal.is_none_or(|principal| principal == key.second);
+            if !is_on_pattern || !is_of_principal {
                 return;
             }
             visit(&entry.0);
@@ -240,11 +259,11 @@ impl Acls {
         mut visit: impl FnMut(&'a Entry),
     ) {
         let start = Key::start((resource_type.code(), 0), principal.as_bytes(), "");
-        for (entry, _) in self.by_principal.range_from(&start as &dyn Keyed) {
-            if entry.0.acl.resource_type != resource_type || entry.0.acl.principal != principal {
+        for (ByPrincipal(entry), _) in self.by_principal.range_from(&start as &dyn Keyed) {
+            if entry.acl.resource_type != resource_type || entry.acl.principal != principal {
                 return;
             }
-            visit(&entry.0);
+            visit(entry);
         }
     }
 }
@@ -271,11 +290,15 @@ struct Entry {
 /// A position in an index. It borrows its texts, so that a look-up allocates nothing.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Key<'a> {
+    /// The codes of the resource type and, in the index by pattern, of the pattern type.
     section: (i8, i8),
+    /// The resource name in the index by pattern, and the principal in the other.
     first: &'a [u8],
     /// Only for look-ups: the position after all entries with this `first`.
     is_end: bool,
+    /// The principal in the index by pattern, and the resource name in the other.
     second: &'a str,
+    /// Further fields of the ACL, and its id, which makes the key unique.
     rest: (&'a str, i8, i8, [u8; 16]),
 }
 
@@ -306,14 +329,11 @@ fn pattern_key(acl: &AclBinding, id: Uuid) -> Key<'_> {
 }
 
 fn principal_key(acl: &AclBinding, id: Uuid) -> Key<'_> {
+    let section = (acl.resource_type.code(), 0);
     let rest = ("", acl.pattern_type.code(), 0, id.0);
     Key {
         rest,
-        ..Key::start(
-            (acl.resource_type.code(), 0),
-            acl.principal.as_bytes(),
-            &acl.name,
-        )
+        ..Key::start(section, acl.principal.as_bytes(), &acl.name)
     }
 }
 

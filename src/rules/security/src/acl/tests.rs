@@ -354,7 +354,8 @@ proptest! {
         probe in any_acl(),
         is_open: bool,
     ) {
-        let (mut acls, mut plain) = (Acls::new(), BTreeMap::new());
+        let mut acls = Acls::new();
+        let mut plain = BTreeMap::new();
         for (number, change) in changes {
             match change {
                 Some(acl) => {
@@ -367,7 +368,8 @@ proptest! {
         let all: Vec<&AclBinding> = plain.values().collect();
         prop_assert!(all.iter().all(|acl| acls.contains(acl)));
         prop_assert_eq!(acls.contains(&probe), all.contains(&&probe));
-        let (authorizer, ann) = (Authorizer::new([], is_open), Principal::user("ann"));
+        let authorizer = Authorizer::new([], is_open);
+        let ann = Principal::user("ann");
         let sender = (&ann, IpAddr::from([10, 0, 0, 1]));
         for (name, operation) in names.iter().flat_map(|name| [(name, Read), (name, Describe)]) {
             let expected = scan(&all, is_open, operation, name);

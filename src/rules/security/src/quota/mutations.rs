@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use milena_probe::reachable;
 use milena_types::Instant;
 
 use super::rate::{Windows, throttle_time};
@@ -27,7 +28,7 @@ pub enum Overdraft {
 #[derive(Default)]
 struct Bucket {
     taken: f64,
-    at: Instant,
+    refilled_at: Instant,
 }
 
 impl MutationUsage {
@@ -54,11 +55,14 @@ impl MutationUsage {
         let bucket = self
             .buckets
             .entry(limit.shared_by.clone(), name_bytes(&limit.shared_by), now);
-        bucket.taken = (bucket.taken - limit.rate * now.since(bucket.at).as_secs_f64()).max(0.0);
-        bucket.at = now;
+
+        let refill = limit.rate * now.since(bucket.refilled_at).as_secs_f64();
+        bucket.taken = (bucket.taken - refill).max(0.0);
+        bucket.refilled_at = now;
 
         let debt = |taken: f64| throttle_time((taken - capacity) / limit.rate);
         if overdraft == Overdraft::Reject && !debt(bucket.taken).is_zero() {
+            reachable!("quota: a mutation is rejected because its bucket is below zero");
             return Err(debt(bucket.taken));
         }
 

@@ -68,13 +68,12 @@ struct Sample {
 impl Rate {
     pub(super) fn record(&mut self, windows: Windows, amount: f64, now: Instant) {
         self.expire(windows, now);
-        match self
-            .samples
-            .back_mut()
-            .filter(|sample| now.since(sample.start) < windows.size)
-        {
-            Some(sample) => (sample.last, sample.amount) = (now, sample.amount + amount),
-            None => self.samples.push_back(Sample {
+        match self.samples.back_mut() {
+            Some(sample) if now.since(sample.start) < windows.size => {
+                sample.last = now;
+                sample.amount += amount;
+            }
+            _ => self.samples.push_back(Sample {
                 start: now,
                 last: now,
                 amount,
@@ -88,10 +87,14 @@ impl Rate {
 
     /// How long it still takes to pay the debt at `limit` per second.
     pub(super) fn owed(&mut self, limit: f64, now: Instant) -> Duration {
-        let seconds = self.debt.map_or(0.0, |(amount, since)| {
-            amount / limit - now.since(since).as_secs_f64()
-        });
-        self.debt.take_if(|_| seconds <= 0.0);
+        let Some((amount, since)) = self.debt else {
+            return Duration::ZERO;
+        };
+
+        let seconds = amount / limit - now.since(since).as_secs_f64();
+        if seconds <= 0.0 {
+            self.debt = None;
+        }
         throttle_time(seconds)
     }
 
@@ -105,14 +108,15 @@ impl Rate {
         now: Instant,
     ) -> Duration {
         self.expire(windows, now);
-        let amount = more + self.samples.iter().map(|sample| sample.amount).sum::<f64>();
-        let mut period = self
-            .samples
-            .front()
-            .map_or(Duration::ZERO, |oldest| now.since(oldest.start));
+        let recorded: f64 = self.samples.iter().map(|sample| sample.amount).sum();
+        let amount = more + recorded;
 
+        let mut period = match self.samples.front() {
+            Some(oldest) => now.since(oldest.start),
+            None => Duration::ZERO,
+        };
         if period < windows.shortest() {
-            // whole samples are added, so the period still grows with the current one
+            // Whole samples are added, so the period still grows with the current one.
             let started = period.as_secs_f64() % windows.size.as_secs_f64();
             period = windows.shortest().saturating_add(throttle_time(started));
         }
@@ -121,10 +125,8 @@ impl Rate {
     }
 
     fn expire(&mut self, windows: Windows, now: Instant) {
-        while self
-            .samples
-            .front()
-            .is_some_and(|oldest| now.since(oldest.last) >= windows.all())
+        while let Some(oldest) = self.samples.front()
+            && now.since(oldest.last) >= windows.all()
         {
             self.samples.pop_front();
         }
@@ -133,6 +135,6 @@ impl Rate {
 
 /// `seconds` in whole milliseconds, within the range of a response.
 pub(super) fn throttle_time(seconds: f64) -> Duration {
-    // the cast saturates, and gives 0 for what is negative or not a number
+    // The cast saturates, and gives 0 for what is negative or not a number.
     Duration::from_millis((seconds * 1000.0).round() as u64).min(THROTTLE_MAX)
 }

@@ -77,6 +77,7 @@ impl Entity {
     pub fn from_parts<'a>(
         parts: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
     ) -> Option<Entity> {
+        // No entity has three parts, so further ones need not be read.
         let mut parts: Vec<_> = parts.into_iter().take(3).collect();
         parts.sort_unstable();
         let name = |name: Option<&str>| name.map(Arc::from);
@@ -195,10 +196,10 @@ impl ClientQuotas {
         }
 
         if values.is_empty() {
-            self.values.remove(entity)
+            self.values.remove(entity);
         } else {
-            self.values.insert(entity.clone(), values)
-        };
+            self.values.insert(entity.clone(), values);
+        }
     }
 
     fn index_address(&mut self, name: &Arc<str>, exists: bool) {
@@ -216,10 +217,10 @@ impl ClientQuotas {
         }
 
         if names.is_empty() {
-            self.addresses.remove(&address)
+            self.addresses.remove(&address);
         } else {
-            self.addresses.insert(address, names)
-        };
+            self.addresses.insert(address, names);
+        }
     }
 
     /// Whether a quota of any kind applies to `client`.
@@ -234,29 +235,33 @@ impl ClientQuotas {
     pub fn limit(&self, kind: Kind, client: &Client) -> Option<Limit> {
         let user = || Some(client.user.clone());
         let id = || Some(client.id.clone());
-        client.entities().iter().find_map(|entity| {
-            let rate = self.rate(entity, kind)?;
+
+        for entity in &client.entities() {
+            let Some(rate) = self.rate(entity, kind) else {
+                continue;
+            };
             let shared_by = match entity {
                 Entity::UserAndClientId(..) => Entity::UserAndClientId(user(), id()),
                 Entity::User(_) => Entity::User(user()),
                 _ => Entity::ClientId(id()),
             };
-            Some(Limit { rate, shared_by })
-        })
+            return Some(Limit { rate, shared_by });
+        }
+        None
     }
 
     /// The new connections per second that `address` may open. Of several spellings the lowest
     /// value counts.
     pub fn connection_rate(&self, address: IpAddr) -> Option<f64> {
-        let names = self
-            .addresses
-            .get(&address.to_canonical())
-            .into_iter()
-            .flatten();
-        let own =
-            names.filter_map(|name| self.rate(&Entity::Ip(Some(name.clone())), Kind::Connection));
-        own.reduce(f64::min)
-            .or_else(|| self.rate(&Entity::Ip(None), Kind::Connection))
+        let rate_of = |name: Name| self.rate(&Entity::Ip(name), Kind::Connection);
+
+        if let Some(names) = self.addresses.get(&address.to_canonical()) {
+            let rates = names.iter().filter_map(|name| rate_of(Some(name.clone())));
+            if let Some(lowest) = rates.reduce(f64::min) {
+                return Some(lowest);
+            }
+        }
+        rate_of(None)
     }
 
     /// A value that is not above zero cannot be set, but the log may come from elsewhere.

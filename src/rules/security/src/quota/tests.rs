@@ -233,13 +233,18 @@ proptest! {
     /// Clients that send again as soon as their throttle time is over.
     #[test]
     fn greedy_clients_get_about_their_quota(rate in 1_000.0..1e6_f64, share in 0.05..1.0_f64) {
-        let (limit, bytes, end) = (limit(rate), (rate * share) as usize, 200_000);
+        let limit = limit(rate);
+        let bytes = (rate * share) as usize;
+        let end = 200_000;
         for fetches in [false, true] {
-            let (mut usage, mut now, mut total) = (Usage::new(Windows::default()), 0, 0);
+            let mut usage = Usage::new(Windows::default());
+            let mut now = 0;
+            let mut total = 0;
             while now < end {
-                let verdict = match fetches {
-                    true => usage.fetch(&limit, bytes, at(now)),
-                    false => FetchVerdict::Send(usage.produce(&limit, bytes, at(now))),
+                let verdict = if fetches {
+                    usage.fetch(&limit, bytes, at(now))
+                } else {
+                    FetchVerdict::Send(usage.produce(&limit, bytes, at(now)))
                 };
                 let (FetchVerdict::Send(pause) | FetchVerdict::Withhold(pause)) = verdict;
                 total += if verdict == FetchVerdict::Send(pause) { bytes } else { 0 };
@@ -251,9 +256,14 @@ proptest! {
     }
 
     #[test]
-    fn any_stored_value_gives_a_time_that_fits_a_response(rate in any::<f64>(), bytes in any::<u32>()) {
-        let (mut usage, limit) = (Usage::new(Windows { count: 1, size: ms(1_000) }), limit(rate));
-        let (FetchVerdict::Send(fetch) | FetchVerdict::Withhold(fetch)) = usage.fetch(&limit, bytes as usize, at(0));
+    fn any_stored_value_gives_a_time_that_fits_a_response(
+        rate in any::<f64>(),
+        bytes in any::<u32>(),
+    ) {
+        let mut usage = Usage::new(Windows { count: 1, size: ms(1_000) });
+        let limit = limit(rate);
+        let verdict = usage.fetch(&limit, bytes as usize, at(0));
+        let (FetchVerdict::Send(fetch) | FetchVerdict::Withhold(fetch)) = verdict;
         let produce = usage.produce(&limit, bytes as usize, at(0));
         prop_assert!(fetch.max(produce) <= ms(i32::MAX as u64));
     }

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use milena_probe::reachable;
 use milena_types::Instant;
 
 use super::rate::{Rate, Windows};
@@ -41,8 +42,9 @@ impl Usage {
     /// Counts the time spent on a request. Returns the throttle time, which is at most one sample
     /// long.
     pub fn request(&mut self, limit: &Limit, spent: Duration, now: Instant) -> Duration {
-        self.record(Kind::Request, limit, spent.as_secs_f64() * 100.0, now)
-            .min(self.windows.size)
+        let percent = spent.as_secs_f64() * 100.0;
+        let throttle = self.record(Kind::Request, limit, percent, now);
+        throttle.min(self.windows.size)
     }
 
     /// The most bytes that a fetch can get without being throttled, if nothing else was fetched.
@@ -60,14 +62,12 @@ impl Usage {
         let never_fits = bytes > self.fetch_bytes_max(limit);
         let rate = self.rate(Kind::Fetch, limit, now);
         let bytes = bytes as f64;
-        let excess = rate.excess(
-            windows,
-            limit.rate,
-            if never_fits { 0.0 } else { bytes },
-            now,
-        );
+
+        let paid_in_advance = if never_fits { 0.0 } else { bytes };
+        let excess = rate.excess(windows, limit.rate, paid_in_advance, now);
         let excess = excess.max(rate.owed(limit.rate, now));
         if !excess.is_zero() {
+            reachable!("quota: a fetch response is withheld");
             return FetchVerdict::Withhold(excess);
         }
 
@@ -87,11 +87,8 @@ impl Usage {
     }
 
     fn rate(&mut self, kind: Kind, limit: &Limit, now: Instant) -> &mut Rate {
-        self.rates.entry(
-            (kind, limit.shared_by.clone()),
-            name_bytes(&limit.shared_by),
-            now,
-        )
+        let key = (kind, limit.shared_by.clone());
+        self.rates.entry(key, name_bytes(&limit.shared_by), now)
     }
 }
 

@@ -48,10 +48,10 @@ impl AddScram {
 
     /// The bootstrap record. Calls `random` if the argument has no salt.
     pub fn to_record(&self, random: impl FnMut() -> u64) -> UserScramCredentialRecord {
-        let salt = self
-            .salt
-            .clone()
-            .map_or_else(|| new_salt(random), Into::into);
+        let salt = match &self.salt {
+            Some(salt) => salt.clone().into(),
+            None => new_salt(random),
+        };
 
         let credential = match &self.password {
             Password::Clear(password) => {
@@ -73,29 +73,31 @@ impl FromStr for AddScram {
             "expected SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with SCRAM-SHA-512";
         let (mechanism, list) = text.trim().split_once("=[").ok_or(form)?;
         let mechanism = ScramMechanism::from_name(mechanism).ok_or(form)?;
-        let parts = parts(list.strip_suffix(']').ok_or(form)?)?;
+        let list = list.strip_suffix(']').ok_or(form)?;
+        let parts = parts(list)?;
         let binary = |key: &str| {
             let decoded = parts.get(key).map(|value| BASE64_STANDARD.decode(value));
             decoded
                 .transpose()
                 .map_err(|_| format!("{key} is not base64"))
         };
-        let name = parts
-            .get("name")
-            .filter(|name| (1..=MAX_BYTES).contains(&name.len()));
-        let name = name.ok_or("name is missing, empty or longer than 1024 bytes")?;
+
+        let name = parts.get("name").copied().unwrap_or_default();
+        if !(1..=MAX_BYTES).contains(&name.len()) {
+            return Err("name is missing, empty or longer than 1024 bytes".to_owned());
+        }
+
         let min = ScramMechanism::MIN_ITERATIONS;
         let max = ScramMechanism::MAX_ITERATIONS;
-        let iterations = parts
-            .get("iterations")
-            .map_or(Some(min), |count| count.parse().ok());
-        let iterations = iterations.filter(|count| (min..=max).contains(count));
-        let iterations =
-            iterations.ok_or_else(|| format!("iterations must be a number from {min} to {max}"))?;
+        let iterations = match parts.get("iterations").map(|count| count.parse()) {
+            None => min,
+            Some(Ok(count)) if (min..=max).contains(&count) => count,
+            Some(_) => return Err(format!("iterations must be a number from {min} to {max}")),
+        };
+
         let salt = binary("salt")?;
-        if salt
-            .as_ref()
-            .is_some_and(|salt| !(1..=MAX_BYTES).contains(&salt.len()))
+        if let Some(salt) = &salt
+            && !(1..=MAX_BYTES).contains(&salt.len())
         {
             return Err("salt is empty or longer than 1024 bytes".to_owned());
         }
@@ -105,7 +107,7 @@ impl FromStr for AddScram {
             (Some(password), _) => Password::Clear((*password).to_owned()),
             (None, None) => return Err("password or saltedpassword is missing".to_owned()),
             (None, Some(_)) if salt.is_none() => return Err("saltedpassword needs salt".to_owned()),
-            // an empty one would let anyone log in
+            // An empty one would let anyone log in.
             (None, Some(salted)) if salted.len() != mechanism.hash_len() => {
                 return Err(format!(
                     "saltedpassword must have {} bytes",
@@ -117,7 +119,7 @@ impl FromStr for AddScram {
 
         Ok(AddScram {
             mechanism,
-            name: (*name).to_owned(),
+            name: name.to_owned(),
             salt,
             iterations,
             password,
@@ -130,31 +132,37 @@ fn parts(mut list: &str) -> Result<BTreeMap<&str, &str>, String> {
     let keys = ["name", "password", "salt", "saltedpassword", "iterations"];
     let mut parts = BTreeMap::new();
     while !list.is_empty() {
-        let known = list
-            .split_once('=')
-            .map(|(key, rest)| (key.trim(), rest))
-            .filter(|(key, _)| keys.contains(key));
-        let (key, rest) = known.ok_or_else(|| {
-            format!(
-                "each part must be KEY=VALUE with one of {}; put a value with a comma in double quotes",
+        let (key, rest) = list.split_once('=').unwrap_or_default();
+        let key = key.trim();
+        if !keys.contains(&key) {
+            return Err(format!(
+                "each part must be KEY=VALUE with one of {}; \
+                 put a value with a comma in double quotes",
                 keys.join(", ")
-            )
-        })?;
-        let quoted = rest.strip_prefix('"').and_then(|rest| {
-            rest.split_once("\",")
-                .or_else(|| Some((rest.strip_suffix('"')?, "")))
-        });
-        let (value, rest) = quoted
-            .or_else(|| rest.split_once(','))
-            .unwrap_or((rest, ""));
+            ));
+        }
+
+        let (value, rest) = split_value(rest);
         if parts.insert(key, value).is_some() {
             return Err(format!("{key} is given twice"));
         }
-
         list = rest;
     }
 
     Ok(parts)
+}
+
+/// The value at the start of `text`, and what follows its comma.
+fn split_value(text: &str) -> (&str, &str) {
+    if let Some(quoted) = text.strip_prefix('"') {
+        if let Some((value, rest)) = quoted.split_once("\",") {
+            return (value, rest);
+        }
+        if let Some(value) = quoted.strip_suffix('"') {
+            return (value, "");
+        }
+    }
+    text.split_once(',').unwrap_or((text, ""))
 }
 
 impl fmt::Debug for AddScram {

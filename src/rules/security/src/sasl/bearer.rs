@@ -24,22 +24,17 @@ pub(super) struct Extensions(String);
 impl Extensions {
     /// From the JAAS options that start with `prefix`.
     pub fn new(settings: &Settings<'_>, prefix: &str) -> Result<Extensions, SettingsError> {
-        let pair = |(name, value): (&str, &str)| {
-            if is_pair(name, value) && name != "auth" {
-                Ok(format!("{name}={value}{SEPARATOR}"))
-            } else {
-                Err(settings.error(&format!(
-                "the JAAS option {prefix}{name} is not valid: an extension has a name of letters other than `auth`, and \
-                 a value in printable ASCII"
-            )))
+        let mut pairs = String::new();
+        for (name, value) in settings.options_after(prefix) {
+            if !is_pair(name, value) || name == "auth" {
+                return Err(settings.error(&format!(
+                    "the JAAS option {prefix}{name} is not valid: an extension has a name of \
+                     letters other than `auth`, and a value in printable ASCII"
+                )));
             }
-        };
-
-        settings
-            .options_after(prefix)
-            .map(pair)
-            .collect::<Result<_, _>>()
-            .map(Extensions)
+            pairs += &format!("{name}={value}{SEPARATOR}");
+        }
+        Ok(Extensions(pairs))
     }
 }
 
@@ -50,11 +45,9 @@ pub(super) fn first_message(token: &str, extensions: &Extensions) -> Result<Vec<
         ));
     }
 
-    Ok(format!(
-        "n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{}{SEPARATOR}",
-        extensions.0
-    )
-    .into_bytes())
+    let Extensions(pairs) = extensions;
+    let message = format!("n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{pairs}{SEPARATOR}");
+    Ok(message.into_bytes())
 }
 
 /// The authorization id and the token. Extensions are checked for their form and ignored.
@@ -67,17 +60,21 @@ pub(super) fn parse_first_message(message: &[u8]) -> Option<(Option<String>, &st
 
     let mut auth = None;
     for pair in pairs.split(SEPARATOR) {
-        if let ("auth", value) = pair
-            .split_once('=')
-            .filter(|(name, value)| is_pair(name, value))?
-        {
+        let (name, value) = pair.split_once('=')?;
+        if !is_pair(name, value) {
+            return None;
+        }
+        if name == "auth" {
             auth = Some(value);
         }
     }
 
     let (scheme, token) = auth?.split_once(' ')?;
     let token = token.trim_start_matches(' ');
-    (scheme.eq_ignore_ascii_case("bearer") && is_token(token)).then_some((authorization_id, token))
+    if !scheme.eq_ignore_ascii_case("bearer") || !is_token(token) {
+        return None;
+    }
+    Some((authorization_id, token))
 }
 
 fn is_pair(name: &str, value: &str) -> bool {
@@ -88,10 +85,8 @@ fn is_pair(name: &str, value: &str) -> bool {
 /// RFC 6750's `b64token`.
 fn is_token(token: &str) -> bool {
     let token = token.trim_end_matches('=');
-    !token.is_empty()
-        && token
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"-._~+/".contains(&byte))
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/".contains(&byte);
+    !token.is_empty() && token.bytes().all(is_allowed)
 }
 
 /// How a listener checks tokens.
@@ -131,35 +126,38 @@ impl Validator {
             )));
         }
 
-        // Kafka does not start without a login module either, so a forgotten setting opens nothing
+        // Kafka does not start without a login module either, so a forgotten setting opens nothing.
         if !settings.has_module() {
             return Err(settings.error(&format!(
-                "set {KEY_SET_URL}, or name OAuthBearerLoginModule in the JAAS configuration to accept unsecured tokens"
+                "set {KEY_SET_URL}, or name OAuthBearerLoginModule in the JAAS configuration \
+                 to accept unsecured tokens"
             )));
         }
 
         warn(&format!(
-            "{KEY_SET_URL} is not set, so unsecured tokens are accepted: any client can log in under any name"
+            "{KEY_SET_URL} is not set, so unsecured tokens are accepted: \
+             any client can log in under any name"
         ));
         UnsecuredTokens::new(settings).map(Validator::Unsecured)
     }
 
     /// The message of the failure is the error of RFC 7628, section 3.2.2, in Kafka's spelling.
     fn check(&self, token: &str, now: Timestamp) -> Result<Accepted, Failure> {
-        let invalid = |reason| Failure::new(reason).telling(r#"{"status":"invalid_token"}"#);
+        let invalid = |reason| Failure::new(reason).with_message(r#"{"status":"invalid_token"}"#);
         match self {
             Validator::Signed(tokens) => tokens.check(token, now).map_err(invalid),
-            Validator::Unsecured(tokens) => match tokens.check(token, now).map_err(invalid)? {
-                (accepted, true) => Ok(accepted),
-                (accepted, false) => {
-                    let scope =
-                        serde_json::Value::from(format!("[{}]", tokens.required_scopes.join(", ")));
-                    let told = format!(r#"{{"status":"insufficient_scope", "scope":{scope}}}"#);
-                    Err(Failure::new("the token lacks a required scope")
-                        .telling(told)
-                        .of(&accepted.subject))
+            Validator::Unsecured(tokens) => {
+                let (accepted, has_scopes) = tokens.check(token, now).map_err(invalid)?;
+                if has_scopes {
+                    return Ok(accepted);
                 }
-            },
+
+                let scope =
+                    serde_json::Value::from(format!("[{}]", tokens.required_scopes.join(", ")));
+                let message = format!(r#"{{"status":"insufficient_scope", "scope":{scope}}}"#);
+                let failure = Failure::new("the token lacks a required scope");
+                Err(failure.with_message(message).with_user(&accepted.subject))
+            }
         }
     }
 }
@@ -179,7 +177,8 @@ impl BearerServer {
     }
 
     pub async fn prepare(&self, message: &[u8]) {
-        if let (Validator::Signed(tokens), None) = (&*self.validator, &self.refused)
+        if self.refused.is_none()
+            && let Validator::Signed(tokens) = &*self.validator
             && let Some((_, token)) = parse_first_message(message)
         {
             tokens.prepare(token).await;
@@ -196,24 +195,24 @@ impl BearerServer {
         let Accepted { subject, expires } = match self.validator.check(token, now) {
             Ok(accepted) => accepted,
             Err(failure) => {
-                let error = self
-                    .refused
-                    .insert(failure)
-                    .message
-                    .clone()
-                    .unwrap_or_default();
+                // The error is sent as a challenge. The login fails only after the client has
+                // acknowledged it (RFC 7628).
+                let error = failure.message.clone().unwrap_or_default();
+                self.refused = Some(failure);
                 return Ok(ServerStep::Challenge(error.into_bytes()));
             }
         };
 
-        if let Some(id) = authorization_id.filter(|id| *id != subject) {
-            let told = format!(
-                "Authentication failed: Client requested an authorization id ({}) that is different from the token's \
-                 principal name ({})",
+        if let Some(id) = authorization_id
+            && id != subject
+        {
+            let message = format!(
+                "Authentication failed: Client requested an authorization id ({}) that is \
+                 different from the token's principal name ({})",
                 printable(&id),
                 printable(&subject)
             );
-            return Err(Failure::other_authorization_id(&subject).telling(told));
+            return Err(Failure::other_authorization_id(&subject).with_message(message));
         }
 
         Ok(ServerStep::Done {

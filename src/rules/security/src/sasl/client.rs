@@ -91,12 +91,10 @@ impl SaslClient {
                 let is_token = settings
                     .option("tokenauth")
                     .is_some_and(|value| value.eq_ignore_ascii_case("true"));
-                let user = user.to_owned();
-                let password = password.to_owned();
                 Login::Scram(Arc::new(ScramLogin {
                     mechanism,
-                    user,
-                    password,
+                    user: user.to_owned(),
+                    password: password.to_owned(),
                     is_token,
                 }))
             }
@@ -165,25 +163,22 @@ impl SaslClient {
                 let (client, message) = ScramClient::start(login.clone(), base36(random));
                 (State::Scram(client), message)
             }
-            Login::Unsecured(login, extensions) => (
-                State::Bearer,
-                bearer::first_message(&login.token(now), extensions)?,
-            ),
-            Login::Token(token) => (
-                State::Bearer,
-                bearer::first_message(token, &Extensions::default())?,
-            ),
+            Login::Unsecured(login, extensions) => {
+                let token = login.token(now);
+                (State::Bearer, bearer::first_message(&token, extensions)?)
+            }
+            Login::Token(token) => {
+                let extensions = Extensions::default();
+                (State::Bearer, bearer::first_message(token, &extensions)?)
+            }
             Login::Bearer(_, extensions) => {
-                let missing = "sasl.oauthbearer.token.endpoint.url is set, but this client has no source of tokens: \
-                               pass it through milena_oauth::attach";
-                let tokens = self
-                    .tokens
-                    .as_ref()
-                    .ok_or_else(|| ClientError::Refused(missing.to_owned()))?;
-                (
-                    State::Bearer,
-                    bearer::first_message(&tokens.token().await?, extensions)?,
-                )
+                let Some(tokens) = &self.tokens else {
+                    let reason = "sasl.oauthbearer.token.endpoint.url is set, but this client has \
+                                  no source of tokens: pass it through milena_oauth::attach";
+                    return Err(ClientError::Refused(reason.to_owned()));
+                };
+                let token = tokens.token().await?;
+                (State::Bearer, bearer::first_message(&token, extensions)?)
             }
         };
         Ok((ClientExchange(state), message))
@@ -212,7 +207,7 @@ impl ClientExchange {
     pub fn step(&mut self, answer: &[u8]) -> Result<ClientStep, ClientError> {
         match std::mem::replace(&mut self.0, State::Over) {
             State::Plain | State::Bearer if answer.is_empty() => Ok(ClientStep::Done),
-            // RFC 7628: the client acknowledges an error, and then the server fails the login
+            // The client acknowledges an error, and then the server fails the login (RFC 7628).
             State::Bearer => Ok(ClientStep::Send(vec![bearer::SEPARATOR as u8])),
             State::Scram(mut client) => {
                 let step = client.step(answer).map_err(ClientError::Refused)?;

@@ -51,14 +51,11 @@ impl ScramCredential {
         salt: Bytes,
         iterations: i32,
     ) -> ScramCredential {
-        let stored_key = mechanism
-            .hash(&client_key(mechanism, salted_password))
-            .into();
-        let server_key = mechanism.hmac(salted_password, b"Server Key").into();
+        let client_key = client_key(mechanism, salted_password);
         ScramCredential {
             salt,
-            stored_key,
-            server_key,
+            stored_key: mechanism.hash(&client_key).into(),
+            server_key: mechanism.hmac(salted_password, b"Server Key").into(),
             iterations,
         }
     }
@@ -120,14 +117,15 @@ pub fn new_salt(mut random: impl FnMut() -> u64) -> Bytes {
 pub(super) fn base36<const WORDS: usize>(mut number: [u64; WORDS]) -> String {
     let mut digits = Vec::new();
     loop {
-        let mut rest = 0;
+        // Long division by 36. The remainder is the next digit, the least significant first.
+        let mut remainder = 0;
         for word in &mut number {
-            let value = rest << 64 | u128::from(*word);
+            let value = (remainder << 64) | u128::from(*word);
             *word = (value / 36) as u64;
-            rest = value % 36;
+            remainder = value % 36;
         }
 
-        digits.extend(char::from_digit(rest as u32, 36));
+        digits.extend(char::from_digit(remainder as u32, 36));
         if number == [0; WORDS] {
             return digits.into_iter().rev().collect();
         }

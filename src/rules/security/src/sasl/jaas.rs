@@ -111,32 +111,27 @@ impl Jaas {
     /// Whether a value refers to a Java system property, which Java would substitute in a file.
     /// Only the section of `listener` counts, or that of clients for `None`.
     pub fn has_placeholder(&self, listener: Option<&str>) -> bool {
-        let modules = self
-            .clone()
-            .into_modules(&listener.map_or(Side::Client, Side::Listener).sections());
+        let side = listener.map_or(Side::Client, Side::Listener);
+        let modules = self.clone().into_modules(&side.sections());
+
         let mut values = modules.iter().flat_map(|module| module.options.values());
-        values.any(|value| {
-            value
-                .split_once("${")
-                .is_some_and(|(_, rest)| rest.contains('}'))
+        values.any(|value| match value.split_once("${") {
+            Some((_, rest)) => rest.contains('}'),
+            None => false,
         })
     }
 
     /// The modules outside of sections if there are any, or else those of the first of `sections`
     /// that exists.
     pub(super) fn into_modules(self, sections: &[String]) -> Vec<Module> {
-        let mut wanted = [None]
-            .into_iter()
-            .chain(sections.iter().map(|name| Some(name.as_str())));
-        let found = wanted.find(|name| {
-            self.modules
-                .iter()
-                .any(|module| module.section.as_deref() == *name)
-        });
-        self.modules
-            .into_iter()
-            .filter(|module| Some(module.section.as_deref()) == found)
-            .collect()
+        let named = sections.iter().map(|name| Some(name.as_str()));
+        for section in std::iter::once(None).chain(named) {
+            let is_in_section = |module: &Module| module.section.as_deref() == section;
+            if self.modules.iter().any(is_in_section) {
+                return self.modules.into_iter().filter(is_in_section).collect();
+            }
+        }
+        Vec::new()
     }
 }
 
@@ -178,7 +173,8 @@ struct Parser<'a> {
 
 impl Parser<'_> {
     fn error(&self, problem: &'static str) -> JaasError {
-        let before = &self.whole[..self.rest.as_ptr().addr() - self.whole.as_ptr().addr()];
+        let position = self.rest.as_ptr().addr() - self.whole.as_ptr().addr();
+        let before = &self.whole[..position];
         let column = before.chars().rev().take_while(|c| *c != '\n').count() + 1;
         JaasError {
             problem,
@@ -187,17 +183,18 @@ impl Parser<'_> {
         }
     }
 
+    /// Skips `prefix` if the text continues with it. Returns whether it does.
     fn take(&mut self, prefix: &str) -> bool {
-        self.rest
-            .strip_prefix(prefix)
-            .map(|rest| self.rest = rest)
-            .is_some()
+        let Some(rest) = self.rest.strip_prefix(prefix) else {
+            return false;
+        };
+        self.rest = rest;
+        true
     }
 
     fn take_until(&mut self, is_end: impl Fn(char) -> bool) -> String {
-        let (taken, rest) = self
-            .rest
-            .split_at(self.rest.find(is_end).unwrap_or(self.rest.len()));
+        let end = self.rest.find(is_end).unwrap_or(self.rest.len());
+        let (taken, rest) = self.rest.split_at(end);
         self.rest = rest;
         taken.to_owned()
     }
@@ -216,16 +213,20 @@ impl Parser<'_> {
             if self.take("//") || self.take("#") {
                 self.take_until(|c| c == '\n');
             } else if let Some(comment) = self.rest.strip_prefix("/*") {
-                self.rest = comment
-                    .split_once("*/")
-                    .ok_or_else(|| self.error("a comment without an end starts"))?
-                    .1;
-            } else if self.rest.starts_with("\\\"") || !self.take("\\") {
+                let Some((_, rest)) = comment.split_once("*/") else {
+                    return Err(self.error("a comment without an end starts"));
+                };
+                self.rest = rest;
+            } else if self.rest.starts_with("\\\"") {
+                // This backslash escapes a quote; see `quoted`.
+                return Ok(());
+            } else if !self.take("\\") {
                 return Ok(());
             }
         }
     }
 
+    /// Skips a control flag such as `required`, unless it is only the start of an option's name.
     fn take_flag(&mut self) -> bool {
         let mut ahead = *self;
         let word = ahead.take_until(|c| !c.is_ascii_alphabetic());
@@ -255,17 +256,22 @@ impl Parser<'_> {
                 self.skip_blanks()?;
             }
 
-            let start = *self;
-            let value = match self.quoted()? {
-                Some(value) => value,
-                None => Some(
-                    self.take_until(|c| c.is_whitespace() || matches!(c, ';' | '}' | '"' | '\\')),
-                )
-                .filter(|value| !value.is_empty())
-                .ok_or_else(|| start.error("expected a value"))?,
-            };
-            options.insert(name, value);
+            options.insert(name, self.value()?);
         }
+    }
+
+    /// The value of an option, with or without quotes.
+    fn value(&mut self) -> Result<String, JaasError> {
+        let start = *self;
+        if let Some(value) = self.quoted()? {
+            return Ok(value);
+        }
+
+        let value = self.take_until(|c| c.is_whitespace() || matches!(c, ';' | '}' | '"' | '\\'));
+        if value.is_empty() {
+            return Err(start.error("expected a value"));
+        }
+        Ok(value)
     }
 
     /// The name of a section, class or option; empty if none starts here.
@@ -275,11 +281,12 @@ impl Parser<'_> {
         Ok(self.quoted()?.unwrap_or_else(|| self.take_until(is_end)))
     }
 
+    /// The text between quotes; `None` if no quotation starts here.
     fn quoted(&mut self) -> Result<Option<String>, JaasError> {
         let start = *self;
         let unclosed = || start.error("a quotation that does not end on its line starts");
 
-        // quotes that were escaped for a shell or for JSON, and arrived like that
+        // These are quotes that were escaped for a shell or for JSON, and arrived like that.
         if let Some(rest) = self.rest.strip_prefix("\\\"") {
             let (value, rest) = rest
                 .split_once("\\\"")
@@ -296,10 +303,11 @@ impl Parser<'_> {
         self.next();
         let mut value = String::new();
         loop {
-            match self.next().filter(|c| *c != '\n').ok_or_else(unclosed)? {
-                '\\' => value.push(self.escaped().ok_or_else(unclosed)?),
-                c if closing.contains(&c) => return Ok(Some(value)),
-                c => value.push(c),
+            match self.next() {
+                None | Some('\n') => return Err(unclosed()),
+                Some('\\') => value.push(self.escaped().ok_or_else(unclosed)?),
+                Some(c) if closing.contains(&c) => return Ok(Some(value)),
+                Some(c) => value.push(c),
             }
         }
     }
@@ -315,8 +323,10 @@ impl Parser<'_> {
             't' => '\t',
             'v' => '\u{b}',
             first @ '0'..='7' => {
+                // An octal code has up to three digits, and is at most 0o377.
+                let further_digits = if first <= '3' { 2 } else { 1 };
                 let mut code = first.to_digit(8)?;
-                for _ in 0..if first <= '3' { 2 } else { 1 } {
+                for _ in 0..further_digits {
                     let Some(digit) = self.rest.chars().next().and_then(|c| c.to_digit(8)) else {
                         break;
                     };

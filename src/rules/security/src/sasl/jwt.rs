@@ -71,19 +71,26 @@ pub(super) struct Accepted {
 impl Claims {
     /// A time in milliseconds.
     pub fn time(&self, name: &str) -> Result<Option<i64>, String> {
-        let seconds = |value: &Value| value.as_f64().filter(|seconds| *seconds >= 0.0);
-        let millis = |value| seconds(value).map(|seconds| (seconds * 1000.0).round() as i64);
-        self.0
-            .get(name)
-            .map(|value| millis(value).ok_or_else(|| format!("the token's `{name}` is not a time")))
-            .transpose()
+        let Some(value) = self.0.get(name) else {
+            return Ok(None);
+        };
+        match value.as_f64() {
+            Some(seconds) if seconds >= 0.0 => Ok(Some((seconds * 1000.0).round() as i64)),
+            _ => Err(format!("the token's `{name}` is not a time")),
+        }
+    }
+
+    /// A claim that is a string.
+    fn text(&self, name: &str) -> Option<&str> {
+        self.0.get(name)?.as_str()
     }
 
     /// A claim that is one string or an array of them.
     pub fn strings(&self, name: &str) -> Vec<&str> {
         match self.0.get(name) {
             Some(Value::Array(values)) => values.iter().filter_map(Value::as_str).collect(),
-            other => other.and_then(Value::as_str).into_iter().collect(),
+            Some(Value::String(value)) => vec![value],
+            _ => Vec::new(),
         }
     }
 
@@ -104,51 +111,42 @@ impl Claims {
         }
 
         for name in ["nbf", "iat"] {
-            match self.time(name)? {
-                Some(time) if time > now.get().saturating_add(skew_ms) => {
-                    return Err(format!(
-                        "the token's `{name}` is {} s in the future",
-                        time.saturating_sub(now.get()) / 1000
-                    ));
-                }
-                Some(time) if time > expires => {
-                    return Err(format!("the token's `{name}` is after its `exp`"));
-                }
-                _ => {}
+            let Some(time) = self.time(name)? else {
+                continue;
+            };
+            if time > now.get().saturating_add(skew_ms) {
+                let seconds = time.saturating_sub(now.get()) / 1000;
+                return Err(format!("the token's `{name}` is {seconds} s in the future"));
+            }
+            if time > expires {
+                return Err(format!("the token's `{name}` is after its `exp`"));
             }
         }
 
-        let subject = self
-            .0
-            .get(subject_claim)
-            .and_then(Value::as_str)
-            .map(str::trim)
-            .filter(|subject| !subject.is_empty());
-        let subject =
-            subject.ok_or_else(|| format!("the token has no text in `{subject_claim}`"))?;
+        let subject = self.text(subject_claim).unwrap_or_default().trim();
+        if subject.is_empty() {
+            return Err(format!("the token has no text in `{subject_claim}`"));
+        }
 
-        // a token that only the skew lets in would otherwise get a session that has already ended
-        let expires = Timestamp(if expires > now.get() {
+        // A token that only the skew lets in would otherwise get a session that has already ended.
+        let session_end = if expires > now.get() {
             expires
         } else {
             tolerated
-        });
+        };
         Ok(Accepted {
             subject: subject.to_owned(),
-            expires,
+            expires: Timestamp(session_end),
         })
     }
 }
 
 /// When a token expires, without any check; `None` if it is no JSON Web Token or does not say.
 pub fn expiry_of_jwt(token: &str) -> Option<Timestamp> {
-    Jwt::parse(token)
-        .ok()?
-        .claims()
-        .ok()?
-        .time("exp")
-        .ok()?
-        .map(Timestamp)
+    let jwt = Jwt::parse(token).ok()?;
+    let claims = jwt.claims().ok()?;
+    let millis = claims.time("exp").ok()?;
+    millis.map(Timestamp)
 }
 
 fn object(part: &str) -> Option<Map<String, Value>> {
@@ -174,13 +172,12 @@ impl SignedTokens {
         let issuer = settings
             .value("sasl.oauthbearer.expected.issuer")
             .map(str::to_owned);
-        let audiences = settings
+        let audiences: Vec<String> = settings
             .value("sasl.oauthbearer.expected.audience")
             .unwrap_or_default()
-            .split(',');
-        let audiences: Vec<String> = audiences
+            .split(',')
             .map(str::trim)
-            .filter(|one| !one.is_empty())
+            .filter(|audience| !audience.is_empty())
             .map(str::to_owned)
             .collect();
 
@@ -190,55 +187,56 @@ impl SignedTokens {
         ] {
             let expected = format!("sasl.oauthbearer.expected.{what}");
             let waiver = format!("sasl.oauthbearer.allow.unverified.{what}");
-            match (is_set, settings.flag(&waiver)?) {
-                (true, _) => {}
-                (false, true) => warn(&format!(
-                    "tokens with any {what} are accepted, because {expected} is not set"
-                )),
-                (false, false) => {
-                    return Err(settings.error(&format!(
-                        "set {expected}, or set {waiver}=true to accept tokens with any {what}"
-                    )));
-                }
+            let is_waived = settings.flag(&waiver)?;
+            if is_set {
+                continue;
             }
+
+            if !is_waived {
+                return Err(settings.error(&format!(
+                    "set {expected}, or set {waiver}=true to accept tokens with any {what}"
+                )));
+            }
+            warn(&format!(
+                "tokens with any {what} are accepted, because {expected} is not set"
+            ));
         }
 
+        let subject_claim = settings.value("sasl.oauthbearer.sub.claim.name");
+        let skew_seconds: u32 = settings.number("sasl.oauthbearer.clock.skew.seconds", 30)?;
         Ok(SignedTokens {
             keys,
             issuer,
             audiences,
-            subject_claim: settings
-                .value("sasl.oauthbearer.sub.claim.name")
-                .unwrap_or("sub")
-                .to_owned(),
-            skew_ms: i64::from(settings.number("sasl.oauthbearer.clock.skew.seconds", 30u32)?)
-                * 1000,
+            subject_claim: subject_claim.unwrap_or("sub").to_owned(),
+            skew_ms: i64::from(skew_seconds) * 1000,
         })
     }
 
     /// Asks for new keys if `token` names one that is not known.
     pub async fn prepare(&self, token: &str) {
-        let is_unknown = Jwt::parse(token)
-            .is_ok_and(|jwt| jwt.key_id().is_some_and(|id| !self.keys.keys().has(id)));
-        if is_unknown {
+        if let Ok(jwt) = Jwt::parse(token)
+            && let Some(id) = jwt.key_id()
+            && !self.keys.keys().has(id)
+        {
             self.keys.refresh().await;
         }
     }
 
     pub fn check(&self, token: &str, now: Timestamp) -> Result<Accepted, String> {
         let jwt = Jwt::parse(token)?;
-        let algorithm = Algorithm::from_name(jwt.algorithm()).ok_or_else(|| {
-            format!(
-                "the token's algorithm `{}` is not accepted",
-                printable(jwt.algorithm())
-            )
-        })?;
+        let Some(algorithm) = Algorithm::from_name(jwt.algorithm()) else {
+            let name = printable(jwt.algorithm());
+            return Err(format!("the token's algorithm `{name}` is not accepted"));
+        };
         if jwt.header.contains_key("crit") {
             return Err("the token's header has critical extensions".to_owned());
         }
 
         let keys = self.keys.keys();
-        if let Some(id) = jwt.key_id().filter(|id| !keys.has(id)) {
+        if let Some(id) = jwt.key_id()
+            && !keys.has(id)
+        {
             return Err(format!("the key set has no key `{}`", printable(id)));
         }
 
@@ -248,12 +246,8 @@ impl SignedTokens {
         }
 
         let claims = jwt.claims()?;
-        let issuer = claims.0.get("iss").and_then(Value::as_str);
-        if self
-            .issuer
-            .as_deref()
-            .is_some_and(|expected| issuer != Some(expected))
-        {
+        let issuer = claims.text("iss");
+        if self.issuer.is_some() && issuer != self.issuer.as_deref() {
             return Err(format!(
                 "the token's issuer `{}` is not the expected one",
                 printable(issuer.unwrap_or_default())
@@ -261,19 +255,17 @@ impl SignedTokens {
         }
 
         let audiences = claims.strings("aud");
-        if !self.audiences.is_empty()
-            && !self
-                .audiences
-                .iter()
-                .any(|expected| audiences.contains(&expected.as_str()))
-        {
+        let is_in_token = |expected: &String| audiences.contains(&expected.as_str());
+        if !self.audiences.is_empty() && !self.audiences.iter().any(is_in_token) {
             return Err(format!(
                 "the token's audience `{}` is not an expected one",
                 printable(&audiences.join(","))
             ));
         }
 
-        claims.time("iat")?.ok_or("the token has no `iat`")?;
+        if claims.time("iat")?.is_none() {
+            return Err("the token has no `iat`".to_owned());
+        }
         claims.accept(&self.subject_claim, now, self.skew_ms)
     }
 }

@@ -13,6 +13,10 @@ use super::BoxFuture;
 
 /// The most keys that are tried for one token, because several have its key id or it names none.
 const MAX_TRIED_KEYS: usize = 4;
+/// The sizes of an RSA modulus that are accepted: 2048 to 8192 bits.
+const MODULUS_BYTES: std::ops::RangeInclusive<usize> = 256..=1024;
+/// The first byte of a point that is written with both coordinates.
+const UNCOMPRESSED_POINT: u8 = 4;
 
 /// Gives the current keys of an identity provider.
 pub trait KeySource: Send + Sync + 'static {
@@ -111,64 +115,48 @@ impl KeySet {
         signed: &[u8],
         signature: &[u8],
     ) -> bool {
-        let fitting = self
-            .keys
+        self.keys
             .iter()
-            .filter(|key| id.is_none_or(|id| key.id.as_deref() == Some(id)) && key.fits(algorithm));
-
-        fitting
+            .filter(|key| id.is_none() || key.id.as_deref() == id)
+            .filter(|key| key.fits(algorithm))
             .take(MAX_TRIED_KEYS)
-            .any(|key| match (&key.material, algorithm.check) {
-                (Material::Rsa { modulus, exponent }, Check::Rsa(parameters)) => {
-                    RsaPublicKeyComponents {
-                        n: modulus,
-                        e: exponent,
-                    }
-                    .verify(parameters, signed, signature)
-                    .is_ok()
-                }
-                (Material::Curve { point, .. }, Check::Curve(_, check)) => {
-                    UnparsedPublicKey::new(check, point)
-                        .verify(signed, signature)
-                        .is_ok()
-                }
-                _ => false,
-            })
+            .any(|key| key.verify(algorithm, signed, signature))
     }
 }
 
 impl Key {
     fn parse(key: &Value) -> Option<Key> {
-        let may_verify =
-            |operations: &Vec<Value>| operations.iter().any(|operation| operation == "verify");
-        if key["use"].as_str().is_some_and(|purpose| purpose != "sig")
-            || !key["key_ops"].as_array().is_none_or(may_verify)
+        if let Some(purpose) = key["use"].as_str()
+            && purpose != "sig"
+        {
+            return None;
+        }
+        if let Some(operations) = key["key_ops"].as_array()
+            && !operations.iter().any(|operation| operation == "verify")
         {
             return None;
         }
 
         let bytes = |name: &str| decode(key[name].as_str()?);
-
-        // Java's BigInteger adds or drops leading zeros, and some providers publish them like that
-        let number = |name: &str| {
-            Some(
-                bytes(name)?
-                    .into_iter()
-                    .skip_while(|byte| *byte == 0)
-                    .collect::<Vec<u8>>(),
-            )
+        // Java's BigInteger adds or drops leading zeros, and some providers publish them like that.
+        let number = |name: &str| -> Option<Vec<u8>> {
+            let digits = bytes(name)?.into_iter().skip_while(|byte| *byte == 0);
+            Some(digits.collect())
+        };
+        let uncompressed = |coordinate_len: usize| {
+            let mut point = vec![UNCOMPRESSED_POINT];
+            for name in ["x", "y"] {
+                let coordinate = number(name)?;
+                let padding = coordinate_len.checked_sub(coordinate.len())?;
+                point.extend(std::iter::repeat_n(0, padding));
+                point.extend(coordinate);
+            }
+            Some(point)
         };
 
-        let coordinate = |name: &str, len: usize| {
-            let number = number(name)?;
-            Some([vec![0; len.checked_sub(number.len())?], number].concat())
-        };
-
-        let uncompressed =
-            |len| Some([vec![4], coordinate("x", len)?, coordinate("y", len)?].concat());
         let material = match (key["kty"].as_str()?, key["crv"].as_str()) {
             ("RSA", _) => Material::Rsa {
-                modulus: number("n").filter(|n| (256..=1024).contains(&n.len()))?,
+                modulus: number("n").filter(|modulus| MODULUS_BYTES.contains(&modulus.len()))?,
                 exponent: number("e")?,
             },
             ("EC", Some(name @ "P-256")) => Material::Curve {
@@ -200,11 +188,28 @@ impl Key {
             (Material::Curve { name, .. }, Check::Curve(curve, _)) => name == curve,
             _ => false,
         };
-        is_same_type
-            && self
-                .algorithm
-                .as_deref()
-                .is_none_or(|only| only == algorithm.name)
+        let is_permitted = self
+            .algorithm
+            .as_deref()
+            .is_none_or(|only| only == algorithm.name);
+        is_same_type && is_permitted
+    }
+
+    fn verify(&self, algorithm: Algorithm, signed: &[u8], signature: &[u8]) -> bool {
+        match (&self.material, algorithm.check) {
+            (Material::Rsa { modulus, exponent }, Check::Rsa(parameters)) => {
+                let key = RsaPublicKeyComponents {
+                    n: modulus,
+                    e: exponent,
+                };
+                key.verify(parameters, signed, signature).is_ok()
+            }
+            (Material::Curve { point, .. }, Check::Curve(_, check)) => {
+                let key = UnparsedPublicKey::new(check, point);
+                key.verify(signed, signature).is_ok()
+            }
+            _ => false,
+        }
     }
 }
 

@@ -134,15 +134,13 @@ impl ScramMechanism {
     }
 
     pub(super) fn hash(self, data: &[u8]) -> Vec<u8> {
-        digest::digest(self.algorithm().digest_algorithm(), data)
-            .as_ref()
-            .to_vec()
+        let hash = digest::digest(self.algorithm().digest_algorithm(), data);
+        hash.as_ref().to_vec()
     }
 
     pub(super) fn hmac(self, key: &[u8], data: &[u8]) -> Vec<u8> {
-        hmac::sign(&hmac::Key::new(self.algorithm(), key), data)
-            .as_ref()
-            .to_vec()
+        let key = hmac::Key::new(self.algorithm(), key);
+        hmac::sign(&key, data).as_ref().to_vec()
     }
 
     fn algorithm(self) -> hmac::Algorithm {
@@ -161,7 +159,8 @@ impl fmt::Display for ScramMechanism {
 
 /// Compares in a time that does not depend on where the values differ. ring offers that only for
 /// HMACs.
-pub(super) fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
+pub(super) fn is_same_secret(left: &[u8], right: &[u8]) -> bool {
     let key = hmac::Key::new(hmac::HMAC_SHA256, &[]);
-    hmac::verify(&key, one, hmac::sign(&key, other).as_ref()).is_ok()
+    let tag = hmac::sign(&key, right);
+    hmac::verify(&key, left, tag.as_ref()).is_ok()
 }

@@ -39,16 +39,13 @@ impl Endpoint {
         };
 
         // To Java, 0 means no limit. Here every wait has one.
-        let span = |millis: u64| {
-            Duration::from_millis(if millis == 0 {
-                DEFAULT_TIMEOUT_MS
-            } else {
-                millis
-            })
+        let span = |millis: u64| match millis {
+            0 => Duration::from_millis(DEFAULT_TIMEOUT_MS),
+            _ => Duration::from_millis(millis),
         };
-
         let connect = span(settings.number("sasl.login.connect.timeout.ms", 0)?);
         let read = span(settings.number("sasl.login.read.timeout.ms", 0)?);
+
         Ok(Some(Endpoint {
             key,
             url: url.to_owned(),
@@ -88,27 +85,23 @@ impl KeySetSettings {
     ) -> Result<Option<KeySetSettings>, SettingsError> {
         for settings in mechanisms {
             let settings = Settings::new(settings, Side::Listener(listener))?;
-            if settings.mechanism == Mechanism::OAuthBearer {
-                let Some(endpoint) = Endpoint::read(&settings, KEY_SET_URL)? else {
-                    break;
-                };
-
-                let span = |name: &str, default| {
-                    settings
-                        .number(
-                            &format!("sasl.oauthbearer.jwks.endpoint.{name}.ms"),
-                            default,
-                        )
-                        .map(Duration::from_millis)
-                };
-
-                return Ok(Some(KeySetSettings {
-                    endpoint,
-                    refresh: span("refresh", 3_600_000)?.max(MIN_REFRESH),
-                    backoff: span("retry.backoff", 100)?.max(MIN_BACKOFF),
-                    max_backoff: span("retry.backoff.max", 10_000)?.max(MIN_BACKOFF),
-                }));
+            if settings.mechanism != Mechanism::OAuthBearer {
+                continue;
             }
+            let Some(endpoint) = Endpoint::read(&settings, KEY_SET_URL)? else {
+                return Ok(None);
+            };
+
+            let span = |name: &str, default| {
+                let key = format!("sasl.oauthbearer.jwks.endpoint.{name}.ms");
+                settings.number(&key, default).map(Duration::from_millis)
+            };
+            return Ok(Some(KeySetSettings {
+                endpoint,
+                refresh: span("refresh", 3_600_000)?.max(MIN_REFRESH),
+                backoff: span("retry.backoff", 100)?.max(MIN_BACKOFF),
+                max_backoff: span("retry.backoff.max", 10_000)?.max(MIN_BACKOFF),
+            }));
         }
 
         Ok(None)
@@ -151,11 +144,10 @@ impl TokenSettings {
     /// `None` if the client makes unsecured tokens itself.
     pub(super) fn read(settings: &Settings<'_>) -> Result<Option<TokenSettings>, SettingsError> {
         let Some(endpoint) = Endpoint::read(settings, TOKEN_URL)? else {
-            return if settings.is_class(LOGIN_HANDLER, TOKEN_LOGIN_HANDLER) {
-                Err(settings.error(&format!("{TOKEN_LOGIN_HANDLER} needs {TOKEN_URL}")))
-            } else {
-                Ok(None)
-            };
+            if settings.is_class(LOGIN_HANDLER, TOKEN_LOGIN_HANDLER) {
+                return Err(settings.error(&format!("{TOKEN_LOGIN_HANDLER} needs {TOKEN_URL}")));
+            }
+            return Ok(None);
         };
 
         for key in [
@@ -192,11 +184,9 @@ impl TokenSettings {
 impl ClientCredentials {
     fn read(settings: &Settings<'_>) -> Result<ClientCredentials, SettingsError> {
         let find = |key: &str, option: &str| {
-            let value = settings
-                .value(key)
-                .or_else(|| settings.option(option))
-                .map(str::trim);
-            value.filter(|value| !value.is_empty()).map(str::to_owned)
+            let value = settings.value(key).or_else(|| settings.option(option))?;
+            let value = value.trim();
+            (!value.is_empty()).then(|| value.to_owned())
         };
 
         let need = |key: &str, option: &str| {

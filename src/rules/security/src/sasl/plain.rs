@@ -49,41 +49,38 @@ impl PlainUsers {
     pub fn log_in(&self, message: &[u8]) -> Result<ServerStep, Failure> {
         let parts: Vec<&[u8]> = message.splitn(4, |byte| *byte == 0).collect();
         let [authorization_id, user, password] = parts[..] else {
-            let told = format!(
+            let message = format!(
                 "Invalid SASL/PLAIN response: expected 3 tokens, got {}",
                 parts.len()
             );
-            return Err(Failure::new("the PLAIN message is malformed").telling(told));
+            return Err(Failure::new("the PLAIN message is malformed").with_message(message));
         };
 
         if user.is_empty() {
             return Err(Failure::new("no user name")
-                .telling("Authentication failed: username not specified"));
+                .with_message("Authentication failed: username not specified"));
         }
 
         let name = String::from_utf8_lossy(user);
         if password.is_empty() {
             return Err(Failure::new("no password")
-                .telling("Authentication failed: password not specified")
-                .of(&name));
+                .with_message("Authentication failed: password not specified")
+                .with_user(&name));
         }
 
+        // The password of an unknown user is hashed too, so the time does not show which users
+        // exist.
         let hash = self.hashes.get(&*name);
-        if hmac::verify(
-            &self.key,
-            password,
-            hash.unwrap_or(&self.no_password).as_ref(),
-        )
-        .is_err()
-        {
+        let expected = hash.unwrap_or(&self.no_password);
+        if hmac::verify(&self.key, password, expected.as_ref()).is_err() {
             let reason = if hash.is_some() {
                 "wrong password"
             } else {
                 "unknown user"
             };
             return Err(Failure::new(reason)
-                .telling("Authentication failed: Invalid username or password")
-                .of(&name));
+                .with_message("Authentication failed: Invalid username or password")
+                .with_user(&name));
         }
 
         if !authorization_id.is_empty() && authorization_id != user {

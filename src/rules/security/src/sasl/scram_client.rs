@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use milena_probe::always;
 
 use super::credentials::client_key;
 use super::mechanism::is_same_secret;
@@ -37,15 +38,13 @@ impl ScramClient {
 
         let first = format!("n={},r={nonce}{extension}", escape(&login.user));
         let message = format!("n,,{first}").into_bytes();
-        (
-            ScramClient {
-                login,
-                nonce,
-                first,
-                server_signature: None,
-            },
-            message,
-        )
+        let client = ScramClient {
+            login,
+            nonce,
+            first,
+            server_signature: None,
+        };
+        (client, message)
     }
 
     pub fn step(&mut self, answer: &[u8]) -> Result<ClientStep, String> {
@@ -67,6 +66,7 @@ impl ScramClient {
         }
     }
 
+    /// Answers the server's first message with the proof that this client knows the password.
     fn prove(&mut self, answer: &[u8]) -> Result<ClientStep, String> {
         let ServerFirst {
             nonce,
@@ -82,7 +82,8 @@ impl ScramClient {
         let max = ScramMechanism::MAX_ITERATIONS;
         if !(min..=max).contains(&iterations) {
             return Err(format!(
-                "the server asks for {iterations} SCRAM iterations, but only {min} to {max} are allowed"
+                "the server asks for {iterations} SCRAM iterations, \
+                 but only {min} to {max} are allowed"
             ));
         }
 
@@ -91,16 +92,19 @@ impl ScramClient {
         let credential =
             ScramCredential::from_salted_password(mechanism, &salted, salt.into(), iterations);
 
-        // `biws` is the header `n,,` in base64
+        // `biws` is the header `n,,` in base64.
         let without_proof = format!("c=biws,r={nonce}");
         let signed = format!("{},{whole},{without_proof}", self.first);
-        let proof = xor(
-            &client_key(mechanism, &salted),
-            &mechanism.hmac(&credential.stored_key, signed.as_bytes()),
+        let client_key = client_key(mechanism, &salted);
+        let client_signature = mechanism.hmac(&credential.stored_key, signed.as_bytes());
+        always!(
+            client_key.len() == client_signature.len(),
+            "the signature masks the whole client key"
         );
+        let proof = BASE64_STANDARD.encode(xor(&client_key, &client_signature));
+
         self.server_signature = Some(mechanism.hmac(&credential.server_key, signed.as_bytes()));
-        Ok(ClientStep::Send(
-            format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)).into_bytes(),
-        ))
+        let message = format!("{without_proof},p={proof}");
+        Ok(ClientStep::Send(message.into_bytes()))
     }
 }

@@ -55,14 +55,16 @@ impl ServerFirst<'_> {
         let nonce = nonce(parts.next()?)?;
         let salt = binary(parts.next()?, "s=")?;
         let iterations = parts.next()?.strip_prefix("i=")?.parse().ok()?;
-        parts
-            .all(|part| extension(part).is_some())
-            .then_some(ServerFirst {
-                nonce,
-                salt,
-                iterations,
-                whole,
-            })
+        for part in parts {
+            extension(part)?;
+        }
+
+        Some(ServerFirst {
+            nonce,
+            salt,
+            iterations,
+            whole,
+        })
     }
 }
 
@@ -78,17 +80,19 @@ impl ClientFinal<'_> {
         let proof = binary(proof, "p=")?;
         let mut parts = without_proof.split(',');
 
-        // no mechanism with channel binding is offered, so there is nothing that this value could
-        // protect
+        // No mechanism with channel binding is offered, so there is nothing that this value could
+        // protect.
         binary(parts.next()?, "c=")?;
         let nonce = nonce(parts.next()?)?;
-        parts
-            .all(|part| extension(part).is_some())
-            .then_some(ClientFinal {
-                nonce,
-                proof,
-                without_proof,
-            })
+        for part in parts {
+            extension(part)?;
+        }
+
+        Some(ClientFinal {
+            nonce,
+            proof,
+            without_proof,
+        })
     }
 }
 
@@ -100,10 +104,10 @@ pub(super) enum ServerFinal<'a> {
 impl ServerFinal<'_> {
     pub fn parse(message: &[u8]) -> Option<ServerFinal<'_>> {
         let first = text(message)?.split(',').next()?;
-        first
-            .strip_prefix("e=")
-            .map(ServerFinal::Error)
-            .or_else(|| binary(first, "v=").map(ServerFinal::Signature))
+        match first.strip_prefix("e=") {
+            Some(error) => Some(ServerFinal::Error(error)),
+            None => binary(first, "v=").map(ServerFinal::Signature),
+        }
     }
 }
 
@@ -113,10 +117,13 @@ pub(super) fn split_gs2_header(message: &str) -> Option<(Option<String>, &str)> 
     let rest = message
         .strip_prefix("n,")
         .or_else(|| message.strip_prefix("y,"))?;
-    match rest.split_once(',')? {
-        ("", rest) => Some((None, rest)),
-        (id, rest) => Some((Some(unescape(id.strip_prefix("a=")?)?), rest)),
+    let (id, rest) = rest.split_once(',')?;
+    if id.is_empty() {
+        return Some((None, rest));
     }
+
+    let authorization_id = unescape(id.strip_prefix("a=")?)?;
+    Some((Some(authorization_id), rest))
 }
 
 pub(super) fn escape(user: &str) -> String {
@@ -164,9 +171,7 @@ pub(super) fn is_extension_name(name: &str) -> bool {
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphabetic())
 }
 
-pub(super) fn xor(one: &[u8], other: &[u8]) -> Vec<u8> {
-    one.iter()
-        .zip(other)
-        .map(|(one, other)| one ^ other)
-        .collect()
+pub(super) fn xor(left: &[u8], right: &[u8]) -> Vec<u8> {
+    let pairs = left.iter().zip(right);
+    pairs.map(|(left, right)| left ^ right).collect()
 }

@@ -31,16 +31,11 @@ impl ScramKeys {
 
     /// A credential with a salt that is always the same for this name, and that no password fits.
     fn made_up(&self, mechanism: ScramMechanism, first: &ClientFirst<'_>) -> ScramCredential {
-        let tag = hmac::sign(
-            &self.salts,
-            format!("{mechanism},{},{}", first.is_token, first.user).as_bytes(),
-        );
-        let mut words = tag
-            .as_ref()
-            .as_chunks()
-            .0
-            .iter()
-            .map(|word| u64::from_be_bytes(*word));
+        let name = format!("{mechanism},{},{}", first.is_token, first.user);
+        let tag = hmac::sign(&self.salts, name.as_bytes());
+        let (chunks, _) = tag.as_ref().as_chunks();
+        let mut words = chunks.iter().map(|chunk| u64::from_be_bytes(*chunk));
+
         let zeros = bytes::Bytes::from(vec![0; mechanism.hash_len()]);
         ScramCredential {
             salt: new_salt(|| words.next().unwrap_or_default()),
@@ -90,7 +85,7 @@ impl ScramServer {
             None => self.challenge(message, credentials, now),
             Some(challenged) => self
                 .verify(message, &challenged)
-                .map_err(|why| Failure::new(why).of(&challenged.user)),
+                .map_err(|reason| Failure::new(reason).with_user(&challenged.user)),
         }
     }
 
@@ -102,10 +97,8 @@ impl ScramServer {
     ) -> Result<ServerStep, Failure> {
         let first = ClientFirst::parse(message)
             .ok_or_else(|| Failure::new("the first SCRAM message is malformed"))?;
-        if first
-            .authorization_id
-            .as_ref()
-            .is_some_and(|id| *id != first.user)
+        if let Some(id) = &first.authorization_id
+            && *id != first.user
         {
             return Err(Failure::other_authorization_id(&first.user));
         }
@@ -116,6 +109,7 @@ impl ScramServer {
         } else {
             self.find_user(&first.user, credentials, &mut credential)
         };
+
         let nonce = format!("{}{}", first.nonce, self.own_nonce);
         let challenge = format!(
             "r={nonce},s={},i={}",
@@ -163,11 +157,9 @@ impl ScramServer {
         now: Timestamp,
         credential: &mut ScramCredential,
     ) -> Outcome {
-        let key = self
-            .keys
-            .tokens
-            .as_ref()
-            .ok_or("delegation.token.secret.key is not set")?;
+        let Some(key) = &self.keys.tokens else {
+            return Err("delegation.token.secret.key is not set");
+        };
         let token = credentials.token(id).ok_or("unknown delegation token")?;
         if token.is_expired(now) {
             return Err("the delegation token has expired");
@@ -196,27 +188,27 @@ impl ScramServer {
 
         let last = ClientFinal::parse(message).ok_or("the final SCRAM message is malformed")?;
 
-        // librdkafka before 2.6.1 repeats its own nonce in front; Kafka accepts that too
+        // librdkafka before 2.6.1 repeats its own nonce in front. Kafka accepts that too.
         if !last.nonce.ends_with(nonce) {
             return Err("the final SCRAM message has another nonce");
         }
 
+        // The proof is the client key, masked with the signature. The hash of that key is stored.
         let signed = format!("{transcript},{}", last.without_proof);
         let signature = self
             .mechanism
             .hmac(&credential.stored_key, signed.as_bytes());
-        let stored_key = self.mechanism.hash(&xor(&last.proof, &signature));
+        let client_key = xor(&last.proof, &signature);
+        let stored_key = self.mechanism.hash(&client_key);
         let is_right = is_same_secret(&stored_key, &credential.stored_key)
             && last.proof.len() == signature.len();
 
-        let reply = format!(
-            "v={}",
-            BASE64_STANDARD.encode(
-                self.mechanism
-                    .hmac(&credential.server_key, signed.as_bytes())
-            )
-        );
+        let server_signature = self
+            .mechanism
+            .hmac(&credential.server_key, signed.as_bytes());
+        let reply = format!("v={}", BASE64_STANDARD.encode(server_signature));
 
+        // A made-up credential fails only now, after the same work as a real one.
         let (identity, expires) = outcome.clone()?;
         if !is_right {
             return Err("wrong password");

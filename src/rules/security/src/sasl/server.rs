@@ -7,6 +7,7 @@ use milena_config::SaslSettings;
 use milena_types::Timestamp;
 
 use super::bearer::{BearerServer, Validator};
+use super::credentials::base36;
 use super::jaas::Side;
 use super::plain::PlainUsers;
 use super::scram_server::{ScramKeys, ScramServer};
@@ -70,14 +71,14 @@ impl SaslServer {
             let mut warn = |text: &str| warnings.push(settings.sentence(text));
             enabled.push(match settings.mechanism {
                 Mechanism::Plain => {
-                    Enabled::Plain(Arc::new(PlainUsers::new(&settings, &mut warn)?))
+                    let users = PlainUsers::new(&settings, &mut warn)?;
+                    Enabled::Plain(Arc::new(users))
                 }
                 Mechanism::Scram(scram) => Enabled::Scram(scram, scram_keys.clone()),
-                Mechanism::OAuthBearer => Enabled::Bearer(Arc::new(Validator::new(
-                    &settings,
-                    parts.keys.clone(),
-                    &mut warn,
-                )?)),
+                Mechanism::OAuthBearer => {
+                    let validator = Validator::new(&settings, parts.keys.clone(), &mut warn)?;
+                    Enabled::Bearer(Arc::new(validator))
+                }
             });
         }
 
@@ -107,11 +108,10 @@ impl SaslServer {
 
         let state = match enabled {
             Enabled::Plain(users) => State::Plain(users.clone()),
-            Enabled::Scram(scram, keys) => State::Scram(Box::new(ScramServer::new(
-                *scram,
-                keys.clone(),
-                super::credentials::base36(random),
-            ))),
+            Enabled::Scram(scram, keys) => {
+                let nonce = base36(random);
+                State::Scram(Box::new(ScramServer::new(*scram, keys.clone(), nonce)))
+            }
             Enabled::Bearer(validator) => State::Bearer(BearerServer::new(validator.clone())),
         };
 

@@ -88,7 +88,8 @@ impl<'a> Settings<'a> {
                 &name
             };
             return Err(SettingsError(format!(
-                "{place}: the SASL mechanism {what} is not supported: choose PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+                "{place}: the SASL mechanism {what} is not supported: \
+                 choose PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
             )));
         };
 
@@ -100,9 +101,8 @@ impl<'a> Settings<'a> {
         };
 
         for (key, known) in CLASSES {
-            if let Some(class) = read
-                .value(key)
-                .filter(|class| !known.contains(&kafka_class(class)))
+            if let Some(class) = read.value(key)
+                && !known.contains(&kafka_class(class))
             {
                 return Err(read.error(&format!(
                     "{key} is {class}, but Java classes other than Kafka's {} are not supported",
@@ -124,43 +124,47 @@ impl<'a> Settings<'a> {
             .map_err(|error| self.error(&format!("sasl.jaas.config is not valid: {error}")))?;
         let modules = jaas.into_modules(&self.side.sections());
         let wanted = self.mechanism.login_module();
-        let is = |module: &Module, name: &str| kafka_class(&module.class) == name;
+        let mut chosen: Vec<&Module> = modules
+            .iter()
+            .filter(|module| kafka_class(&module.class) == wanted)
+            .collect();
 
-        // in Kafka, the modules for PLAIN and SCRAM both only hand over `username` and `password`
-        let has_password =
-            |module: &&Module| is(module, "PlainLoginModule") || is(module, "ScramLoginModule");
-        let mut chosen: Vec<&Module> = modules.iter().filter(|module| is(module, wanted)).collect();
+        // In Kafka, the modules for PLAIN and SCRAM both only hand over `username` and `password`,
+        // so either can stand in for the other.
         let is_stand_in = chosen.is_empty();
         if is_stand_in && self.mechanism != Mechanism::OAuthBearer {
-            chosen.extend(modules.iter().find(has_password));
+            chosen.extend(modules.iter().find(|module| has_password(module)));
         }
 
         if chosen.is_empty() {
-            return match modules.first() {
-                Some(other) if other.section.is_none() || !modules.iter().any(is_kafkas) => {
-                    let class = if other.class.ends_with("LoginModule") {
-                        &other.class
-                    } else {
-                        "another class"
-                    };
-                    Err(self.error(&format!(
-                        "the JAAS configuration needs Kafka's {wanted}, but has {class}"
-                    )))
-                }
-                _ => Ok(None),
+            let Some(other) = modules.first() else {
+                return Ok(None);
             };
+            // A section of a file may be meant for the other mechanisms only.
+            if other.section.is_some() && modules.iter().any(is_kafkas) {
+                return Ok(None);
+            }
+
+            // Any other word may be part of a password, so it is not shown.
+            let class = if other.class.ends_with("LoginModule") {
+                &other.class
+            } else {
+                "another class"
+            };
+            return Err(self.error(&format!(
+                "the JAAS configuration needs Kafka's {wanted}, but has {class}"
+            )));
         }
 
-        // the first module that has an option wins
-        let options = chosen
-            .iter()
-            .rev()
-            .flat_map(|module| module.options.clone());
-        Ok(Some(
-            options
-                .filter(|(name, _)| !(is_stand_in && name.starts_with("user_")))
-                .collect(),
-        ))
+        // The first module that has an option wins.
+        let mut options = BTreeMap::new();
+        for module in chosen.iter().rev() {
+            options.extend(module.options.clone());
+        }
+        if is_stand_in {
+            options.retain(|name, _| !name.starts_with("user_"));
+        }
+        Ok(Some(options))
     }
 
     /// `text` with the place that it is about.
@@ -189,7 +193,8 @@ impl<'a> Settings<'a> {
 
         let module = self.mechanism.login_module();
         self.error(&format!(
-            "{key}, or the section {section} of the JAAS file, must have `{module} required {options};`"
+            "{key}, or the section {section} of the JAAS file, \
+             must have `{module} required {options};`"
         ))
     }
 
@@ -202,16 +207,21 @@ impl<'a> Settings<'a> {
     }
 
     pub fn number<T: FromStr>(&self, key: &str, default: T) -> Result<T, SettingsError> {
-        let wrong = |_| self.error(&format!("{key} must be a number that is not negative"));
-        self.value(key)
-            .map_or(Ok(default), |value| value.parse().map_err(wrong))
+        let Some(value) = self.value(key) else {
+            return Ok(default);
+        };
+        value
+            .parse()
+            .map_err(|_| self.error(&format!("{key} must be a number that is not negative")))
     }
 
     pub fn flag(&self, key: &str) -> Result<bool, SettingsError> {
-        let wrong = |_| self.error(&format!("{key} must be true or false"));
-        self.value(key).map_or(Ok(false), |value| {
-            value.to_ascii_lowercase().parse().map_err(wrong)
-        })
+        match self.value(key) {
+            None => Ok(false),
+            Some(value) if value.eq_ignore_ascii_case("true") => Ok(true),
+            Some(value) if value.eq_ignore_ascii_case("false") => Ok(false),
+            Some(_) => Err(self.error(&format!("{key} must be true or false"))),
+        }
     }
 
     /// Whether the setting `key` names this class of Kafka.
@@ -242,9 +252,12 @@ impl<'a> Settings<'a> {
                 .or_else(|| self.value(key))
                 .filter(|value| !value.is_empty())
         };
-        let both = find("username", "sasl.username").zip(find("password", "sasl.password"));
-        let (user, password) =
-            both.ok_or_else(|| self.missing_jaas("username=\"NAME\" password=\"PASSWORD\""))?;
+        let user = find("username", "sasl.username");
+        let password = find("password", "sasl.password");
+        let (Some(user), Some(password)) = (user, password) else {
+            return Err(self.missing_jaas("username=\"NAME\" password=\"PASSWORD\""));
+        };
+
         if user.contains('\0') || password.contains('\0') {
             return Err(
                 self.error("the user name and the password must not contain the character NUL")
@@ -255,6 +268,14 @@ impl<'a> Settings<'a> {
     }
 }
 
+fn has_password(module: &Module) -> bool {
+    matches!(
+        kafka_class(&module.class),
+        "PlainLoginModule" | "ScramLoginModule"
+    )
+}
+
+/// Whether `module` is Kafka's login module for one of the supported mechanisms.
 fn is_kafkas(module: &Module) -> bool {
     Mechanism::ALL
         .iter()

@@ -45,14 +45,14 @@ impl Failure {
         }
     }
 
-    pub(super) fn telling(self, message: impl Into<String>) -> Failure {
+    pub(super) fn with_message(self, message: impl Into<String>) -> Failure {
         Failure {
             message: Some(message.into()),
             ..self
         }
     }
 
-    pub(super) fn of(self, user: &str) -> Failure {
+    pub(super) fn with_user(self, user: &str) -> Failure {
         Failure {
             user: Some(printable(user)),
             ..self
@@ -62,10 +62,11 @@ impl Failure {
     /// The client asked to act as another user.
     pub(super) fn other_authorization_id(user: &str) -> Failure {
         Failure::new("the authorization id differs from the user name")
-            .telling(
-                "Authentication failed: Client requested an authorization id that is different from username",
+            .with_message(
+                "Authentication failed: Client requested an authorization id \
+                 that is different from username",
             )
-            .of(user)
+            .with_user(user)
     }
 }
 

@@ -21,13 +21,11 @@ pub(super) struct UnsecuredTokens {
 impl UnsecuredTokens {
     pub fn new(settings: &Settings<'_>) -> Result<UnsecuredTokens, SettingsError> {
         let required = option(settings, "unsecuredValidatorRequiredScope").unwrap_or_default();
+        let subject_claim = option(settings, "unsecuredValidatorPrincipalClaimName");
+        let scope_claim = option(settings, "unsecuredValidatorScopeClaimName");
         Ok(UnsecuredTokens {
-            subject_claim: option(settings, "unsecuredValidatorPrincipalClaimName")
-                .unwrap_or("sub")
-                .to_owned(),
-            scope_claim: option(settings, "unsecuredValidatorScopeClaimName")
-                .unwrap_or("scope")
-                .to_owned(),
+            subject_claim: subject_claim.unwrap_or("sub").to_owned(),
+            scope_claim: scope_claim.unwrap_or("scope").to_owned(),
             required_scopes: required.split_whitespace().map(str::to_owned).collect(),
             skew_ms: number(settings, "unsecuredValidatorAllowableClockSkewMs", 0)?,
         })
@@ -43,15 +41,14 @@ impl UnsecuredTokens {
         }
 
         let claims: Claims = jwt.claims()?;
+
+        let accepted = claims.accept(&self.subject_claim, now, self.skew_ms)?;
         let scopes = claims.strings(&self.scope_claim);
         let has_scopes = self
             .required_scopes
             .iter()
             .all(|required| scopes.iter().any(|scope| scope.trim() == required));
-        Ok((
-            claims.accept(&self.subject_claim, now, self.skew_ms)?,
-            has_scopes,
-        ))
+        Ok((accepted, has_scopes))
     }
 }
 
@@ -69,24 +66,21 @@ impl UnsecuredLogin {
         }
 
         for (name, text) in settings.options_after("unsecuredLoginNumberClaim_") {
-            let wrong = |_| {
-                settings.error(&format!(
+            let Ok(number) = text.trim().parse::<Number>() else {
+                return Err(settings.error(&format!(
                     "the JAAS option unsecuredLoginNumberClaim_{name} is not a number"
-                ))
+                )));
             };
-            claims.insert(
-                name.to_owned(),
-                text.trim().parse::<Number>().map_err(wrong)?.into(),
-            );
+            claims.insert(name.to_owned(), number.into());
         }
 
         for (name, text) in settings.options_after("unsecuredLoginListClaim_") {
-            // the first character is the separator
-            let items = text
-                .chars()
-                .next()
-                .map(|separator| text.split(separator).skip(1).collect::<Vec<_>>());
-            claims.insert(name.to_owned(), items.unwrap_or_default().into());
+            // The first character is the separator.
+            let items: Vec<&str> = match text.chars().next() {
+                Some(separator) => text.split(separator).skip(1).collect(),
+                None => Vec::new(),
+            };
+            claims.insert(name.to_owned(), items.into());
         }
 
         if claims.contains_key("iat") || claims.contains_key("exp") {
@@ -96,8 +90,8 @@ impl UnsecuredLogin {
         let subject_claim = option(settings, "unsecuredLoginPrincipalClaimName").unwrap_or("sub");
         if !claims.get(subject_claim).is_some_and(Value::is_string) {
             return Err(settings.error(&format!(
-                "set sasl.oauthbearer.token.endpoint.url, or for an unsecured token the JAAS option \
-                 unsecuredLoginStringClaim_{subject_claim}"
+                "set sasl.oauthbearer.token.endpoint.url, or for an unsecured token \
+                 the JAAS option unsecuredLoginStringClaim_{subject_claim}"
             )));
         }
 
@@ -113,12 +107,9 @@ impl UnsecuredLogin {
         claims.insert("iat".to_owned(), seconds.into());
         claims.insert("exp".to_owned(), (seconds + self.lifetime_seconds).into());
 
-        let encode = |json: &str| BASE64_URL_SAFE_NO_PAD.encode(json);
-        format!(
-            "{}.{}.",
-            encode(r#"{"alg":"none"}"#),
-            encode(&Value::Object(claims).to_string())
-        )
+        let header = BASE64_URL_SAFE_NO_PAD.encode(r#"{"alg":"none"}"#);
+        let payload = BASE64_URL_SAFE_NO_PAD.encode(Value::Object(claims).to_string());
+        format!("{header}.{payload}.")
     }
 }
 
@@ -130,13 +121,13 @@ fn option<'a>(settings: &'a Settings<'_>, name: &str) -> Option<&'a str> {
 }
 
 fn number(settings: &Settings<'_>, name: &str, default: u32) -> Result<i64, SettingsError> {
-    let wrong = |_| {
-        settings.error(&format!(
-            "the JAAS option {name} must be a number that is not negative"
-        ))
+    let Some(text) = option(settings, name) else {
+        return Ok(i64::from(default));
     };
-    option(settings, name)
-        .map_or(Ok(default), str::parse)
-        .map(i64::from)
-        .map_err(wrong)
+    match text.parse::<u32>() {
+        Ok(number) => Ok(i64::from(number)),
+        Err(_) => Err(settings.error(&format!(
+            "the JAAS option {name} must be a number that is not negative"
+        ))),
+    }
 }
