@@ -45,19 +45,15 @@ impl Address {
     pub(crate) fn redirected(&self, location: &str) -> Result<Address, String> {
         let location =
             utf8_percent_encode(without_fragment(location.trim()), UNSENDABLE).to_string();
-        let has_scheme = location
-            .split(['/', '?'])
-            .next()
-            .is_some_and(|start| start.contains(':'));
+        let start = location.split(['/', '?']).next().unwrap_or_default();
+        let has_scheme = start.contains(':');
         let Address { origin, target } = self;
 
         let absolute = if has_scheme {
             location
         } else if location.starts_with("//") {
-            format!(
-                "{}:{location}",
-                if origin.is_https() { "https" } else { "http" }
-            )
+            let scheme = if origin.is_https() { "https" } else { "http" };
+            format!("{scheme}:{location}")
         } else if location.starts_with('/') {
             format!("{origin}{location}")
         } else if location.is_empty() {
@@ -76,6 +72,7 @@ impl Address {
         if origin.is_https() && !next.origin.is_https() {
             return Err("leads from https to http".to_owned());
         }
+
         let (path, query) = next.target.split_at(next.path().len());
         next.target = without_dot_segments(path) + query;
         Ok(next)
@@ -174,13 +171,19 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
 
         #[test]
-        fn no_location_leaves_https_or_breaks_the_request(location in "(https?:|//|/|\\.\\.|[?#@: \r\n]|a|\\PC){0,12}") {
+        fn no_location_leaves_https_or_breaks_the_request(
+            location in "(https?:|//|/|\\.\\.|[?#@: \r\n]|a|\\PC){0,12}"
+        ) {
             if let Ok(next) = from_provider(&location) {
                 prop_assert!(next.origin.is_https() && !next.origin.has_credentials());
-                prop_assert!(next.target.starts_with('/') && next.target.bytes().all(|byte| byte.is_ascii_graphic()));
+                prop_assert!(next.target.starts_with('/'));
+                prop_assert!(next.target.bytes().all(|byte| byte.is_ascii_graphic()));
             }
         }
     }

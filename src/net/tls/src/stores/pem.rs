@@ -38,7 +38,7 @@ pub(crate) fn sections(bytes: &[u8]) -> Result<Vec<Section>, &'static str> {
             );
         }
 
-        // environment variables often have the two characters `\n` for a line break
+        // Environment variables often have the two characters `\n` for a line break.
         let digits: String = body
             .replace("\\n", "")
             .split(|c: char| c.is_whitespace() || c == '\\')
@@ -87,7 +87,8 @@ mod tests {
         fn no_text_gives_more_sections_than_it_begins(
             text in "(-----BEGIN |-----END |-----|AQID|=|\n|\\\\|\\PC){0,30}"
         ) {
-            prop_assert!(sections(text.as_bytes()).map_or(0, |all| all.len()) <= text.matches(BEGIN).count());
+            let found = sections(text.as_bytes()).map_or(0, |all| all.len());
+            prop_assert!(found <= text.matches(BEGIN).count());
         }
     }
 }
