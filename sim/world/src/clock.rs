@@ -38,7 +38,8 @@ impl Clocks {
 
     /// The clocks after a restart of the machine: the wall clock continues.
     pub(crate) fn restarted(&self, world_ns: u64, local_ns: u64) -> Clocks {
-        let ahead_ms = self.wall_ms(world_ns) - Clocks::start(world_ns, 0, 0).wall_ms(world_ns);
+        let true_wall_ms = Clocks::start(world_ns, 0, 0).wall_ms(world_ns);
+        let ahead_ms = self.wall_ms(world_ns) - true_wall_ms;
         Clocks {
             jumped_ms: self.jumped_ms,
             ..Clocks::start(world_ns, local_ns, ahead_ms)
@@ -47,8 +48,8 @@ impl Clocks {
 
     pub(crate) fn monotonic_ns(&self, world_ns: u64) -> u64 {
         let elapsed = i128::from(world_ns.saturating_sub(self.world_ns));
-        let local =
-            i128::from(self.local_ns) + elapsed * (MILLION + i128::from(self.drift_ppm)) / MILLION;
+        let rate = MILLION + i128::from(self.drift_ppm);
+        let local = i128::from(self.local_ns) + elapsed * rate / MILLION;
         u64::try_from(local).unwrap_or(u64::MAX)
     }
 
@@ -60,6 +61,7 @@ impl Clocks {
     pub(crate) fn world_at(&self, local_ns: u64) -> u64 {
         let ahead = i128::from(local_ns.saturating_sub(self.local_ns));
         let rate = MILLION + i128::from(self.drift_ppm);
+        // Round up, so that a sleep never ends before its local time.
         let elapsed = (ahead * MILLION + rate - 1) / rate;
         u64::try_from(i128::from(self.world_ns) + elapsed).unwrap_or(u64::MAX)
     }

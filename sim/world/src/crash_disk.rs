@@ -185,10 +185,8 @@ impl CrashDisk {
         let mut paths = Vec::new();
         let mut prefixes = vec![String::new()];
         while let Some(prefix) = prefixes.pop() {
-            for entry in self
-                .volume(|volume| volume.list(&prefix))
-                .expect("a directory that was listed")
-            {
+            let entries = self.volume(|volume| volume.list(&prefix));
+            for entry in entries.expect("a directory that was listed") {
                 let path = format!("{prefix}{}", entry.name);
                 if entry.kind == EntryKind::Directory {
                     prefixes.push(format!("{path}/"));

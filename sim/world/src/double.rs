@@ -69,21 +69,26 @@ where
     F: Fn(World) -> Fut + Clone + Send + 'static,
     Fut: Future<Output = T> + 'static,
 {
-    let once = |options: &Options| run_with(options.clone(), driver.clone());
-    let first = once(&options);
-    let second = once(&options);
+    let run = |options: &Options| run_with(options.clone(), driver.clone());
+    let first = run(&options);
+    let second = run(&options);
     if first == second {
         return Ok(first);
     }
 
     let recorded = options.clone().recorded();
-    let search = |_| first_difference(&once(&recorded).trace, &once(&recorded).trace);
-    let counts = |result: &RunResult<T>| (result.hash, result.events, result.polls);
-    let difference = (0..SEARCHES_MAX).find_map(search);
+    let mut difference = None;
+    for _ in 0..SEARCHES_MAX {
+        difference = first_difference(&run(&recorded).trace, &run(&recorded).trace);
+        if difference.is_some() {
+            break;
+        }
+    }
+
     Err(Box::new(Divergence {
         seed: options.seed,
-        first: counts(&first),
-        second: counts(&second),
+        first: (first.hash, first.events, first.polls),
+        second: (second.hash, second.events, second.polls),
         difference,
     }))
 }

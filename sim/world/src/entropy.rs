@@ -119,11 +119,8 @@ pub struct Stream(Xoshiro256PlusPlus);
 impl Stream {
     /// The stream `salt` of the run `root`; `of` names one of several of a kind.
     pub fn new(root: u64, salt: Salt, of: &str) -> Stream {
-        Stream(Xoshiro256PlusPlus::seed_from_u64(derive(
-            root,
-            salt.name(),
-            of,
-        )))
+        let seed = derive(root, salt.name(), of);
+        Stream(Xoshiro256PlusPlus::seed_from_u64(seed))
     }
 
     /// 64 random bits.
@@ -152,9 +149,11 @@ impl Stream {
 
 /// The seed of the stream `salt`/`of` under `root`.
 pub(crate) fn derive(root: u64, salt: &str, of: &str) -> u64 {
+    const FNV_PRIME: u64 = 0x0000_0100_0000_01b3;
+
     let mut seed = SplitMix64::new(root).next_u64();
     for byte in salt.bytes().chain([0]).chain(of.bytes()) {
-        seed = (seed ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
+        seed = (seed ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
     }
     SplitMix64::new(seed).next_u64()
 }

@@ -92,17 +92,17 @@ pub(crate) fn capture_panics() {
 
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let before = std::panic::take_hook();
+        let previous_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
-            let inside = PANIC.with(|last| match last.try_borrow_mut() {
+            let is_captured = PANIC.with(|last| match last.try_borrow_mut() {
                 Ok(mut last) if last.is_some() => {
                     *last = Some(describe(info));
                     true
                 }
                 _ => false,
             });
-            if !inside {
-                before(info);
+            if !is_captured {
+                previous_hook(info);
             }
         }));
     });

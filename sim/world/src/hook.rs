@@ -21,12 +21,10 @@ impl World {
     pub async fn next_mark(&self, name: &'static str) -> Node {
         let (waiter, reached) = oneshot::channel();
         self.lock().marks.waiting.push((name, waiter));
-        Node::new(
-            self.clone(),
-            reached
-                .await
-                .expect("the world keeps the sender until it is used"),
-        )
+        let index = reached
+            .await
+            .expect("the world keeps the sender until it is used");
+        Node::new(self.clone(), index)
     }
 
     /// Tells those that wait for the mark `name` that `node` has reached it. For events that are
@@ -67,12 +65,8 @@ impl Hook for Probe {
     fn buggify(&self, name: &'static str) -> bool {
         let mut state = self.0.lock();
         let fires = state.marks.fires(name);
-        state.note(
-            DRIVER,
-            "buggify",
-            &[digest(name.as_bytes()), u64::from(fires)],
-            || format!("{name} {fires}"),
-        );
+        let hashed = [digest(name.as_bytes()), u64::from(fires)];
+        state.note(DRIVER, "buggify", &hashed, || format!("{name} {fires}"));
         fires
     }
 

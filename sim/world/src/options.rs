@@ -32,14 +32,13 @@ pub struct Options {
 impl Options {
     /// The defaults: no list of events, `buggify!` on, a yield before every fourth entry.
     pub fn new(seed: u64, limit: Duration) -> Options {
-        let interleave = Ratio::new(1, 4);
         Options {
             seed,
             limit,
             polls_max: 100_000_000,
             record: false,
             buggify: true,
-            interleave,
+            interleave: Ratio::new(1, 4),
             preempt: Duration::ZERO,
             window_bytes: WINDOW,
         }

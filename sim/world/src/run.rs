@@ -84,31 +84,30 @@ where
     Fut: Future<Output = T> + 'static,
 {
     let schedule = derive(options.seed, Salt::Schedule.name(), "");
-    executor::run(
-        format!("sim-{}", options.seed),
-        schedule,
-        move || async move {
-            capture_panics();
-            let world = World::new(options.clone());
-            hook::install(&world);
-            let driver = Driver {
-                world: world.clone(),
-                future: Some(Box::pin(driver(world.clone()))),
-                watchdog: Delay::until(nanos(options.limit)),
-            };
-            let value = driver.await;
-            let result = finish(&world, value);
-            hook::remove();
-            result
-        },
-    )
+    let thread_name = format!("sim-{}", options.seed);
+    executor::run(thread_name, schedule, move || async move {
+        capture_panics();
+        let world = World::new(options.clone());
+        hook::install(&world);
+
+        let driver = Driver {
+            world: world.clone(),
+            future: Some(Box::pin(driver(world.clone()))),
+            watchdog: Delay::until(nanos(options.limit)),
+        };
+        let value = driver.await;
+
+        let result = finish(&world, value);
+        hook::remove();
+        result
+    })
 }
 
 /// Collects the result, then drops the world while time stands still.
 fn finish<T>(world: &World, value: Option<T>) -> RunResult<T> {
     let result = {
         let mut state = world.lock();
-        let value = value.filter(|_| state.failure.is_none());
+        let value = if state.failure.is_none() { value } else { None };
         let (marks, buggified) = state.marks.take();
         RunResult {
             seed: state.options.seed,
@@ -183,6 +182,7 @@ impl<T> Future for Driver<T> {
 }
 
 impl<T> Driver<T> {
+    /// Why the run has reached its time limit.
     fn overdue(&self) -> Failure {
         let state = self.world.lock();
         if live_timers() == 0 {

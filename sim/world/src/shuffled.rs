@@ -80,6 +80,7 @@ impl World {
             for node in self.nodes() {
                 node.kill();
             }
+
             let mut state = self.lock();
             state.options.polls_max = polls_max;
             state

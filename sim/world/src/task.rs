@@ -27,11 +27,12 @@ struct Polled {
     /// Whether events are recorded.
     recorded: bool,
     /// If so, what woke it.
-    caller: Option<Arc<WakeSource>>,
+    wake_source: Option<Arc<WakeSource>>,
     /// The last event of its last turn, or the event that started it.
     last: Option<u64>,
 }
 
+/// What a task may do when the executor polls it.
 enum Turn {
     Run,
     Wait,
@@ -53,14 +54,11 @@ impl Polled {
         }
 
         let name = state.nodes[self.node].name.clone();
-        let woken_by = self.caller.as_ref().and_then(|caller| caller.take());
-        state.trace.poll(
-            now_ns(),
-            &name,
-            self.number,
-            self.name,
-            woken_by.or(self.last),
-        );
+        let woken_by = self.wake_source.as_ref().and_then(|source| source.take());
+        let cause = woken_by.or(self.last);
+        state
+            .trace
+            .poll(now_ns(), &name, self.number, self.name, cause);
 
         if state.trace.polls() > state.options.polls_max {
             state.fail(Failure::PollLimit {
@@ -80,9 +78,13 @@ impl Polled {
         if !self.recorded {
             return inner.clone();
         }
-        let caller = self.caller.take().filter(|caller| caller.is_before(inner));
-        let caller = caller.unwrap_or_else(|| WakeSource::before(inner));
-        Waker::from(self.caller.insert(caller).clone())
+
+        let source = match self.wake_source.take() {
+            Some(source) if source.wraps(inner) => source,
+            _ => WakeSource::new(inner),
+        };
+        self.wake_source = Some(source.clone());
+        Waker::from(source)
     }
 
     fn forget(&self) {
@@ -134,15 +136,12 @@ impl Future for Polled {
             return this.end(false);
         };
 
-        if !slot
-            .turn
-            .as_ref()
-            .is_some_and(|turn| turn.will_wake(cx.waker()))
-        {
+        let has_waker = matches!(&slot.turn, Some(turn) if turn.will_wake(cx.waker()));
+        if !has_waker {
             slot.turn = Some(cx.waker().clone());
         }
-
         drop(slot);
+
         if aborted {
             return this.drop_future(future, false);
         }
@@ -154,6 +153,7 @@ impl Future for Polled {
         match polled {
             Ok(Poll::Ready(())) => this.drop_future(future, true),
             Ok(Poll::Pending) => {
+                // The task may have been aborted during its own turn, or have killed its process.
                 let mut slot = this.slot.lock();
                 if slot.aborted {
                     drop(slot);
@@ -217,7 +217,7 @@ pub(crate) fn spawn(
         name,
         slot: slot.clone(),
         recorded,
-        caller: None,
+        wake_source: None,
         last: last_event(),
     }));
 

@@ -129,7 +129,7 @@ pub(crate) struct WakeSource {
 
 impl WakeSource {
     /// Wraps `inner`.
-    pub(crate) fn before(inner: &Waker) -> Arc<WakeSource> {
+    pub(crate) fn new(inner: &Waker) -> Arc<WakeSource> {
         Arc::new(WakeSource {
             woken_by: AtomicU64::new(NO_EVENT),
             inner: inner.clone(),
@@ -137,7 +137,7 @@ impl WakeSource {
     }
 
     /// Whether it wraps `inner`.
-    pub(crate) fn is_before(&self, inner: &Waker) -> bool {
+    pub(crate) fn wraps(&self, inner: &Waker) -> bool {
         self.inner.will_wake(inner)
     }
 
@@ -268,7 +268,9 @@ impl Trace {
 
     /// Sets the cause of the last event of the list.
     pub(crate) fn caused_by(&mut self, cause: Option<u64>) {
-        if let (Some(last), Some(_)) = (self.list.as_mut().and_then(|list| list.last_mut()), cause)
+        if cause.is_some()
+            && let Some(list) = &mut self.list
+            && let Some(last) = list.last_mut()
         {
             last.cause = cause;
         }
@@ -289,17 +291,14 @@ impl Trace {
         let (detail, data) = reported();
         LAST.with(|last| last.set(list.len() as u64));
 
-        let step = self.events.saturating_sub(1);
-        let hash = self.hash;
-        let task = self.task;
         list.push(Event {
-            step,
+            step: self.events.saturating_sub(1),
             at_ns,
             node: node.clone(),
             kind,
             detail,
-            hash,
-            task,
+            hash: self.hash,
+            task: self.task,
             cause,
             data,
         });
@@ -335,10 +334,8 @@ pub fn digest(bytes: &[u8]) -> u64 {
     let mut hash = bytes.len() as u64;
     let mut words = bytes.chunks_exact(8);
     for word in &mut words {
-        hash = mix(
-            hash,
-            u64::from_le_bytes(word.try_into().expect("chunks of eight bytes")),
-        );
+        let word = word.try_into().expect("chunks of eight bytes");
+        hash = mix(hash, u64::from_le_bytes(word));
     }
 
     let mut last = [0; 8];

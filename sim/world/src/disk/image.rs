@@ -6,12 +6,14 @@ use crate::volume::model::{Ino, Inode, ROOT, Volume};
 
 impl Volume {
     fn durable_ino(&self, path: &str) -> Option<Ino> {
-        path.split('/')
-            .filter(|name| !name.is_empty())
-            .try_fold(ROOT, |at, name| match self.inodes.get(&at)? {
-                Inode::Dir(dir) => dir.durable.get(name).copied(),
-                Inode::File(_) => None,
-            })
+        let mut ino = ROOT;
+        for name in path.split('/').filter(|name| !name.is_empty()) {
+            let Inode::Dir(dir) = self.inodes.get(&ino)? else {
+                return None;
+            };
+            ino = *dir.durable.get(name)?;
+        }
+        Some(ino)
     }
 }
 
@@ -19,10 +21,8 @@ impl DiskControl {
     /// The durable names in directory `dir`, sorted; none if the directory itself is not durable.
     pub fn durable_names(&self, dir: &str) -> Vec<String> {
         self.look(|volume| {
-            match volume
-                .durable_ino(dir)
-                .and_then(|ino| volume.inodes.get(&ino))
-            {
+            let ino = volume.durable_ino(dir);
+            match ino.and_then(|ino| volume.inodes.get(&ino)) {
                 Some(Inode::Dir(dir)) => dir.durable.keys().cloned().collect(),
                 _ => Vec::new(),
             }

@@ -83,6 +83,7 @@ impl DiskControl {
         }
     }
 
+    /// Changes the volume, with the node's stream of faults, and notes that in the trace.
     fn with<T>(
         &self,
         kind: &'static str,
@@ -99,6 +100,7 @@ impl DiskControl {
         value
     }
 
+    /// Reads the volume without a note in the trace.
     fn look<T>(&self, act: impl FnOnce(&Volume) -> T) -> T {
         act(self.world.lock().volume_made(self.node, &self.path))
     }
@@ -174,7 +176,11 @@ impl DiskControl {
         self.with("disk-rot", path, |volume, random| {
             let ino = volume.resolve(path).ok()?;
             let bits = volume.file(ino)?.cache.len() as u64 * 8;
-            let bit = (bits > 0).then(|| random.below(bits))?;
+            if bits == 0 {
+                return None;
+            }
+
+            let bit = random.below(bits);
             volume.flip_bit(ino, bit).then_some(bit)
         })
     }
@@ -271,7 +277,8 @@ impl DiskControl {
                 .expect("a planted file fits the disk");
             volume.synced(ino, u64::MAX);
 
-            for end in std::iter::once(0).chain(path.match_indices('/').map(|(end, _)| end)) {
+            let dir_ends = path.match_indices('/').map(|(end, _)| end);
+            for end in std::iter::once(0).chain(dir_ends) {
                 let dir = volume.resolve(&path[..end]).expect("made above");
                 volume.dir_synced(dir, u64::MAX);
             }
@@ -283,12 +290,18 @@ impl DiskControl {
 
     /// The file at `path` as readers see it.
     pub fn contents(&self, path: &str) -> Option<Vec<u8>> {
-        self.look(|volume| Some(volume.file(volume.resolve(path).ok()?)?.cache.clone()))
+        self.look(|volume| {
+            let ino = volume.resolve(path).ok()?;
+            Some(volume.file(ino)?.cache.clone())
+        })
     }
 
     /// The durable bytes of the file at `path`.
     pub fn durable(&self, path: &str) -> Option<Vec<u8>> {
-        self.look(|volume| Some(volume.file(volume.resolve(path).ok()?)?.durable.clone()))
+        self.look(|volume| {
+            let ino = volume.resolve(path).ok()?;
+            Some(volume.file(ino)?.durable.clone())
+        })
     }
 
     /// The paths of all files, sorted.

@@ -56,6 +56,17 @@ impl<'a> Operation<'a> {
     }
 }
 
+/// What is decided when an operation begins.
+struct Begun {
+    effects: FaultEffects,
+    /// The number of the volume's next change at that moment.
+    next_seq: u64,
+    /// How long the operation takes.
+    wait_ns: u64,
+    /// The key of its pending write, if it is a write.
+    write: Option<u64>,
+}
+
 /// The state of an operation when it acts.
 struct Call {
     effects: FaultEffects,
@@ -74,6 +85,7 @@ fn plain<T>(result: io::Result<T>) -> Outcome<T> {
 }
 
 impl State {
+    /// The volume of `access`. Fails with EIO if its process has died or its disk was replaced.
     fn volume(&mut self, access: &Access) -> io::Result<&mut Volume> {
         let alive = self.alive(access.port.node, access.port.incarnation) && !self.over;
         let volume = self.nodes[access.port.node].volumes.get_mut(&access.disk);
@@ -120,7 +132,7 @@ impl Drop for UnderWay<'_> {
 }
 
 impl Access {
-    /// One operation.
+    /// Begins `operation`, waits for its time, and then lets `act` change the volume.
     async fn operate<T>(
         &self,
         operation: Operation<'_>,
@@ -128,33 +140,35 @@ impl Access {
     ) -> io::Result<T> {
         let op = operation.op;
         let path = operation.path;
-        let (effects, began, wait_ns, write) = self.begin(operation)?;
+        let begun = self.begin(operation)?;
         let event = last_event();
-        let effect = !matches!(
+
+        // The guard runs only if this future is dropped while it waits.
+        let has_side_effect = !matches!(
             op,
             DiskOp::Read | DiskOp::List | DiskOp::Open | DiskOp::Mount
         );
-        let under_way = effect.then(|| UnderWay {
+        let under_way = has_side_effect.then(|| UnderWay {
             access: self,
-            write,
+            write: begun.write,
         });
-        Delay::after(wait_ns).await;
-        Unstalled {
+        Delay::after(begun.wait_ns).await;
+        let unstalled = Unstalled {
             access: self,
             waited: false,
-        }
-        .await;
+        };
+        unstalled.await;
         std::mem::forget(under_way);
 
         let mut state = self.port.world.lock();
         let random = state.stream(Salt::Faults, self.port.node).clone();
         let mut call = Call {
-            effects,
-            began,
+            effects: begun.effects,
+            began: begun.next_seq,
             random,
         };
         let volume = state.volume(self)?;
-        if let Some(id) = write {
+        if let Some(id) = begun.write {
             volume.begun.remove(&id);
         }
 
@@ -163,21 +177,18 @@ impl Access {
 
         let error = result.as_ref().err().map(|error| error.kind());
         let kind = error.map_or(0, |error| error as u64 + 1);
-        state.note(
-            self.port.node,
-            "disk-done",
-            &[digest(path.as_bytes()), number, kind],
-            || match error {
-                None => format!("{op:?} {path} gave {number:x}"),
-                Some(error) => format!("{op:?} {path} failed: {error}"),
-            },
-        );
+        let hashed = [digest(path.as_bytes()), number, kind];
+        state.note(self.port.node, "disk-done", &hashed, || match error {
+            None => format!("{op:?} {path} gave {number:x}"),
+            Some(error) => format!("{op:?} {path} failed: {error}"),
+        });
 
         state.trace.caused_by(event);
         result
     }
 
-    fn begin(&self, operation: Operation<'_>) -> io::Result<(FaultEffects, u64, u64, Option<u64>)> {
+    /// Draws the faults and the duration of `operation`, and notes its start in the trace.
+    fn begin(&self, operation: Operation<'_>) -> io::Result<Begun> {
         let Operation {
             op,
             path,
@@ -193,16 +204,17 @@ impl Access {
 
         let mut random = state.stream(Salt::Faults, node).clone();
         let volume = state.volume(self)?;
-        let mut effects =
-            known_effects.unwrap_or_else(|| volume.faults.effects(op, path, &mut random));
-        if known_effects.is_none() {
+        let effects = known_effects.unwrap_or_else(|| {
+            let mut effects = volume.faults.effects(op, path, &mut random);
             let may_create = op == DiskOp::Open && numbers[0] != Open::Read as u64;
             volume.follow_script(op, path, may_create, &mut effects);
-        }
+            effects
+        });
 
         volume.begun_ops[op as usize] += 1;
         volume.op_watchers.drain(..).for_each(Waker::wake);
-        let began = volume.next_seq();
+
+        let next_seq = volume.next_seq();
         let range = volume.profile.range(op);
         let flow_ns = volume.flow_ns(op);
         let pieces = begun.as_ref().map(|begun| begun.pieces.clone());
@@ -230,27 +242,28 @@ impl Access {
 
         state.trace.carries(|| match pieces {
             Some(pieces) => Data::Bytes(pieces.concat().into()),
-            None => Data::Files(
-                files
-                    .iter()
-                    .flatten()
-                    .map(|file| file.path.clone())
-                    .collect(),
-            ),
+            None => {
+                let paths = files.iter().flatten().map(|file| file.path.clone());
+                Data::Files(paths.collect())
+            }
         });
 
-        Ok((effects, began, wait_ns, write))
+        Ok(Begun {
+            effects,
+            next_seq,
+            wait_ns,
+            write,
+        })
     }
 }
 
 impl Volume {
     /// How long the device takes to write the data of a sync.
     fn flow_ns(&self, op: DiskOp) -> u64 {
-        let Some(rate) = self
-            .profile
-            .sync_bytes_per_second
-            .filter(|_| op == DiskOp::Sync)
-        else {
+        if op != DiskOp::Sync {
+            return 0;
+        }
+        let Some(rate) = self.profile.sync_bytes_per_second else {
             return 0;
         };
 
@@ -325,24 +338,21 @@ impl Storage for Port {
             };
 
             let mount = self.world.lock().serial();
-            access
-                .operate(
-                    Operation::new(DiskOp::Mount, "", [digest(path.as_bytes()), mount]),
-                    |volume, call| {
-                        if call.effects.eio {
-                            volume.stats.eio_names += 1;
-                            return plain(Err(errno(EIO)));
-                        }
-                        if volume.mounted.is_some() {
-                            return plain(Err(io::ErrorKind::ResourceBusy.into()));
-                        }
+            let operation = Operation::new(DiskOp::Mount, "", [digest(path.as_bytes()), mount]);
+            let mounted = access.operate(operation, |volume, call| {
+                if call.effects.eio {
+                    volume.stats.eio_names += 1;
+                    return plain(Err(errno(EIO)));
+                }
+                if volume.mounted.is_some() {
+                    return plain(Err(io::ErrorKind::ResourceBusy.into()));
+                }
 
-                        volume.mounted = Some(mount);
-                        volume.created = true;
-                        plain(Ok(()))
-                    },
-                )
-                .await?;
+                volume.mounted = Some(mount);
+                volume.created = true;
+                plain(Ok(()))
+            });
+            mounted.await?;
 
             Ok(Arc::new(SimDisk { access, mount }) as Arc<dyn Disk>)
         })
@@ -370,20 +380,18 @@ impl SimDisk {
         number: u64,
         act: impl FnOnce(&mut Volume, &mut Call) -> Outcome<T> + Send + 'a,
     ) -> BoxFuture<'a, io::Result<T>> {
-        Box::pin(self.access.operate(
-            Operation::new(op, path, [number, 0]),
-            move |volume, call| {
-                if call.effects.eio {
-                    volume.stats.eio_names += 1;
-                    return plain(Err(errno(EIO)));
-                }
-                if call.effects.enospc {
-                    volume.stats.enospc += 1;
-                    return plain(Err(errno(ENOSPC)));
-                }
-                act(volume, call)
-            },
-        ))
+        let operation = Operation::new(op, path, [number, 0]);
+        Box::pin(self.access.operate(operation, move |volume, call| {
+            if call.effects.eio {
+                volume.stats.eio_names += 1;
+                return plain(Err(errno(EIO)));
+            }
+            if call.effects.enospc {
+                volume.stats.enospc += 1;
+                return plain(Err(errno(ENOSPC)));
+            }
+            act(volume, call)
+        }))
     }
 
     fn sync_one(
@@ -411,25 +419,33 @@ impl SimDisk {
         Ok(())
     }
 
+    /// `file` as a file of this disk; `None` if it belongs to another.
+    fn own_file<'a>(&self, file: &'a dyn File) -> Option<&'a SimFile> {
+        let file = file.as_any().downcast_ref::<SimFile>()?;
+        let is_same_disk = file.access.disk == self.access.disk;
+        let is_same_node = file.access.port.node == self.access.port.node;
+        (is_same_disk && is_same_node).then_some(file)
+    }
+
     /// The fault effects for each file of a sync, since a fault affects a file and not the group.
     fn effects_of_each(&self, targets: &[Option<&SimFile>]) -> Vec<FaultEffects> {
         let mut state = self.access.port.world.lock();
         let mut random = state.stream(Salt::Faults, self.access.port.node).clone();
-        let mut effects = |file: &Option<&SimFile>| match (file, state.volume(&self.access)) {
-            (Some(file), Ok(volume)) => {
-                let mut effects = volume.faults.effects(DiskOp::Sync, &file.path, &mut random);
+        let mut effects_of_each = Vec::with_capacity(targets.len());
+        for target in targets {
+            let mut effects = FaultEffects::default();
+            if let Some(file) = target
+                && let Ok(volume) = state.volume(&self.access)
+            {
+                effects = volume.faults.effects(DiskOp::Sync, &file.path, &mut random);
                 volume.follow_script(DiskOp::Sync, &file.path, false, &mut effects);
-                effects
             }
-            _ => FaultEffects::default(),
-        };
-        let effects_of_each = targets.iter().map(&mut effects).collect();
+            effects_of_each.push(effects);
+        }
         *state.stream(Salt::Faults, self.access.port.node) = random;
 
-        if let Ok(Volume {
-            script: Some(script),
-            ..
-        }) = state.volume(&self.access)
+        if let Ok(volume) = state.volume(&self.access)
+            && let Some(script) = &mut volume.script
         {
             script.sync_calls.push(targets.len());
         }
@@ -512,19 +528,16 @@ impl Disk for SimDisk {
 
     fn sync_many<'a>(&'a self, files: &'a [Arc<dyn File>]) -> BoxFuture<'a, Vec<io::Result<()>>> {
         Box::pin(async move {
-            let of_this = |file: &'a Arc<dyn File>| {
-                let file = file.as_any().downcast_ref::<SimFile>()?;
-                (file.access.disk == self.access.disk
-                    && file.access.port.node == self.access.port.node)
-                    .then_some(file)
-            };
-            let targets: Vec<Option<&SimFile>> = files.iter().map(of_this).collect();
+            let targets: Vec<Option<&SimFile>> =
+                files.iter().map(|file| self.own_file(&**file)).collect();
             let inos: Vec<u8> = targets
                 .iter()
                 .flatten()
                 .flat_map(|file| file.ino.to_le_bytes())
                 .collect();
             let numbers = [files.len() as u64, digest(&inos)];
+
+            // The group takes as long as its slowest file.
             let effects_of_each = self.effects_of_each(&targets);
             let slow_ns = effects_of_each
                 .iter()
@@ -542,15 +555,17 @@ impl Disk for SimDisk {
             };
 
             let synced = self.access.operate(operation, |volume, call| {
-                let sync = |(file, effects): (&Option<&SimFile>, &FaultEffects)| match file {
-                    Some(file) => SimDisk::sync_one(volume, call, file, *effects),
-                    None => Err(io::ErrorKind::InvalidInput.into()),
-                };
-                let results: Vec<io::Result<()>> =
-                    targets.iter().zip(&effects_of_each).map(sync).collect();
-                let number = results
-                    .iter()
-                    .fold(1, |bits, result| bits << 1 | u64::from(result.is_ok()));
+                let mut results = Vec::with_capacity(targets.len());
+                // For the trace: a leading 1, then a bit for each file that was synced.
+                let mut number: u64 = 1;
+                for (target, effects) in targets.iter().zip(&effects_of_each) {
+                    let result = match target {
+                        Some(file) => SimDisk::sync_one(volume, call, file, *effects),
+                        None => Err(io::ErrorKind::InvalidInput.into()),
+                    };
+                    number = number << 1 | u64::from(result.is_ok());
+                    results.push(result);
+                }
                 (Ok(results), number)
             });
             synced
@@ -655,6 +670,7 @@ impl SimFile {
             FaultEffects { enospc: true, .. } => Some(ENOSPC),
             _ => None,
         };
+
         let total: u64 = pieces.iter().map(|piece| piece.len() as u64).sum();
         let mut left = if failure.is_some() {
             call.random.between(0, total)
@@ -669,7 +685,8 @@ impl SimFile {
 
         let mut at = offset;
         for piece in pieces {
-            let part = piece.slice(..piece.len().min(usize::try_from(left).unwrap_or(usize::MAX)));
+            let allowed = usize::try_from(left).unwrap_or(usize::MAX);
+            let part = piece.slice(..piece.len().min(allowed));
             if let Err(error) = self.write_piece(volume, &mut call.random, at, &part, lands) {
                 volume.stats.enospc += u64::from(error.raw_os_error() == Some(ENOSPC));
                 return Err(error);
@@ -720,23 +737,17 @@ impl File for SimFile {
         offset: u64,
         buffer: &'a mut [u8],
     ) -> BoxFuture<'a, io::Result<usize>> {
-        let numbers = [offset, buffer.len() as u64];
-        Box::pin(self.access.operate(
-            Operation::new(DiskOp::Read, &self.path, numbers),
-            move |volume, call| match self.read(
-                volume,
-                &call.effects,
-                &mut call.random,
-                offset,
-                buffer.len(),
-            ) {
+        let operation = Operation::new(DiskOp::Read, &self.path, [offset, buffer.len() as u64]);
+        Box::pin(self.access.operate(operation, move |volume, call| {
+            let max = buffer.len();
+            match self.read(volume, &call.effects, &mut call.random, offset, max) {
                 Ok(read) => {
                     buffer[..read.len()].copy_from_slice(read);
                     (Ok(read.len()), digest(read))
                 }
                 Err(error) => (Err(error), 0),
-            },
-        ))
+            }
+        }))
     }
 
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, io::Result<()>> {
@@ -752,24 +763,24 @@ impl File for SimFile {
             begun,
             ..Operation::new(DiskOp::Write, &self.path, [offset, content])
         };
-        let write = move |volume: &mut Volume, call: &mut Call| {
+        Box::pin(self.access.operate(operation, move |volume, call| {
             plain(self.write(volume, call, offset, pieces))
-        };
-        Box::pin(self.access.operate(operation, write))
+        }))
     }
 
     fn set_len<'a>(&'a self, len: u64) -> BoxFuture<'a, io::Result<()>> {
-        Box::pin(self.access.operate(
-            Operation::new(DiskOp::SetLen, &self.path, [len, 0]),
-            move |volume, call| {
-                if call.effects.eio || call.effects.enospc {
-                    volume.stats.eio_writes += u64::from(call.effects.eio);
-                    volume.stats.enospc += u64::from(!call.effects.eio);
-                    return plain(Err(errno(if call.effects.eio { EIO } else { ENOSPC })));
-                }
-                plain(volume.set_len(self.ino, len))
-            },
-        ))
+        let operation = Operation::new(DiskOp::SetLen, &self.path, [len, 0]);
+        Box::pin(self.access.operate(operation, move |volume, call| {
+            if call.effects.eio {
+                volume.stats.eio_writes += 1;
+                return plain(Err(errno(EIO)));
+            }
+            if call.effects.enospc {
+                volume.stats.enospc += 1;
+                return plain(Err(errno(ENOSPC)));
+            }
+            plain(volume.set_len(self.ino, len))
+        }))
     }
 
     fn len<'a>(&'a self) -> BoxFuture<'a, io::Result<u64>> {

@@ -28,6 +28,9 @@ use madsim::runtime::{Handle, NodeHandle, Runtime};
 use madsim::time::{Sleep, TimeHandle};
 use milena_runtime::BoxFuture;
 
+/// The stack of a run's thread.
+const STACK_BYTES: usize = 8 << 20;
+
 /// madsim's list of tasks is cleaned after this many spawns.
 const SWEEP_EVERY: u32 = 1024;
 
@@ -89,13 +92,10 @@ where
 
     let thread = std::thread::Builder::new()
         .name(name)
-        .stack_size(8 << 20)
-        .spawn(body);
-
-    match thread
-        .expect("a run starts on a thread of its own, outside any other run")
-        .join()
-    {
+        .stack_size(STACK_BYTES)
+        .spawn(body)
+        .expect("a run starts on a thread of its own, outside any other run");
+    match thread.join() {
         Ok(value) => value,
         Err(panic) => std::panic::resume_unwind(panic),
     }
@@ -128,10 +128,12 @@ pub(crate) fn spawn(future: BoxFuture<'static, ()>) {
         future.await;
         LIVE_TASKS.with(|live| live.set(live.get() - 1));
     };
+
     with_current(|current| {
         drop(current.tasks.spawn(future));
         let spawns = SPAWNS.with(|spawns| spawns.replace(spawns.get().wrapping_add(1)));
         if spawns.is_multiple_of(SWEEP_EVERY) {
+            // Counting the tasks makes madsim drop its pointers to those that have ended.
             current.handle.metrics().num_tasks();
         }
     })
@@ -148,10 +150,18 @@ pub(crate) fn live_timers() -> u64 {
 #[derive(Default)]
 struct TimerWaker {
     waker: Mutex<Option<Waker>>,
+    /// Whether the timer has fired or was dropped, and so no longer counts as live.
     rung: AtomicBool,
 }
 
 impl TimerWaker {
+    /// Stops counting the timer as live. Only the first call has an effect.
+    fn retire(&self) {
+        if !self.rung.swap(true, Ordering::Relaxed) {
+            LIVE_TIMERS.with(|live| live.set(live.get().saturating_sub(1)));
+        }
+    }
+
     fn take(&self) -> Option<Waker> {
         self.waker
             .lock()
@@ -162,9 +172,7 @@ impl TimerWaker {
 
 impl Wake for TimerWaker {
     fn wake(self: Arc<Self>) {
-        if !self.rung.swap(true, Ordering::Relaxed) {
-            LIVE_TIMERS.with(|live| live.set(live.get().saturating_sub(1)));
-        }
+        self.retire();
         if let Some(waker) = self.take() {
             waker.wake();
         }
@@ -201,6 +209,7 @@ impl Delay {
             let left = self.at_ns.saturating_sub(nanos(current.time.elapsed()));
             let at = current.time.now_instant() + Duration::from_nanos(left);
             let mut sleep: Pin<Box<Sleep>> = Box::pin(current.time.sleep_until(at));
+            // A new sleep lasts at least 1 ms, but a reset one has the exact deadline.
             sleep.as_mut().reset(at);
 
             let waker = Waker::from(timer_waker.clone());
@@ -246,8 +255,6 @@ impl Drop for Delay {
         };
 
         timer_waker.take();
-        if !timer_waker.rung.swap(true, Ordering::Relaxed) {
-            LIVE_TIMERS.with(|live| live.set(live.get().saturating_sub(1)));
-        }
+        timer_waker.retire();
     }
 }

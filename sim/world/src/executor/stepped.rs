@@ -63,17 +63,19 @@ pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> Option<T> {
     let mut future = pin!(future);
 
     // The future may borrow from the caller, so an empty job holds its place in the queue.
-    let own = Arc::new(Job::default());
-    let waker = Waker::from(own.clone());
+    let placeholder = Arc::new(Job::default());
+    let waker = Waker::from(placeholder.clone());
     waker.wake_by_ref();
 
     for _ in 0..CLOCK_MOVES_MAX {
         while let Some(job) = next_job() {
-            if !Arc::ptr_eq(&job, &own) {
+            if !Arc::ptr_eq(&job, &placeholder) {
                 job.run();
-            } else if let Poll::Ready(value) =
-                future.as_mut().poll(&mut Context::from_waker(&waker))
-            {
+                continue;
+            }
+
+            let mut cx = Context::from_waker(&waker);
+            if let Poll::Ready(value) = future.as_mut().poll(&mut cx) {
                 return Some(value);
             }
         }
@@ -90,11 +92,11 @@ pub(super) fn now_ns() -> Option<u64> {
 }
 
 pub(super) fn spawn(future: BoxFuture<'static, ()>) {
-    Arc::new(Job {
+    let job = Arc::new(Job {
         future: Mutex::new(Some(future)),
         is_ready: AtomicBool::new(false),
-    })
-    .wake();
+    });
+    job.wake();
 }
 
 pub(super) fn set_timer(at_ns: u64, waker: Waker) {
@@ -139,16 +141,14 @@ struct Job {
 impl Job {
     fn run(self: Arc<Self>) {
         let waker = Waker::from(self.clone());
+        let mut cx = Context::from_waker(&waker);
         let mut slot = self
             .future
             .lock()
             .expect("the world catches the panics of its tasks");
 
         if let Some(future) = slot.as_mut()
-            && future
-                .as_mut()
-                .poll(&mut Context::from_waker(&waker))
-                .is_ready()
+            && future.as_mut().poll(&mut cx).is_ready()
         {
             *slot = None;
         }

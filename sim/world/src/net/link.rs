@@ -24,12 +24,8 @@ impl World {
 
         let healed = before.blocked && !link.blocked;
         state.net.links.insert((from, to), link);
-        state.note(
-            DRIVER,
-            "link",
-            &[from as u64, to as u64, digest(text.as_bytes())],
-            || text,
-        );
+        let hashed = [from as u64, to as u64, digest(text.as_bytes())];
+        state.note(DRIVER, "link", &hashed, || text);
 
         let woken = if healed {
             state.network_heals(from, to)
@@ -51,12 +47,12 @@ impl World {
 
     /// Blocks all links between `these` and `those` in both directions.
     pub fn partition(&self, these: &[Node], those: &[Node]) {
-        self.each_pair(these, those, true);
+        self.set_blocked(these, those, true);
     }
 
     /// Undoes [`World::partition`] for these pairs.
     pub fn heal(&self, these: &[Node], those: &[Node]) {
-        self.each_pair(these, those, false);
+        self.set_blocked(these, those, false);
     }
 
     /// Resets every link to its initial state.
@@ -64,19 +60,15 @@ impl World {
         let nodes = self.nodes();
         for from in &nodes {
             for to in &nodes {
-                if self
-                    .lock()
-                    .net
-                    .links
-                    .contains_key(&(from.index(), to.index()))
-                {
+                let pair = (from.index(), to.index());
+                if self.lock().net.links.contains_key(&pair) {
                     self.link(from, to, |link| *link = Link::default());
                 }
             }
         }
     }
 
-    fn each_pair(&self, these: &[Node], those: &[Node], blocked: bool) {
+    fn set_blocked(&self, these: &[Node], those: &[Node], blocked: bool) {
         for this in these {
             for that in those {
                 self.link(this, that, |link| link.blocked = blocked);

@@ -14,7 +14,7 @@ use crate::entropy::Salt;
 use crate::executor::{Delay, now_ns};
 use crate::port::Port;
 use crate::state::State;
-use crate::state::network::connection::{Conn, End, Pipe};
+use crate::state::network::connection::{CLIENT, Conn, End, Pipe, SERVER};
 use crate::state::network::{Listening, ip};
 use crate::trace::digest;
 
@@ -33,7 +33,7 @@ struct SimListener {
 impl SimListener {
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Connection>> {
         let node = self.port.node;
-        let key = (self.port.node, self.addr.port());
+        let key = (node, self.addr.port());
         let world = self.port.world.clone();
         let mut state = world.lock();
         if !state.alive(node, self.port.incarnation) || !state.net.listening.contains_key(&key) {
@@ -41,7 +41,9 @@ impl SimListener {
         }
 
         let front = state.net.listening[&key].backlog.front().copied();
-        if let Some((conn, _)) = front.filter(|(_, from)| *from <= now_ns()) {
+        if let Some((conn, seen_from)) = front
+            && seen_from <= now_ns()
+        {
             let error = state.nodes[node].faults.accept_error;
             if state.draw_chance(Salt::Network, node, error) {
                 state.net.stats.accept_errors += 1;
@@ -57,13 +59,14 @@ impl SimListener {
             }
 
             state.note(node, "accept", &[conn], || conn.to_string());
-            return Poll::Ready(Ok(connection(&mut state, &self.port, conn, 1)));
+            return Poll::Ready(Ok(connection(&mut state, &self.port, conn, SERVER)));
         }
 
         let listening = state.net.listening.get_mut(&key).expect("looked up above");
         listening.waiting = Some(cx.waker().clone());
         drop(state);
 
+        // A connection that is in the backlog but not visible yet needs a timer.
         if let Some((_, at)) = front {
             if self.timer.as_ref().is_none_or(|(set, _)| *set != at) {
                 self.timer = Some((at, Delay::until(at)));
@@ -97,24 +100,18 @@ impl Drop for SimListener {
             return;
         }
 
-        let Some(listening) = state
-            .net
-            .listening
-            .remove(&(self.port.node, self.addr.port()))
-        else {
+        let node = self.port.node;
+        let port = self.addr.port();
+        let Some(listening) = state.net.listening.remove(&(node, port)) else {
             return;
         };
-
-        state.note(
-            self.port.node,
-            "unlisten",
-            &[u64::from(self.addr.port())],
-            || self.addr.to_string(),
-        );
+        state.note(node, "unlisten", &[u64::from(port)], || {
+            self.addr.to_string()
+        });
 
         let mut woken = Vec::new();
         for (conn, _) in listening.backlog {
-            woken.extend(state.close_end(conn, 1));
+            woken.extend(state.close_end(conn, SERVER));
         }
 
         drop(state);
@@ -137,8 +134,10 @@ impl State {
         }
 
         let faults = self.nodes[node].faults.clone();
-        let refused = self.draw_chance(Salt::Network, node, faults.refuse);
-        let Some(listening) = self.net.listening.get(&(node, to)).filter(|_| !refused) else {
+        if self.draw_chance(Salt::Network, node, faults.refuse) {
+            return Answer::Refused;
+        }
+        let Some(listening) = self.net.listening.get(&(node, to)) else {
             return Answer::Refused;
         };
         if listening.backlog.len() >= faults.backlog {
@@ -149,19 +148,14 @@ impl State {
         let id = self.serial();
         let local = SocketAddr::new(ip(port.node), self.net.free_port(port.node));
         let remote = SocketAddr::new(ip(node), to);
-        let machine = |node: usize| self.nodes[node].machine;
-        let ends = [
-            End::new(port.node, machine(port.node), local),
-            End::new(node, machine(node), remote),
-        ];
-
-        self.net.conns.insert(
-            id,
-            Conn {
-                ends,
-                pipes: [Pipe::default(), Pipe::default()],
-            },
-        );
+        let conn = Conn {
+            ends: [
+                End::new(port.node, self.nodes[port.node].machine, local),
+                End::new(node, self.nodes[node].machine, remote),
+            ],
+            pipes: [Pipe::default(), Pipe::default()],
+        };
+        self.net.conns.insert(id, conn);
 
         if self.is_exact {
             self.net.opened.entry(to).or_default().push(id);
@@ -210,44 +204,43 @@ impl Port {
         Delay::until(syn).await;
         self.alive()?;
 
-        let answer = {
+        let made = {
             let mut state = self.world.lock();
             match state.syn_arrives(self, node, to) {
                 // from now on dropping the connection informs the other kernel
-                Answer::Made(id) => Ok(connection(&mut state, self, id, 0)),
-                Answer::Refused => Err(true),
-                Answer::Silence => Err(false),
+                Answer::Made(id) => Some(connection(&mut state, self, id, CLIENT)),
+                Answer::Refused => None,
+                Answer::Silence => return Ok(None),
             }
         };
-        if let Err(false) = answer {
-            return Ok(None);
-        }
 
-        let mut again = SYN_AGAIN_NS;
+        let mut backoff_ns = SYN_AGAIN_NS;
         let back = loop {
             // the other kernel repeats its answer as long as the link is blocked
             let back = self.world.lock().arrival(node, self.node, 0);
             match back {
                 Some(back) => break back,
                 None if now_ns() >= deadline => return Ok(None),
-                None => Delay::after(again).await,
+                None => Delay::after(backoff_ns).await,
             }
-            again *= 2;
+            backoff_ns *= 2;
         };
         Delay::until(back).await;
 
-        match answer {
-            Ok(connection) => Ok(Some(connection)),
-            Err(_) => {
-                let mut state = self.world.lock();
-                state.net.stats.refused += 1;
-                state.note(self.node, "refused", &[node as u64, u64::from(to)], || {
-                    format!("port {to}")
-                });
-                Err(io::ErrorKind::ConnectionRefused.into())
-            }
+        if made.is_none() {
+            let mut state = self.world.lock();
+            state.net.stats.refused += 1;
+            state.note(self.node, "refused", &[node as u64, u64::from(to)], || {
+                format!("port {to}")
+            });
+            return Err(io::ErrorKind::ConnectionRefused.into());
         }
+        Ok(made)
     }
+}
+
+fn unknown_host(host: &str) -> io::Error {
+    io::Error::other(format!("no address is known for host {host}"))
 }
 
 impl Network for Port {
@@ -259,8 +252,8 @@ impl Network for Port {
         Box::pin(async move {
             self.alive()?;
             let mut state = self.world.lock();
-            let any = matches!(host, "" | "0.0.0.0" | "::");
-            if !any && state.resolve(self.node, host) != Some(self.node) {
+            let is_wildcard = matches!(host, "" | "0.0.0.0" | "::");
+            if !is_wildcard && state.resolve(self.node, host) != Some(self.node) {
                 return Err(io::ErrorKind::AddrNotAvailable.into());
             }
 
@@ -280,6 +273,7 @@ impl Network for Port {
                 waiting: None,
             };
             state.net.listening.insert((self.node, port), listening);
+
             Ok(Box::new(SimListener {
                 port: self.clone(),
                 addr,
@@ -297,11 +291,10 @@ impl Network for Port {
                 state.note(self.node, "connect", &numbers, || format!("{host}:{port}"));
                 state.resolve(self.node, host)
             };
-            let unknown = || io::Error::other(format!("no address is known for host {host}"));
-            let node = node.ok_or_else(unknown)?;
+            let node = node.ok_or_else(|| unknown_host(host))?;
             let deadline = now_ns().saturating_add(CONNECT_TIMEOUT_NS);
 
-            let mut again = SYN_AGAIN_NS;
+            let mut backoff_ns = SYN_AGAIN_NS;
             loop {
                 if let Some(connection) = self.try_connect(node, port, deadline).await? {
                     return Ok(connection);
@@ -316,8 +309,8 @@ impl Network for Port {
                     return Err(io::ErrorKind::TimedOut.into());
                 }
 
-                Delay::until(now_ns().saturating_add(again).min(deadline)).await;
-                again *= 2;
+                Delay::until(now_ns().saturating_add(backoff_ns).min(deadline)).await;
+                backoff_ns *= 2;
             }
         })
     }
@@ -334,9 +327,7 @@ impl Network for Port {
             self.alive()?;
             match self.world.lock().resolve(self.node, host) {
                 Some(node) => Ok(vec![ip(node)]),
-                None => Err(io::Error::other(format!(
-                    "no address is known for host {host}"
-                ))),
+                None => Err(unknown_host(host)),
             }
         })
     }

@@ -5,13 +5,8 @@ use std::task::Waker;
 use bytes::Bytes;
 
 use crate::executor::now_ns;
-use crate::state::network::connection::{Conn, Pipe};
+use crate::state::network::connection::{CLIENT, Conn, Pipe, SERVER};
 use crate::world::World;
-
-/// The end that has opened a connection, and the index of the pipe that it writes to.
-const CLIENT: usize = 0;
-/// The end that has accepted it.
-const SERVER: usize = 1;
 
 /// The server's side of a connection in a [`SteppedWorld`](crate::SteppedWorld). Unless a method
 /// says otherwise, it panics once both ends are closed.
@@ -23,15 +18,9 @@ pub struct Side {
 
 impl Side {
     pub(crate) fn all(world: &World, port: u16) -> Vec<Side> {
-        let ids = world
-            .lock()
-            .net
-            .opened
-            .get(&port)
-            .cloned()
-            .unwrap_or_default();
-
-        ids.into_iter()
+        let ids = world.lock().net.opened.get(&port).cloned();
+        ids.unwrap_or_default()
+            .into_iter()
             .map(|id| Side {
                 world: world.clone(),
                 id,
@@ -112,13 +101,9 @@ impl Side {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut Conn) -> T) -> T {
-        act(self
-            .world
-            .lock()
-            .net
-            .conns
-            .get_mut(&self.id)
-            .expect("an end of the connection is open"))
+        let mut state = self.world.lock();
+        let conn = state.net.conns.get_mut(&self.id);
+        act(conn.expect("an end of the connection is open"))
     }
 
     /// Changes the pipe of `writer`, which then looks again whether it has room.

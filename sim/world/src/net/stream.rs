@@ -2,7 +2,7 @@
 
 use std::io;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 use milena_runtime::io::{AsyncRead, AsyncWrite, ReadBuf};
 use milena_runtime::{Connection, ConnectionSecurity, File, ReadHalf, WriteHalf};
@@ -12,7 +12,7 @@ use crate::entropy::{Ratio, Salt};
 use crate::executor::{Delay, now_ns};
 use crate::port::Port;
 use crate::state::State;
-use crate::state::network::connection::{GIVE_UP_NS, Pipe};
+use crate::state::network::connection::Pipe;
 use crate::trace::digest;
 
 /// How many bytes one call of `poll_send_file` takes at most.
@@ -77,9 +77,12 @@ impl Half {
     fn poll_room(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let world = self.port.world.clone();
         let mut state = world.lock();
-        let alive = state.alive(self.port.node, self.port.incarnation);
+        if !state.alive(self.port.node, self.port.incarnation) {
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+
         let window = state.options.window_bytes as usize;
-        let Some(conn) = state.net.conns.get_mut(&self.conn).filter(|_| alive) else {
+        let Some(conn) = state.net.conns.get_mut(&self.conn) else {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         };
         if let Some(broken) = conn.broken(self.side) {
@@ -98,10 +101,10 @@ impl Half {
 
         conn.pipes[self.side].writer = Some(cx.waker().clone());
         let end = &conn.ends[self.side];
-        let gives_up = end
-            .stuck_since
-            .map(|since| since.saturating_add(GIVE_UP_NS));
-        let at = end.reset_at.into_iter().chain(gives_up).min();
+        let at = [end.reset_at, end.gives_up_at()]
+            .into_iter()
+            .flatten()
+            .min();
         state.net.stats.window_full += 1;
         drop(state);
         self.wait_until(at, cx);
@@ -109,14 +112,11 @@ impl Half {
     }
 
     fn outgoing<'s>(&self, state: &'s mut State) -> &'s mut Pipe {
-        &mut state
-            .net
-            .conns
-            .get_mut(&self.conn)
-            .expect("a writer has found room in it")
-            .pipes[self.side]
+        let conn = state.net.conns.get_mut(&self.conn);
+        &mut conn.expect("a writer has found room in it").pipes[self.side]
     }
 
+    /// How many of `len` bytes a read or write moves: usually all, sometimes fewer.
     fn partial(&self, state: &mut State, len: usize) -> usize {
         if len > 1 && !state.is_exact && state.draw_chance(Salt::Network, self.port.node, PARTIAL) {
             return state.draw_between(Salt::Network, self.port.node, (1, len as u64)) as usize;
@@ -162,9 +162,12 @@ impl AsyncRead for Reader {
         let side = half.side;
         let world = half.port.world.clone();
         let mut state = world.lock();
-        let alive = state.alive(half.port.node, half.port.incarnation);
+        if !state.alive(half.port.node, half.port.incarnation) {
+            return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
+        }
+
         let is_exact = state.is_exact;
-        let Some(conn) = state.net.conns.get_mut(&id).filter(|_| alive) else {
+        let Some(conn) = state.net.conns.get_mut(&id) else {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         };
         if buffer.remaining() == 0 {
@@ -173,7 +176,9 @@ impl AsyncRead for Reader {
 
         let arrived = |at: &Option<u64>| at.is_some_and(|at| at <= now_ns());
         let incoming = &conn.pipes[1 - side];
-        if let Some((_, segment)) = incoming.segments.front().filter(|(at, _)| arrived(at)) {
+        if let Some((at, segment)) = incoming.segments.front()
+            && arrived(at)
+        {
             let available = if is_exact {
                 incoming.arrived()
             } else {
@@ -200,9 +205,11 @@ impl AsyncRead for Reader {
         if let Some(broken) = conn.broken(side) {
             conn.pipes[1 - side].segments.clear();
             state.note_io(id, side, "recv-error", [broken as u64, 0]);
-            let reset = u64::from(broken == io::ErrorKind::ConnectionReset);
-            state.net.stats.resets += reset;
-            state.net.stats.gave_up += 1 - reset;
+            if broken == io::ErrorKind::ConnectionReset {
+                state.net.stats.resets += 1;
+            } else {
+                state.net.stats.gave_up += 1;
+            }
             return Poll::Ready(Err(broken.into()));
         }
 
@@ -240,11 +247,7 @@ impl AsyncWrite for Writer {
         cx: &mut Context<'_>,
         pieces: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let room = match self.half.poll_room(cx) {
-            Poll::Ready(Ok(room)) => room,
-            Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
-            Poll::Pending => return Poll::Pending,
-        };
+        let room = ready!(self.half.poll_room(cx))?;
         let total: usize = pieces.iter().map(|piece| piece.len()).sum();
         if total == 0 {
             return Poll::Ready(Ok(0));
@@ -295,31 +298,18 @@ impl WriteHalf for Writer {
             return Poll::Ready(Ok(0));
         }
 
-        let room = match self.half.poll_room(cx) {
-            Poll::Ready(Ok(room)) => room,
-            Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
-            Poll::Pending => return Poll::Pending,
-        };
+        let room = ready!(self.half.poll_room(cx))?;
         let world = self.half.port.world.clone();
 
         // other tasks run between two pieces of a file, which may change while it is sent
-        if self.chunk.is_none() {
-            let wait_ns =
-                world
-                    .lock()
-                    .draw_delay_ns(Salt::Disk, self.half.port.node, FILE_CHUNK_NS);
-            self.chunk = Some(Delay::after(wait_ns));
-        }
-
-        if self
-            .chunk
-            .as_mut()
-            .is_some_and(|delay| Pin::new(delay).poll(cx).is_pending())
-        {
-            return Poll::Pending;
-        }
-
+        let delay = self.chunk.get_or_insert_with(|| {
+            let node = self.half.port.node;
+            let wait_ns = world.lock().draw_delay_ns(Salt::Disk, node, FILE_CHUNK_NS);
+            Delay::after(wait_ns)
+        });
+        ready!(Pin::new(delay).poll(cx));
         self.chunk = None;
+
         let Some(file) = file.as_any().downcast_ref::<SimFile>() else {
             return Poll::Ready(Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
@@ -328,10 +318,8 @@ impl WriteHalf for Writer {
         };
 
         let mut state = world.lock();
-        let data = match file.chunk(&mut state, offset, len.min(room).min(SEND_FILE_CHUNK)) {
-            Ok(data) => data,
-            Err(error) => return Poll::Ready(Err(error)),
-        };
+        let max = len.min(room).min(SEND_FILE_CHUNK);
+        let data = file.chunk(&mut state, offset, max)?;
 
         let sent = data.len();
         if sent > 0 {

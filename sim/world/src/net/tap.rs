@@ -7,6 +7,7 @@ use std::task::Poll;
 use bytes::Bytes;
 
 use crate::node::Node;
+use crate::state::network::connection::CLIENT;
 use crate::world::World;
 
 /// A request or a response.
@@ -32,21 +33,27 @@ impl World {
 
     /// The next frame on a tapped connection.
     pub async fn next_frame(&self) -> Frame {
-        let (connection, side, machines, bytes) = poll_fn(|cx| {
+        let frame = poll_fn(|cx| {
             let tap = &mut self.lock().net.tap;
-            let next = tap.frames.pop_front();
-            tap.reader = next.is_none().then(|| cx.waker().clone());
-            next.map_or(Poll::Pending, Poll::Ready)
+            match tap.frames.pop_front() {
+                Some(frame) => {
+                    tap.reader = None;
+                    Poll::Ready(frame)
+                }
+                None => {
+                    tap.reader = Some(cx.waker().clone());
+                    Poll::Pending
+                }
+            }
         })
         .await;
 
-        let machine = |side: usize| Node::new(self.clone(), machines[side]);
         Frame {
-            connection,
-            from: machine(side),
-            to: machine(1 - side),
-            is_request: side == 0,
-            bytes,
+            connection: frame.connection,
+            from: Node::new(self.clone(), frame.from),
+            to: Node::new(self.clone(), frame.to),
+            is_request: frame.side == CLIENT,
+            bytes: frame.bytes,
         }
     }
 }

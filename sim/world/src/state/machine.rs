@@ -42,6 +42,7 @@ pub(crate) struct NodeState {
     pub(crate) machine: u64,
     pub(crate) powered: bool,
     pub(crate) paused: bool,
+    /// The tasks that were woken while the process is paused.
     pub(crate) parked: Vec<Waker>,
     pub(crate) tasks: BTreeMap<u64, Arc<Slot>>,
     pub(crate) clocks: Clocks,
@@ -94,20 +95,21 @@ impl State {
     /// Ends the process of `node`. The caller must destroy its remaining tasks once the world is
     /// unlocked.
     pub(crate) fn process_dies(&mut self, node: usize) -> Vec<Arc<Slot>> {
-        let mut chance = self.stream(Salt::Crash, node).clone();
+        let mut random = self.stream(Salt::Crash, node).clone();
         let machine = &mut self.nodes[node];
         machine.up = false;
         machine.paused = false;
 
         // wake them, so that they notice that they are gone
         machine.parked.drain(..).for_each(Waker::wake);
+
         let mut cut = 0;
         for volume in machine.volumes.values_mut() {
-            cut += volume.process_died(&mut chance);
+            cut += volume.process_died(&mut random);
         }
 
         let tasks = std::mem::take(&mut machine.tasks).into_values().collect();
-        *self.stream(Salt::Crash, node) = chance;
+        *self.stream(Salt::Crash, node) = random;
         self.note(node, "died", &[cut], || {
             format!("{cut} bytes written of writes under way")
         });

@@ -55,6 +55,7 @@ impl Marks {
         self.sites.get(name).map_or(0, |site| site.fired)
     }
 
+    /// Decides whether the site `name` fires now.
     pub(crate) fn fires(&mut self, name: &'static str) -> bool {
         if !self.buggify || self.stopped.contains(&name) {
             return false;

@@ -65,6 +65,7 @@ impl State {
         }
     }
 
+    /// Adds an event to the trace, unless the run is over. `numbers` must cover `detail`.
     pub(crate) fn note(
         &mut self,
         node: usize,
@@ -78,14 +79,17 @@ impl State {
         }
     }
 
+    /// Records the run's first failure and wakes the driver, which ends the run.
     pub(crate) fn fail(&mut self, failure: Failure) {
-        if self.failure.is_none() && !self.over {
-            let text = failure.to_string();
-            self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
-            self.failure = Some(failure);
-            if let Some(driver) = self.driver.take() {
-                driver.wake();
-            }
+        if self.failure.is_some() || self.over {
+            return;
+        }
+
+        let text = failure.to_string();
+        self.note(DRIVER, "failure", &[digest(text.as_bytes())], || text);
+        self.failure = Some(failure);
+        if let Some(driver) = self.driver.take() {
+            driver.wake();
         }
     }
 

@@ -16,7 +16,9 @@ pub(crate) struct SlotState {
     pub(crate) aborted: bool,
     /// Ended; true if it was completed.
     pub(crate) done: Option<bool>,
+    /// Wakes whoever waits for the task's end.
     pub(crate) joiner: Option<Waker>,
+    /// Wakes the task itself.
     pub(crate) turn: Option<Waker>,
 }
 

@@ -4,8 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::task::Waker;
 
+use bytes::Bytes;
+
 use super::faults::Loss;
-use super::model::{Change, Dirty, Ino, Inode, NameChange, ROOT, SECTOR, Volume, put};
+use super::model::{Change, Dirty, Ino, Inode, NameChange, NameOp, ROOT, SECTOR, Volume, put};
 use crate::entropy::{Ratio, Stream};
 
 /// What a crash does to unsynced writes.
@@ -51,6 +53,7 @@ impl Volume {
         }
     }
 
+    /// Removes and returns the unsynced changes of `ino` before `upto`.
     pub(crate) fn take_dirty(&mut self, ino: Ino, upto: u64) -> Vec<Dirty> {
         let Some(file) = self.file_mut(ino) else {
             return Vec::new();
@@ -117,12 +120,11 @@ impl Volume {
 
     /// Makes the pending changes of names that `covered` selects durable, in their order.
     pub(crate) fn make_names_durable(&mut self, covered: impl Fn(u64) -> bool) {
-        let (now, later) = std::mem::take(&mut self.name_ops)
+        let (now, later): (Vec<NameOp>, _) = std::mem::take(&mut self.name_ops)
             .into_iter()
             .partition(|op| covered(op.seq));
         self.name_ops = later;
 
-        let now: Vec<super::model::NameOp> = now;
         for op in now {
             match op.change {
                 NameChange::Link { dir, name, ino } => {
@@ -200,63 +202,55 @@ impl Volume {
     }
 
     fn crash_files(&mut self, random: &mut Stream) {
-        let mut unsynced: Vec<(u64, Ino, Change)> = Vec::new();
+        let mut unsynced: Vec<(Ino, Dirty)> = Vec::new();
         let inos: Vec<Ino> = self.inodes.keys().copied().collect();
         for ino in inos {
-            unsynced.extend(
-                self.take_dirty(ino, u64::MAX)
-                    .into_iter()
-                    .map(|dirty| (dirty.seq, ino, dirty.change)),
-            );
-        }
-
-        unsynced.sort_by_key(|(seq, _, _)| *seq);
-        if unsynced.is_empty() {
-            return;
-        }
-
-        self.stats.crashes_with_unsynced_writes += 1;
-        let survival = match random.below(6) {
-            0 => Survival::Nothing,
-            1 => {
-                Survival::Prefix(random.between(unsynced[0].0, unsynced[unsynced.len() - 1].0 + 1))
+            for dirty in self.take_dirty(ino, u64::MAX) {
+                unsynced.push((ino, dirty));
             }
-            _ => Survival::Scatter,
+        }
+        unsynced.sort_by_key(|(_, dirty)| dirty.seq);
+
+        let (Some((_, oldest)), Some((_, newest))) = (unsynced.first(), unsynced.last()) else {
+            return;
         };
 
+        self.stats.crashes_with_unsynced_writes += 1;
+        let drawn = match random.below(6) {
+            0 => Survival::Nothing,
+            1 => Survival::Prefix(random.between(oldest.seq, newest.seq + 1)),
+            _ => Survival::Scatter,
+        };
         let survival = match self.loss {
-            None => survival,
+            None => drawn,
             Some(Loss::All) => Survival::Nothing,
             Some(Loss::Torn) => Survival::Scatter,
             Some(Loss::Nothing) => Survival::Prefix(u64::MAX),
         };
 
-        let mut moods: BTreeMap<Ino, FileSurvival> = BTreeMap::new();
-        for (seq, ino, change) in unsynced {
-            match survival {
-                Survival::Nothing => self.stats.lost_writes += 1,
-                Survival::Prefix(before) if seq < before => {
+        let mut by_file: BTreeMap<Ino, FileSurvival> = BTreeMap::new();
+        for (ino, Dirty { seq, change }) in unsynced {
+            let fate = match survival {
+                Survival::Prefix(before) if seq < before => FileSurvival::All,
+                Survival::Prefix(_) | Survival::Nothing => FileSurvival::Nothing,
+                Survival::Scatter => *by_file
+                    .entry(ino)
+                    .or_insert_with(|| self.file_survival(random)),
+            };
+            match fate {
+                FileSurvival::Nothing => self.stats.lost_writes += 1,
+                FileSurvival::All => {
                     self.stats.kept_writes += 1;
                     self.make_durable(ino, change);
                 }
-                Survival::Prefix(_) => self.stats.lost_writes += 1,
-                Survival::Scatter => {
-                    match moods.entry(ino).or_insert_with(|| self.file_mood(random)) {
-                        FileSurvival::Nothing => self.stats.lost_writes += 1,
-                        FileSurvival::All => {
-                            self.stats.kept_writes += 1;
-                            self.make_durable(ino, change);
-                        }
-                        FileSurvival::Scatter => self.scatter(ino, change, random),
-                    }
-                }
+                FileSurvival::Scatter => self.scatter(ino, change, random),
             }
         }
     }
 
     /// Some files survive completely and others not at all. If each write had its own fate, two
     /// files that refer to each other would hardly ever differ as a whole.
-    fn file_mood(&self, random: &mut Stream) -> FileSurvival {
+    fn file_survival(&self, random: &mut Stream) -> FileSurvival {
         if self.loss.is_some() {
             return FileSurvival::Scatter;
         }
@@ -279,38 +273,36 @@ impl Volume {
                     data,
                     lands: None,
                 },
-            ) => {
-                let mut kept = 0;
-                let mut done = 0;
-                while done < data.len() {
-                    let len = (SECTOR - (at + done) % SECTOR).min(data.len() - done);
-                    if random.chance(Ratio::new(1, 2)) {
-                        let sector = data.slice(done..done + len);
-                        self.make_durable(
-                            ino,
-                            Change::Write {
-                                at: at + done,
-                                data: sector,
-                                lands: None,
-                            },
-                        );
-
-                        kept += len;
-                    }
-
-                    done += len;
-                }
-
-                match kept {
-                    0 => self.stats.lost_writes += 1,
-                    n if n == data.len() => self.stats.kept_writes += 1,
-                    _ => self.stats.torn_writes += 1,
-                }
-            }
+            ) => self.tear(ino, at, &data, random),
             (_, change) => {
                 self.stats.kept_writes += 1;
                 self.make_durable(ino, change);
             }
+        }
+    }
+
+    /// Keeps or loses each sector of an unsynced write by itself.
+    fn tear(&mut self, ino: Ino, at: usize, data: &Bytes, random: &mut Stream) {
+        let mut kept = 0;
+        let mut done = 0;
+        while done < data.len() {
+            let len = (SECTOR - (at + done) % SECTOR).min(data.len() - done);
+            if random.chance(Ratio::new(1, 2)) {
+                let sector = Change::Write {
+                    at: at + done,
+                    data: data.slice(done..done + len),
+                    lands: None,
+                };
+                self.make_durable(ino, sector);
+                kept += len;
+            }
+            done += len;
+        }
+
+        match kept {
+            0 => self.stats.lost_writes += 1,
+            n if n == data.len() => self.stats.kept_writes += 1,
+            _ => self.stats.torn_writes += 1,
         }
     }
 
@@ -329,13 +321,10 @@ impl Volume {
             }
         }
 
+        // From here on, `left` says how many more changes of each directory survive.
         for count in left.values_mut() {
             // a journal is usually committed as a whole
-            let survival = if self.loss.is_some() {
-                None
-            } else {
-                Some(random.below(4))
-            };
+            let survival = self.loss.is_none().then(|| random.below(4));
             let kept = match survival {
                 Some(0) => 0,
                 Some(1) => *count,
@@ -353,12 +342,14 @@ impl Volume {
             let dirs = BTreeSet::from(op.change.dirs());
             if dirs.iter().all(|dir| left[dir] > 0) {
                 kept.insert(op.seq);
-                dirs.iter()
-                    .for_each(|dir| *left.get_mut(dir).expect("counted above") -= 1);
+                for dir in &dirs {
+                    *left.get_mut(dir).expect("counted above") -= 1;
+                }
             } else {
                 // later changes in these directories must not survive without this one
-                dirs.iter()
-                    .for_each(|dir| *left.get_mut(dir).expect("counted above") = 0);
+                for dir in dirs {
+                    left.insert(dir, 0);
+                }
             }
         }
 
@@ -400,20 +391,21 @@ impl Volume {
 
     /// Where a misdirected write goes: a sector of a file.
     pub(crate) fn victim(&self, random: &mut Stream) -> Option<(Ino, usize)> {
-        let has_data = |(ino, inode): (&Ino, &Inode)| match inode {
-            Inode::File(file) if !file.durable.is_empty() => Some((*ino, file.durable.len())),
-            _ => None,
-        };
-        let files: Vec<(Ino, usize)> = self.inodes.iter().filter_map(has_data).collect();
+        let mut files = Vec::new();
+        for (&ino, inode) in &self.inodes {
+            if let Inode::File(file) = inode
+                && !file.durable.is_empty()
+            {
+                files.push((ino, file.durable.len()));
+            }
+        }
         if files.is_empty() {
             return None;
         }
 
         let (ino, len) = files[random.below(files.len() as u64) as usize];
         assert_ne!(ino, ROOT, "the root is a directory");
-        Some((
-            ino,
-            random.below(len.div_ceil(SECTOR) as u64) as usize * SECTOR,
-        ))
+        let sector = random.below(len.div_ceil(SECTOR) as u64) as usize;
+        Some((ino, sector * SECTOR))
     }
 }

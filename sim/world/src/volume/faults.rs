@@ -157,8 +157,8 @@ impl Faults {
 
     /// Removes a fault that equals `fault`, if there is one.
     pub(crate) fn withdraw(&mut self, fault: &DiskFault) {
-        if let Some(at) = self.0.iter().position(|one| one == fault) {
-            self.0.remove(at);
+        if let Some(index) = self.0.iter().position(|waiting| waiting == fault) {
+            self.0.remove(index);
         }
     }
 
@@ -179,26 +179,25 @@ impl Faults {
                 continue;
             }
 
-            let effects_of_each = match &mut fault.when {
+            let strikes = match &mut fault.when {
                 When::Rate(rate) => random.chance(*rate),
+                When::Next(0) => false,
                 When::Next(left) => {
-                    let effects_of_each = *left > 0;
-                    *left = left.saturating_sub(1);
-                    effects_of_each
+                    *left -= 1;
+                    true
                 }
             };
+            if !strikes {
+                continue;
+            }
 
-            if effects_of_each {
-                match fault.effect {
-                    DiskEffect::Eio => effects.eio = true,
-                    DiskEffect::Enospc => effects.enospc = true,
-                    DiskEffect::Short => effects.short = true,
-                    DiskEffect::Slow(by) => {
-                        effects.slow_ns = effects.slow_ns.saturating_add(nanos(by))
-                    }
-                    DiskEffect::Misdirect => effects.misdirect = true,
-                    DiskEffect::Lie => effects.lie = true,
-                }
+            match fault.effect {
+                DiskEffect::Eio => effects.eio = true,
+                DiskEffect::Enospc => effects.enospc = true,
+                DiskEffect::Short => effects.short = true,
+                DiskEffect::Slow(by) => effects.slow_ns = effects.slow_ns.saturating_add(nanos(by)),
+                DiskEffect::Misdirect => effects.misdirect = true,
+                DiskEffect::Lie => effects.lie = true,
             }
         }
 

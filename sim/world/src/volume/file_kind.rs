@@ -68,18 +68,19 @@ impl FileKind {
         }
 
         // files that are about to replace another have a second extension
-        let has = |ending: &str| name.ends_with(ending) || name.contains(&format!("{ending}."));
+        let has_extension =
+            |ending: &str| name.ends_with(ending) || name.contains(&format!("{ending}."));
         if name.ends_with(".cleaned") {
             Some(FileKind::Cleaned)
         } else if name.starts_with("cleaner-offset-checkpoint") {
             Some(FileKind::CleanerCheckpoint)
-        } else if has(".log") {
+        } else if has_extension(".log") {
             Some(FileKind::Segment)
-        } else if has(".index") || has(".timeindex") {
+        } else if has_extension(".index") || has_extension(".timeindex") {
             Some(FileKind::Index)
-        } else if has(".snapshot") || has(".batches") {
+        } else if has_extension(".snapshot") || has_extension(".batches") {
             Some(FileKind::Snapshot)
-        } else if has(".txnindex") {
+        } else if has_extension(".txnindex") {
             Some(FileKind::TxnIndex)
         } else if name.contains("checkpoint")
             || name.contains("partition.metadata")

@@ -18,6 +18,9 @@ pub const FILE_MAX: u64 = 1 << 30;
 /// The free space that a disk without a limit reports.
 pub const FREE_UNLIMITED: u64 = 1 << 40;
 
+/// The longest name of a file or directory, in bytes.
+const NAME_MAX: usize = 255;
+
 pub(crate) type Ino = u64;
 pub(crate) const ROOT: Ino = 1;
 
@@ -121,7 +124,9 @@ pub(crate) struct PendingWrite {
 /// One disk of a node.
 pub(crate) struct Volume {
     pub(crate) inodes: BTreeMap<Ino, Inode>,
+    /// The changes of names that are not durable yet, oldest first.
     pub(crate) name_ops: Vec<NameOp>,
+    /// The writes that have begun and not ended.
     pub(crate) begun: BTreeMap<u64, PendingWrite>,
     pub(crate) faults: Faults,
     pub(crate) profile: DiskProfile,
@@ -134,6 +139,7 @@ pub(crate) struct Volume {
     pub(crate) loss: Option<Loss>,
     pub(crate) name_order: NameOrder,
     pub(crate) script: Option<Script>,
+    /// The operations that wait for the end of a stall.
     pub(crate) waiting: Vec<Waker>,
     /// How many syncs made names in the root durable, and tasks that wait for the next.
     pub(crate) root_syncs: u64,
@@ -223,24 +229,25 @@ impl Volume {
         }
     }
 
+    /// The inode that `name` currently has in directory `dir`.
+    fn lookup(&self, dir: Ino, name: &str) -> io::Result<Ino> {
+        let ino = self.dir(dir)?.live.get(name);
+        ino.copied().ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+
     /// The inode at `path`; `""` is the root.
     pub(crate) fn resolve(&self, path: &str) -> io::Result<Ino> {
-        let mut at = ROOT;
+        let mut ino = ROOT;
         for name in path.split('/').filter(|name| !name.is_empty()) {
-            at = *self
-                .dir(at)?
-                .live
-                .get(name)
-                .ok_or(io::ErrorKind::NotFound)?;
+            ino = self.lookup(ino, name)?;
         }
-
-        Ok(at)
+        Ok(ino)
     }
 
     /// The directory of `path`, and its last name.
     fn parent<'a>(&self, path: &'a str) -> io::Result<(Ino, &'a str)> {
         let (dir, name) = path.rsplit_once('/').unwrap_or(("", path));
-        if name.is_empty() || name == "." || name == ".." || name.len() > 255 {
+        if matches!(name, "" | "." | "..") || name.len() > NAME_MAX {
             return Err(io::ErrorKind::InvalidInput.into());
         }
 
@@ -317,39 +324,28 @@ impl Volume {
 
     pub(crate) fn list(&self, path: &str) -> io::Result<Vec<Entry>> {
         let dir = self.dir(self.resolve(path)?)?;
-        let kind = |ino| {
-            if self.file(ino).is_some() {
-                EntryKind::File
-            } else {
-                EntryKind::Directory
-            }
-        };
-
-        Ok(dir
-            .live
-            .iter()
-            .map(|(name, ino)| Entry {
+        let mut entries = Vec::new();
+        for (name, ino) in &dir.live {
+            let kind = match self.file(*ino) {
+                Some(_) => EntryKind::File,
+                None => EntryKind::Directory,
+            };
+            entries.push(Entry {
                 name: name.clone(),
-                kind: kind(*ino),
-            })
-            .collect())
+                kind,
+            });
+        }
+        Ok(entries)
     }
 
     pub(crate) fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
         let (from_dir, from_name) = self.parent(from)?;
         let (to_dir, to_name) = self.parent(to)?;
-        let ino = *self
-            .dir(from_dir)?
-            .live
-            .get(from_name)
-            .ok_or(io::ErrorKind::NotFound)?;
+        let ino = self.lookup(from_dir, from_name)?;
 
         let moves_dir = self.file(ino).is_none();
-        if moves_dir
-            && to
-                .trim_end_matches('/')
-                .starts_with(&format!("{}/", from.trim_end_matches('/')))
-        {
+        let inside_from = format!("{}/", from.trim_end_matches('/'));
+        if moves_dir && to.trim_end_matches('/').starts_with(&inside_from) {
             return Err(io::ErrorKind::InvalidInput.into());
         }
 
@@ -374,11 +370,7 @@ impl Volume {
 
     pub(crate) fn remove(&mut self, path: &str) -> io::Result<()> {
         let (dir, name) = self.parent(path)?;
-        let ino = *self
-            .dir(dir)?
-            .live
-            .get(name)
-            .ok_or(io::ErrorKind::NotFound)?;
+        let ino = self.lookup(dir, name)?;
         self.file(ino).ok_or(io::ErrorKind::IsADirectory)?;
         self.change_names(NameChange::Unlink {
             dir,
@@ -389,11 +381,7 @@ impl Volume {
 
     pub(crate) fn remove_dir(&mut self, path: &str) -> io::Result<()> {
         let (dir, name) = self.parent(path)?;
-        let ino = *self
-            .dir(dir)?
-            .live
-            .get(name)
-            .ok_or(io::ErrorKind::NotFound)?;
+        let ino = self.lookup(dir, name)?;
         if !self.dir(ino)?.live.is_empty() {
             return Err(io::ErrorKind::DirectoryNotEmpty.into());
         }
@@ -417,8 +405,10 @@ impl Volume {
             .checked_add(data.len() as u64)
             .filter(|end| *end <= FILE_MAX)
             .ok_or_else(|| errno(EFBIG))?;
+
         let seq = self.seq();
-        let grows = end.saturating_sub(self.file(ino).map_or(0, |file| file.cache.len() as u64));
+        let len = self.file(ino).map_or(0, |file| file.cache.len() as u64);
+        let grows = end.saturating_sub(len);
         if self.free().is_some_and(|free| grows > free) {
             return Err(errno(ENOSPC));
         }
@@ -456,11 +446,11 @@ impl Volume {
 
     /// Bytes in use, including removed files that are still open.
     pub(crate) fn used(&self) -> u64 {
-        let len = |inode: &Inode| match inode {
+        let files = self.inodes.values().map(|inode| match inode {
             Inode::File(file) => file.cache.len() as u64,
             Inode::Dir(_) => 0,
-        };
-        self.inodes.values().map(len).sum()
+        });
+        files.sum()
     }
 
     /// Free bytes, if there is a limit.
@@ -471,10 +461,9 @@ impl Volume {
 
     /// The space that a node sees.
     pub(crate) fn space(&self) -> Space {
-        let reported = |bytes: Option<u64>| bytes.unwrap_or(FREE_UNLIMITED);
         Space {
-            free: reported(self.free()),
-            total: reported(self.capacity),
+            free: self.free().unwrap_or(FREE_UNLIMITED),
+            total: self.capacity.unwrap_or(FREE_UNLIMITED),
         }
     }
 
@@ -516,6 +505,9 @@ impl Volume {
         let mut held: BTreeSet<Ino> = self.begun.values().map(|begun| begun.ino).collect();
         for op in &self.name_ops {
             held.extend(op.change.dirs());
+
+            // A change holds the inode that it gives a name, and the one whose durable name it
+            // takes.
             let (named, taken) = match &op.change {
                 NameChange::Link { ino, .. } => (Some(*ino), None),
                 NameChange::Unlink { dir, name } => (None, Some((dir, name))),
@@ -541,7 +533,7 @@ impl Volume {
     /// name.
     pub(crate) fn sweep_after_crash(&mut self) {
         self.forget_unreachable();
-        let live = self.lives();
+        let live = self.named_inodes();
         self.orphans = self
             .inodes
             .keys()
@@ -551,50 +543,44 @@ impl Volume {
     }
 
     /// Inodes with a current name.
-    fn lives(&self) -> BTreeSet<Ino> {
+    fn named_inodes(&self) -> BTreeSet<Ino> {
         let mut reached = BTreeSet::from([ROOT]);
-        let mut edge = vec![ROOT];
-        while let Some(ino) = edge.pop() {
-            if let Some(Inode::Dir(dir)) = self.inodes.get(&ino) {
-                edge.extend(
-                    dir.live
-                        .values()
-                        .copied()
-                        .filter(|ino| reached.insert(*ino)),
-                );
+        let mut to_visit = vec![ROOT];
+        while let Some(ino) = to_visit.pop() {
+            let Some(Inode::Dir(dir)) = self.inodes.get(&ino) else {
+                continue;
+            };
+            for &child in dir.live.values() {
+                if reached.insert(child) {
+                    to_visit.push(child);
+                }
             }
         }
 
         reached
     }
 
+    /// Frees every inode that no name, pending change or handle leads to.
     fn forget_unreachable(&mut self) {
+        let mut to_visit = vec![ROOT];
+        for op in &self.name_ops {
+            if let NameChange::Link { ino, .. } | NameChange::Rename { ino, .. } = op.change {
+                to_visit.push(ino);
+            }
+            // a directory may be removed durably before the names that were moved out of it
+            to_visit.extend(op.change.dirs());
+        }
+        to_visit.extend(self.inodes.keys().filter(|ino| self.is_open(**ino)));
+        to_visit.extend(self.begun.values().map(|begun| begun.ino));
+
         let mut reached = BTreeSet::new();
-        let mut edge = vec![ROOT];
-        let pending = self.name_ops.iter().filter_map(|op| match &op.change {
-            NameChange::Link { ino, .. } | NameChange::Rename { ino, .. } => Some(*ino),
-            NameChange::Unlink { .. } => None,
-        });
-        edge.extend(pending);
-
-        // a directory may be removed durably before the names that were moved out of it
-        edge.extend(self.name_ops.iter().flat_map(|op| op.change.dirs()));
-        let open = |inode: &Inode| matches!(inode, Inode::File(file) if file.opens > 0);
-        edge.extend(
-            self.inodes
-                .iter()
-                .filter(|(_, inode)| open(inode))
-                .map(|(ino, _)| *ino),
-        );
-        edge.extend(self.begun.values().map(|begun| begun.ino));
-
-        while let Some(ino) = edge.pop() {
+        while let Some(ino) = to_visit.pop() {
             // a directory with several pending changes appears here several times
             if reached.insert(ino)
                 && let Some(Inode::Dir(dir)) = self.inodes.get(&ino)
             {
                 let names = dir.live.values().chain(dir.durable.values());
-                edge.extend(names.filter(|ino| !reached.contains(ino)).copied());
+                to_visit.extend(names.filter(|ino| !reached.contains(ino)).copied());
             }
         }
 
@@ -618,10 +604,10 @@ impl Inode {
     /// How many bytes are not durable.
     pub(crate) fn unsynced_bytes(&self) -> usize {
         let Inode::File(file) = self else { return 0 };
-        let len = |dirty: &Dirty| match &dirty.change {
+        let lens = file.dirty.iter().map(|dirty| match &dirty.change {
             Change::Write { data, .. } => data.len(),
             Change::Len(_) => 0,
-        };
-        file.dirty.iter().map(len).sum()
+        });
+        lens.sum()
     }
 }

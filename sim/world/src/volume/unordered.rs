@@ -21,12 +21,13 @@ impl Volume {
             let [dir, _] = op.change.dirs();
             let survives = if let NameOrder::Chosen(bits) = self.name_order {
                 number < 64 && (bits >> number) & 1 == 1
-            } else if *has_journal
-                .entry(dir)
-                .or_insert_with(|| random.chance(half))
-            {
-                continue;
             } else {
+                let is_ordered = *has_journal
+                    .entry(dir)
+                    .or_insert_with(|| random.chance(half));
+                if is_ordered {
+                    continue;
+                }
                 random.chance(half)
             };
 
@@ -46,6 +47,7 @@ impl Volume {
                 self.make_names_durable(|other| other == seq);
             }
         }
+
         self.name_ops.retain(|op| !decided.contains(&op.seq));
     }
 

@@ -22,7 +22,8 @@ const READ_BYTES_MAX: u64 = 16 << 20;
 pub fn read_confined(path: &str, rules: &PathRules) -> io::Result<Option<Vec<u8>>> {
     use io::ErrorKind::{IsADirectory, NotADirectory, NotFound};
 
-    let file = match RealPath::of(Path::new(path), rules).and_then(|real| real.open(Open::Read)) {
+    let opened = RealPath::of(Path::new(path), rules).and_then(|real| real.open(Open::Read));
+    let file = match opened {
         Ok(file) => file,
         Err(PathError::Forbidden(reason)) => {
             return Err(reason.into_error(format!("cannot read {path}")));
@@ -50,6 +51,7 @@ pub fn read_confined(path: &str, rules: &PathRules) -> io::Result<Option<Vec<u8>
 pub(crate) struct ConfinedStorage(pub Arc<PathRules>);
 
 impl ConfinedStorage {
+    /// Runs `job` off the workers on the place that `path` leads to, if the rules permit it.
     async fn run(
         &self,
         verb: &str,
@@ -57,8 +59,11 @@ impl ConfinedStorage {
         job: impl FnOnce(RealPath<'_>) -> io::Result<()> + Send + 'static,
     ) -> io::Result<()> {
         let rules = self.0.clone();
-        let at = PathBuf::from(path);
-        let work = move || -> Result<(), PathError> { Ok(job(RealPath::of(&at, &rules)?)?) };
+        let owned_path = PathBuf::from(path);
+        let work = move || -> Result<(), PathError> {
+            let real = RealPath::of(&owned_path, &rules)?;
+            Ok(job(real)?)
+        };
         jobs::ended(spawn_blocking(work))
             .await
             .map_err(|error| explain(error, verb, Path::new(path)))
@@ -134,18 +139,16 @@ impl ConfinedDisk {
         job: impl FnOnce(&Path, &PathRules) -> Result<T, PathError> + Send + 'static,
     ) -> BoxFuture<'a, io::Result<T>> {
         Box::pin(async move {
-            let at = self.plain.locate(path)?;
+            let path = self.plain.locate(path)?;
             let rules = self.rules.clone();
-            self.traits
-                .jobs
-                .run(move || job(&at, &rules).map_err(|error| explain(error, verb, &at)))
-                .await
+            let work = move || job(&path, &rules).map_err(|error| explain(error, verb, &path));
+            self.traits.jobs.run(work).await
         })
     }
 
     fn unlink<'a>(&'a self, path: &'a str, flags: AtFlags) -> BoxFuture<'a, io::Result<()>> {
-        self.run("remove", path, move |at, rules| {
-            let real = RealPath::of_entry(at, rules)?;
+        self.run("remove", path, move |path, rules| {
+            let real = RealPath::of_entry(path, rules)?;
             let (directory, name) = real.parent()?;
             Ok(unlinkat(directory, name, flags)?)
         })
@@ -155,15 +158,16 @@ impl ConfinedDisk {
 impl Disk for ConfinedDisk {
     fn open<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
         let traits = self.traits.clone();
-        self.run("open", path, move |at, rules| {
-            let file = RealPath::of(at, rules)?.open(how)?;
-            Ok(Arc::new(HostFile::new(file, at.display().to_string(), traits)) as Arc<dyn File>)
+        self.run("open", path, move |path, rules| {
+            let file = RealPath::of(path, rules)?.open(how)?;
+            let file = HostFile::new(file, path.display().to_string(), traits);
+            Ok(Arc::new(file) as Arc<dyn File>)
         })
     }
 
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.run("create the directory", path, |at, rules| {
-            let real = RealPath::of_entry(at, rules)?;
+        self.run("create the directory", path, |path, rules| {
+            let real = RealPath::of_entry(path, rules)?;
             let (directory, name) = real.parent()?;
             Ok(mkdirat(directory, name, Mode::from_raw_mode(0o777))?)
         })
@@ -171,8 +175,9 @@ impl Disk for ConfinedDisk {
 
     fn list<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<Vec<Entry>>> {
         // This gives only names. Each of them is checked when it is opened.
-        self.run("list", dir, |at, rules| {
-            Ok(disk::entries(RealPath::of(at, rules)?.as_path())?)
+        self.run("list", dir, |path, rules| {
+            let real = RealPath::of(path, rules)?;
+            Ok(disk::entries(real.as_path())?)
         })
     }
 

@@ -15,6 +15,7 @@ use crate::sync_group::SyncGroups;
 
 /// A mounted log directory.
 pub(crate) struct HostDisk {
+    /// The path as it was configured, for messages.
     shown: String,
     root: PathBuf,
     traits: Arc<DiskTraits>,
@@ -38,44 +39,40 @@ impl HostDisk {
     /// The file system path of `path`. The paths come from validated names, but one that would
     /// leave the directory is still rejected.
     pub(crate) fn locate(&self, path: &str) -> io::Result<PathBuf> {
-        let inside = Path::new(path)
+        let is_inside = Path::new(path)
             .components()
             .all(|part| matches!(part, Component::Normal(_)));
-        if inside {
-            Ok(self.root.join(path))
-        } else {
+        if !is_inside {
             let text = format!(
                 "{path:?} is not a path inside the log directory {}",
                 self.shown
             );
-            Err(io::Error::new(io::ErrorKind::InvalidInput, text))
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         }
+
+        Ok(self.root.join(path))
     }
 
     /// Runs `job` on the file system path of `path`, off the workers. An error names the operation
     /// and the path.
-    fn on<'a, T: Send + 'static>(
+    fn run<'a, T: Send + 'static>(
         &'a self,
         verb: &'static str,
         path: &'a str,
         job: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> BoxFuture<'a, io::Result<T>> {
         Box::pin(async move {
-            let at = self.locate(path)?;
+            let path = self.locate(path)?;
             let lock = self.lock.clone();
-            self.traits
-                .jobs
-                .run(move || {
-                    let done = job(&at).map_err(|error| {
-                        io::Error::new(
-                            error.kind(),
-                            format!("cannot {verb} {}: {error}", at.display()),
-                        )
-                    });
-                    drop(lock);
-                    done
-                })
-                .await
+            let work = move || {
+                let result = job(&path).map_err(|error| {
+                    let text = format!("cannot {verb} {}: {error}", path.display());
+                    io::Error::new(error.kind(), text)
+                });
+                drop(lock);
+                result
+            };
+            self.traits.jobs.run(work).await
         })
     }
 }
@@ -83,9 +80,9 @@ impl HostDisk {
 /// The entries of a directory, sorted by name, because the system's order is arbitrary and must not
 /// affect decisions. A link to a file or directory counts as such. Removing it removes only the
 /// link, as in Kafka.
-pub(crate) fn entries(at: &Path) -> io::Result<Vec<Entry>> {
+pub(crate) fn entries(directory: &Path) -> io::Result<Vec<Entry>> {
     let mut entries = Vec::new();
-    for entry in fs::read_dir(at)? {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let mut kind = entry.file_type()?;
         if kind.is_symlink()
@@ -96,25 +93,14 @@ pub(crate) fn entries(at: &Path) -> io::Result<Vec<Entry>> {
             kind = behind.file_type();
         }
 
-        entries.push(match entry.file_name().into_string() {
-            Ok(name) if kind.is_file() => Entry {
-                name,
-                kind: EntryKind::File,
-            },
-            Ok(name) if kind.is_dir() => Entry {
-                name,
-                kind: EntryKind::Directory,
-            },
-            Ok(name) => Entry {
-                name,
-                kind: EntryKind::Other,
-            },
+        let (name, kind) = match entry.file_name().into_string() {
+            Ok(name) if kind.is_file() => (name, EntryKind::File),
+            Ok(name) if kind.is_dir() => (name, EntryKind::Directory),
+            Ok(name) => (name, EntryKind::Other),
             // Milena has no such names, and the file cannot be opened by the converted name
-            Err(name) => Entry {
-                name: name.to_string_lossy().into_owned(),
-                kind: EntryKind::Other,
-            },
-        });
+            Err(name) => (name.to_string_lossy().into_owned(), EntryKind::Other),
+        };
+        entries.push(Entry { name, kind });
     }
 
     entries.sort();
@@ -124,10 +110,9 @@ pub(crate) fn entries(at: &Path) -> io::Result<Vec<Entry>> {
 impl Disk for HostDisk {
     fn open<'a>(&'a self, path: &'a str, how: Open) -> BoxFuture<'a, io::Result<Arc<dyn File>>> {
         let traits = self.traits.clone();
-        self.on("open", path, move |at| {
+        self.run("open", path, move |path| {
             let mut options = OpenOptions::new();
             options.read(true);
-
             match how {
                 Open::Read => &mut options,
                 Open::Write => options.write(true).create(true),
@@ -137,7 +122,8 @@ impl Disk for HostDisk {
             // without this flag, opening a pipe for reading would wait for a writer; regular files
             // are not affected
             options.custom_flags(rustix::fs::OFlags::NONBLOCK.bits() as i32);
-            let file = options.open(at)?;
+            let file = options.open(path)?;
+
             let kind = file.metadata()?.file_type();
             if kind.is_dir() {
                 return Err(io::ErrorKind::IsADirectory.into());
@@ -146,18 +132,19 @@ impl Disk for HostDisk {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, "it is a pipe"));
             }
 
-            Ok(Arc::new(HostFile::new(file, at.display().to_string(), traits)) as Arc<dyn File>)
+            let file = HostFile::new(file, path.display().to_string(), traits);
+            Ok(Arc::new(file) as Arc<dyn File>)
         })
     }
 
     fn create_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.on("create the directory", path, |at| fs::create_dir(at))
+        self.run("create the directory", path, |path| fs::create_dir(path))
     }
 
     fn list<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<Vec<Entry>>> {
         let is_root = dir.is_empty();
-        self.on("list", dir, move |at| {
-            let mut entries = entries(at)?;
+        self.run("list", dir, move |path| {
+            let mut entries = entries(path)?;
             entries.retain(|entry| !(is_root && entry.name == LOCK_FILE));
             Ok(entries)
         })
@@ -166,28 +153,28 @@ impl Disk for HostDisk {
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             let to = self.locate(to)?;
-            self.on("rename", from, move |from| fs::rename(from, to))
+            self.run("rename", from, move |from| fs::rename(from, to))
                 .await
         })
     }
 
     fn remove<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.on("remove", path, |at| fs::remove_file(at))
+        self.run("remove", path, |path| fs::remove_file(path))
     }
 
     fn remove_dir<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.on("remove the directory", path, |at| {
-            if fs::symlink_metadata(at)?.is_symlink() {
-                fs::remove_file(at)
+        self.run("remove the directory", path, |path| {
+            if fs::symlink_metadata(path)?.is_symlink() {
+                fs::remove_file(path)
             } else {
-                fs::remove_dir(at)
+                fs::remove_dir(path)
             }
         })
     }
 
     fn sync_dir<'a>(&'a self, dir: &'a str) -> BoxFuture<'a, io::Result<()>> {
-        self.on("sync the directory", dir, |at| {
-            let opened = fs::File::open(at)?;
+        self.run("sync the directory", dir, |path| {
+            let opened = fs::File::open(path)?;
             if !opened.metadata()?.is_dir() {
                 return Err(io::ErrorKind::NotADirectory.into());
             }
@@ -197,28 +184,30 @@ impl Disk for HostDisk {
 
     fn sync_many<'a>(&'a self, files: &'a [Arc<dyn File>]) -> BoxFuture<'a, Vec<io::Result<()>>> {
         Box::pin(async move {
-            let ours = |file: &Arc<dyn File>| file.as_any().downcast_ref::<HostFile>().cloned();
-            let mine: Vec<Option<HostFile>> = files.iter().map(ours).collect();
-            let group = mine.iter().flatten().cloned().collect();
+            let host_files: Vec<Option<&HostFile>> = files
+                .iter()
+                .map(|file| file.as_any().downcast_ref())
+                .collect();
+            let group = host_files.iter().flatten().copied().cloned().collect();
             let mut synced = self.groups.sync(&self.traits.jobs, group).await.into_iter();
-            let foreign = || {
-                io::Error::new(
-                    io::ErrorKind::InvalidInput,
-                    "only files of this host can be synced",
-                )
-            };
-            mine.iter()
-                .map(|file| match file {
+
+            let mut results = Vec::with_capacity(files.len());
+            for file in host_files {
+                results.push(match file {
                     Some(_) => synced.next().expect("one result per file"),
-                    None => Err(foreign()),
-                })
-                .collect()
+                    None => Err(io::Error::new(
+                        io::ErrorKind::InvalidInput,
+                        "only files of this host can be synced",
+                    )),
+                });
+            }
+            results
         })
     }
 
     fn space<'a>(&'a self) -> BoxFuture<'a, io::Result<Space>> {
-        self.on("ask for the space of", "", |at| {
-            let stat = rustix::fs::statvfs(at)?;
+        self.run("ask for the space of", "", |path| {
+            let stat = rustix::fs::statvfs(path)?;
             let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
             Ok(Space {
                 free: bytes(stat.f_bavail),

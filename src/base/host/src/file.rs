@@ -92,11 +92,9 @@ impl HostFile {
     pub(crate) fn is_warm(&self, offset: u64, len: usize) -> bool {
         let last = len.saturating_sub(1);
         let probes = (0..len).step_by(PROBE_STEP).chain([last]);
-        for at in probes {
-            match self
-                .0
-                .read_in_place(offset.saturating_add(at as u64), &mut [0])
-            {
+        for distance in probes {
+            let position = offset.saturating_add(distance as u64);
+            match self.0.read_in_place(position, &mut [0]) {
                 Ok(InPlace::Read(_)) => {}
                 Ok(InPlace::WouldWait) => return false,
                 // sending the range will report the error
@@ -115,18 +113,7 @@ impl HostFile {
             file.0
                 .disk
                 .jobs
-                .run(move || {
-                    let mut scratch = vec![0; len.min(WARM_STEP)];
-                    let mut done = 0;
-                    while done < len {
-                        let want = scratch.len().min(len - done);
-                        // stop at the end of the file, or at an error that sending will report
-                        match pread(&opened.file, &mut scratch[..want], offset + done as u64) {
-                            Ok(read) if read > 0 => done += read,
-                            _ => break,
-                        }
-                    }
-                })
+                .run(move || opened.load_range(offset, len))
                 .await;
         })
     }
@@ -140,17 +127,28 @@ impl Opened {
         )
     }
 
+    /// Reads the range and discards the bytes, which leaves them in the page cache. Blocks.
+    fn load_range(&self, offset: u64, len: usize) {
+        let mut scratch = vec![0; len.min(WARM_STEP)];
+        let mut done = 0;
+        while done < len {
+            let want = scratch.len().min(len - done);
+            // stop at the end of the file, or at an error that sending will report
+            match pread(&self.file, &mut scratch[..want], offset + done as u64) {
+                Ok(read) if read > 0 => done += read,
+                _ => break,
+            }
+        }
+    }
+
+    /// Reads from the page cache, without waiting for the disk.
     fn read_in_place(&self, offset: u64, buffer: &mut [u8]) -> io::Result<InPlace> {
         if self.disk.reads_may_wait.load(Ordering::Relaxed) {
             return Ok(InPlace::WouldWait);
         }
 
-        match preadv2(
-            &self.file,
-            &mut [IoSliceMut::new(buffer)],
-            offset,
-            ReadWriteFlags::NOWAIT,
-        ) {
+        let mut buffers = [IoSliceMut::new(buffer)];
+        match preadv2(&self.file, &mut buffers, offset, ReadWriteFlags::NOWAIT) {
             // some kernels return 0 for existing data that is not cached, so 0 is valid only at the
             // end of the file
             Ok(0) if offset < self.file.metadata()?.len() => Ok(InPlace::WouldWait),
@@ -195,18 +193,16 @@ impl Opened {
 
             let mut slices = Vec::with_capacity(left.len().min(PIECES_A_WRITE_MAX));
             slices.push(IoSlice::new(&first[skip..]));
-            slices.extend(
-                left[1..]
-                    .iter()
-                    .take(PIECES_A_WRITE_MAX - 1)
-                    .map(|piece| IoSlice::new(piece)),
-            );
+            for piece in left.iter().take(PIECES_A_WRITE_MAX).skip(1) {
+                slices.push(IoSlice::new(piece));
+            }
 
             let mut written = retry_on_intr(|| pwritev(&self.file, &slices, offset))?;
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
             }
 
+            // The system may have taken only a part, which can end in the middle of a piece.
             offset += written as u64;
             while written > 0 {
                 let rest = left[0].len() - skip;
@@ -252,40 +248,36 @@ impl File for HostFile {
             }
 
             let opened = &self.0;
-            match opened
+            let in_place = opened
                 .read_in_place(offset, buffer)
-                .map_err(|error| opened.failed("read", error))?
-            {
-                InPlace::Read(read) => Ok(read),
-                InPlace::WouldWait => {
-                    let job = opened.clone();
-                    let len = buffer.len().min(COLD_READ_MAX);
-                    let read = opened
-                        .disk
-                        .jobs
-                        .run(move || job.read_waiting(offset, len))
-                        .await;
-                    let bytes = read.map_err(|error| opened.failed("read", error))?;
-                    always!(bytes.len() <= buffer.len());
-                    bytes.as_slice().copy_to_slice(&mut buffer[..bytes.len()]);
-                    Ok(bytes.len())
-                }
+                .map_err(|error| opened.failed("read", error))?;
+            if let InPlace::Read(read) = in_place {
+                return Ok(read);
             }
+
+            // The job may outlive this future, so it reads into a buffer of its own.
+            let file = opened.clone();
+            let len = buffer.len().min(COLD_READ_MAX);
+            let job = move || file.read_waiting(offset, len);
+            let read = opened.disk.jobs.run(job).await;
+            let bytes = read.map_err(|error| opened.failed("read", error))?;
+
+            always!(bytes.len() <= buffer.len());
+            bytes.as_slice().copy_to_slice(&mut buffer[..bytes.len()]);
+            Ok(bytes.len())
         })
     }
 
     fn write_at<'a>(&'a self, offset: u64, pieces: &'a [Bytes]) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             addressable(offset, pieces.iter().map(Bytes::len).sum())?;
+
             let opened = &self.0;
             let written = if opened.disk.stalls.expected(Instant::now()) {
-                let job = opened.clone();
+                let file = opened.clone();
                 let pieces = pieces.to_vec();
-                opened
-                    .disk
-                    .jobs
-                    .run(move || job.write_all(offset, &pieces))
-                    .await
+                let job = move || file.write_all(offset, &pieces);
+                opened.disk.jobs.run(job).await
             } else {
                 opened.write_all(offset, pieces)
             };
@@ -303,10 +295,11 @@ impl File for HostFile {
 
     fn len<'a>(&'a self) -> BoxFuture<'a, io::Result<u64>> {
         // this does not block, because the system has the metadata of an open file in memory
-        let len = self.0.file.metadata().map(|metadata| metadata.len());
-        Box::pin(std::future::ready(
-            len.map_err(|error| self.0.failed("look at", error)),
-        ))
+        let len = match self.0.file.metadata() {
+            Ok(metadata) => Ok(metadata.len()),
+            Err(error) => Err(self.0.failed("look at", error)),
+        };
+        Box::pin(std::future::ready(len))
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

@@ -28,7 +28,8 @@ impl DiskJobs {
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> T {
-        self.start(job).await.await
+        let running = self.start(job).await;
+        running.await
     }
 
     /// Starts `job` when the disk has a free slot. The returned future completes with the job.

@@ -31,4 +31,5 @@ mod sync_group;
 pub use application::current;
 pub use confined::read_confined;
 pub use lanes::{Host, HostOptions};
+pub use milena_runtime::{AllowList, ForbiddenPath, PathRules, Runtime};
 pub use signals::{ShutdownSignal, ShutdownSignals};

@@ -14,6 +14,7 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rustix::fs::{FlockOperation, fcntl_lock, flock};
+use rustix::io::Errno;
 
 /// The name of Kafka's lock file. `Disk::list` does not return it.
 pub(crate) const LOCK_FILE: &str = ".lock";
@@ -37,10 +38,7 @@ pub(crate) fn lock(path: &Path) -> io::Result<DirectoryLock> {
     let identity = (metadata.dev(), metadata.ino());
     let directory = File::open(path)?;
     if !held().insert(identity) {
-        return Err(io::Error::new(
-            io::ErrorKind::ResourceBusy,
-            "this process has already locked it",
-        ));
+        return Err(busy("this process has already locked it"));
     }
 
     // from here on, dropping `lock` removes the entry from the set
@@ -50,35 +48,31 @@ pub(crate) fn lock(path: &Path) -> io::Result<DirectoryLock> {
         identity,
     };
 
-    if let Err(rustix::io::Errno::WOULDBLOCK) =
-        flock(&lock._directory, FlockOperation::NonBlockingLockExclusive)
-    {
-        return Err(io::Error::new(
-            io::ErrorKind::ResourceBusy,
-            "another process has locked it",
-        ));
+    // if the file system cannot lock directories, only Kafka's lock is used
+    let locked = flock(&lock._directory, FlockOperation::NonBlockingLockExclusive);
+    if locked == Err(Errno::WOULDBLOCK) {
+        return Err(busy("another process has locked it"));
     }
 
-    // if the file system cannot lock directories, only Kafka's lock is used
     let file = OpenOptions::new()
         .read(true)
         .write(true)
         .create(true)
         .truncate(false)
         .open(path.join(LOCK_FILE))?;
-
     match fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => {
             lock.file = Some(file);
             Ok(lock)
         }
         // POSIX allows both error codes
-        Err(rustix::io::Errno::AGAIN | rustix::io::Errno::ACCESS) => Err(io::Error::new(
-            io::ErrorKind::ResourceBusy,
-            "another process has locked it",
-        )),
+        Err(Errno::AGAIN | Errno::ACCESS) => Err(busy("another process has locked it")),
         Err(error) => Err(error.into()),
     }
+}
+
+fn busy(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::ResourceBusy, reason)
 }
 
 impl Drop for DirectoryLock {

@@ -23,38 +23,38 @@ impl Network for TcpNetwork {
         port: u16,
     ) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
-            let shown = show(host, port);
             let candidates = if host.is_empty() {
                 every_interface(port).to_vec()
             } else {
                 addresses(host, port).await?
             };
 
-            let mut last = None;
-            for at in candidates {
-                match bind(at) {
+            let mut last_error = None;
+            for address in candidates {
+                match bind(address) {
                     Ok(listener) => {
                         let local = listener.local_addr()?;
                         return Ok(Box::new(TcpPort { listener, local }) as Box<dyn Listener>);
                     }
-                    Err(error) => last = Some(error),
+                    Err(error) => last_error = Some(error),
                 }
             }
 
-            Err(failed("listen on", &shown, last))
+            Err(failed("listen on", &show(host, port), last_error))
         })
     }
 
     fn connect<'a>(&'a self, host: &'a str, port: u16) -> BoxFuture<'a, io::Result<Connection>> {
         Box::pin(async move {
-            let mut last = None;
-            for at in addresses(host, port).await? {
-                match connect_to(at).await {
-                    Ok(stream) => return connection(stream, at),
-                    Err(error) => last = Some(error),
+            let mut last_error = None;
+            for address in addresses(host, port).await? {
+                match connect_to(address).await {
+                    Ok(stream) => return connection(stream, address),
+                    Err(error) => last_error = Some(error),
                 }
             }
-            Err(failed("connect to", &show(host, port), last))
+
+            Err(failed("connect to", &show(host, port), last_error))
         })
     }
 
@@ -68,17 +68,14 @@ impl Network for TcpNetwork {
 
     fn resolve<'a>(&'a self, host: &'a str) -> BoxFuture<'a, io::Result<Vec<IpAddr>>> {
         Box::pin(async move {
-            let found: Vec<IpAddr> = addresses(host, 0)
-                .await?
-                .into_iter()
-                .map(|at| at.ip().to_canonical())
-                .collect();
-
+            let found = addresses(host, 0).await?;
             if found.is_empty() {
-                Err(failed("resolve", host, None))
-            } else {
-                Ok(found)
+                return Err(failed("resolve", host, None));
             }
+            Ok(found
+                .iter()
+                .map(|address| address.ip().to_canonical())
+                .collect())
         })
     }
 }
@@ -101,12 +98,12 @@ impl Listener for TcpPort {
     }
 }
 
-/// Connects to `at`, and fails if the socket is connected to itself. That can happen if no process
-/// listens on the port and the system chooses the same port as the local one. The connection would
-/// then block the port for the process that should listen there.
-async fn connect_to(at: SocketAddr) -> io::Result<TcpStream> {
-    let stream = TcpStream::connect(at).await?;
-    if stream.local_addr()? == at {
+/// Connects to `address`, and fails if the socket is connected to itself. That can happen if no
+/// process listens on the port and the system chooses the same port as the local one. The
+/// connection would then block the port for the process that should listen there.
+async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(address).await?;
+    if stream.local_addr()? == address {
         return Err(io::ErrorKind::ConnectionRefused.into());
     }
     Ok(stream)
@@ -115,9 +112,9 @@ async fn connect_to(at: SocketAddr) -> io::Result<TcpStream> {
 fn connection(stream: TcpStream, peer: SocketAddr) -> io::Result<Connection> {
     // replies are written completely, so waiting for more data would only delay them
     stream.set_nodelay(true)?;
-
     // as in Kafka, to detect clients that disappeared without closing the connection
     rustix::net::sockopt::set_socket_keepalive(&stream, true)?;
+
     let local = stream.local_addr()?;
     let (read, write) = stream::halves(stream);
     Ok(Connection {
@@ -129,8 +126,8 @@ fn connection(stream: TcpStream, peer: SocketAddr) -> io::Result<Connection> {
     })
 }
 
-fn bind(at: SocketAddr) -> io::Result<TcpListener> {
-    let socket = if at.is_ipv6() {
+fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv6() {
         TcpSocket::new_v6()?
     } else {
         TcpSocket::new_v4()?
@@ -138,7 +135,7 @@ fn bind(at: SocketAddr) -> io::Result<TcpListener> {
 
     // allows a restarted server to listen while old connections are in TIME_WAIT
     socket.set_reuseaddr(true)?;
-    socket.bind(at)?;
+    socket.bind(address)?;
     socket.listen(ACCEPT_BACKLOG)
 }
 
@@ -160,16 +157,13 @@ async fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         return Ok(vec![(address, port).into()]);
     }
 
-    let found: Vec<SocketAddr> = match tokio::net::lookup_host((host, port)).await {
-        Ok(found) => found.collect(),
-        Err(error) => {
-            return Err(io::Error::new(
-                error.kind(),
-                format!("cannot find an address for the host name {host:?}: {error}"),
-            ));
-        }
-    };
-    Ok(found)
+    match tokio::net::lookup_host((host, port)).await {
+        Ok(found) => Ok(found.collect()),
+        Err(error) => Err(io::Error::new(
+            error.kind(),
+            format!("cannot find an address for the host name {host:?}: {error}"),
+        )),
+    }
 }
 
 /// Converts an IPv4-mapped IPv6 address to IPv4.

@@ -54,7 +54,10 @@ impl<'r> RealPath<'r> {
     /// rules must permit both the link and its target.
     pub fn of_entry(path: &Path, rules: &'r PathRules) -> Result<RealPath<'r>, PathError> {
         RealPath::of(path, rules)?;
-        let (directory, name) = path.parent().zip(path.file_name()).ok_or(Errno::INVAL)?;
+        let (Some(directory), Some(name)) = (path.parent(), path.file_name()) else {
+            return Err(Errno::INVAL.into());
+        };
+
         let mut resolved = resolve(directory)?;
         resolved.path.push(name);
         RealPath::checked(resolved, rules)
@@ -64,20 +67,16 @@ impl<'r> RealPath<'r> {
         // A link in a denied directory is denied too. Those in `/proc` lead to every open file of
         // the node.
         let Resolved { path, links } = resolved;
-        if links
-            .iter()
-            .chain([&path])
-            .any(|place| is_within(place, &rules.denied))
-        {
+        let mut places = links.iter().chain([&path]);
+        if places.any(|place| is_within(place, &rules.denied)) {
             return Err(PathError::Forbidden(ForbiddenPath::Denied));
         }
 
         if let Some(allowed) = &rules.allowed
             && !is_within(&path, &allowed.paths)
         {
-            return Err(PathError::Forbidden(ForbiddenPath::NotAllowed(
-                allowed.key.clone(),
-            )));
+            let reason = ForbiddenPath::NotAllowed(allowed.key.clone());
+            return Err(PathError::Forbidden(reason));
         }
 
         Ok(RealPath { path, rules })
@@ -111,11 +110,10 @@ impl<'r> RealPath<'r> {
 
         // A hard link may have taken the name since the check, and `/proc` may be mounted elsewhere
         // too.
-        let is_this_file = |entry: &String| {
+        let is_denied = self.rules.denied.iter().any(|entry| {
             fs::metadata(entry).is_ok_and(|denied| identity(&denied) == identity(&metadata))
-        };
-        if self.rules.denied.iter().any(is_this_file) || fstatfs(&file)?.f_type == PROC_SUPER_MAGIC
-        {
+        });
+        if is_denied || fstatfs(&file)?.f_type == PROC_SUPER_MAGIC {
             return Err(PathError::Forbidden(ForbiddenPath::Denied));
         }
         Ok(file)
@@ -123,11 +121,10 @@ impl<'r> RealPath<'r> {
 
     /// The open directory that holds the last name, and that name.
     pub fn parent(&self) -> io::Result<(OwnedFd, &OsStr)> {
-        let (parent, name) = self
-            .path
-            .parent()
-            .zip(self.path.file_name())
-            .ok_or(Errno::ISDIR)?;
+        let (Some(parent), Some(name)) = (self.path.parent(), self.path.file_name()) else {
+            return Err(Errno::ISDIR.into());
+        };
+
         let mut directory = open_root()?;
         for step in parent.iter().skip(1) {
             directory = open_directory(&directory, step)?;
@@ -145,12 +142,10 @@ impl<'r> RealPath<'r> {
                     Err(error) => return Err(error.into()),
                 }
 
-                fsync(openat(
-                    &directory,
-                    ".",
-                    OFlags::RDONLY | OFlags::CLOEXEC,
-                    Mode::empty(),
-                )?)?;
+                // A descriptor that was opened with `PATH` cannot be synced.
+                let flags = OFlags::RDONLY | OFlags::CLOEXEC;
+                let readable = openat(&directory, ".", flags, Mode::empty())?;
+                fsync(readable)?;
             }
 
             directory = open_directory(&directory, step)?;
@@ -164,10 +159,12 @@ impl<'r> RealPath<'r> {
 fn is_within(place: &Path, entries: &[String]) -> bool {
     // Comparing identities, not names, also recognises hard links, bind mounts and names in another
     // case.
-    let existing = place
-        .ancestors()
-        .filter_map(|at| fs::symlink_metadata(at).ok());
-    let on_the_way: Vec<Identity> = existing.map(|metadata| identity(&metadata)).collect();
+    let mut on_the_way = Vec::new();
+    for ancestor in place.ancestors() {
+        if let Ok(metadata) = fs::symlink_metadata(ancestor) {
+            on_the_way.push(identity(&metadata));
+        }
+    }
 
     // An entry is looked up each time, since it may be replaced, as a renewed key store is.
     entries
@@ -215,20 +212,13 @@ fn resolve(path: &Path) -> io::Result<Resolved> {
     if path.as_os_str().len() > PATH_BYTES_MAX {
         return Err(Errno::NAMETOOLONG.into());
     }
-    let last_first = |path: &Path| -> Vec<OsString> {
-        let steps = path.components().filter(|step| *step != Component::CurDir);
-        steps
-            .rev()
-            .map(|step| step.as_os_str().to_owned())
-            .collect()
-    };
 
     let mut real = if path.is_absolute() {
         PathBuf::new()
     } else {
         std::env::current_dir()?
     };
-    let mut remaining = last_first(path);
+    let mut remaining = steps_in_reverse(path);
     let mut links = Vec::new();
     while let Some(step) = remaining.pop() {
         if step == ".." {
@@ -244,10 +234,20 @@ fn resolve(path: &Path) -> io::Result<Resolved> {
                 return Err(Errno::LOOP.into());
             }
             real.pop();
-            remaining.extend(last_first(&target));
+            remaining.extend(steps_in_reverse(&target));
         }
     }
+
     Ok(Resolved { path: real, links })
+}
+
+/// The steps of `path` without `.`, as a stack with the first step on top.
+fn steps_in_reverse(path: &Path) -> Vec<OsString> {
+    let steps = path.components().filter(|step| *step != Component::CurDir);
+    steps
+        .rev()
+        .map(|step| step.as_os_str().to_owned())
+        .collect()
 }
 
 #[cfg(test)]

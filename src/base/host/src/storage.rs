@@ -19,8 +19,8 @@ pub(crate) struct FileStorage;
 impl Storage for FileStorage {
     fn mount<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
         Box::pin(async move {
-            let at = path.to_owned();
-            let lock = jobs::ended(spawn_blocking(move || take(&at))).await?;
+            let owned_path = path.to_owned();
+            let lock = jobs::ended(spawn_blocking(move || create_and_lock(&owned_path))).await?;
             Ok(Arc::new(HostDisk::new(path, Some(lock))) as Arc<dyn Disk>)
         })
     }
@@ -32,15 +32,12 @@ impl Storage for FileStorage {
     ) -> BoxFuture<'a, io::Result<Arc<dyn Disk>>> {
         Box::pin(async move {
             if create {
-                let at = path.to_owned();
-                jobs::ended(spawn_blocking(move || create_durably(Path::new(&at))))
-                    .await
-                    .map_err(|error| {
-                        io::Error::new(
-                            error.kind(),
-                            format!("cannot create the directory {path}: {error}"),
-                        )
-                    })?;
+                let owned_path = path.to_owned();
+                let job = spawn_blocking(move || create_durably(Path::new(&owned_path)));
+                if let Err(error) = jobs::ended(job).await {
+                    let text = format!("cannot create the directory {path}: {error}");
+                    return Err(io::Error::new(error.kind(), text));
+                }
             }
 
             Ok(Arc::new(HostDisk::new(path, None)) as Arc<dyn Disk>)
@@ -53,8 +50,9 @@ impl Storage for FileStorage {
 
     fn peek<'a>(&'a self, path: &'a str) -> BoxFuture<'a, io::Result<Option<Vec<Entry>>>> {
         Box::pin(async move {
-            let at = path.to_owned();
-            match jobs::ended(spawn_blocking(move || disk::entries(Path::new(&at)))).await {
+            let owned_path = path.to_owned();
+            let job = spawn_blocking(move || disk::entries(Path::new(&owned_path)));
+            match jobs::ended(job).await {
                 Ok(entries) => Ok(Some(entries)),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
                 Err(error) => Err(io::Error::new(
@@ -66,7 +64,7 @@ impl Storage for FileStorage {
     }
 }
 
-fn take(path: &str) -> io::Result<DirectoryLock> {
+fn create_and_lock(path: &str) -> io::Result<DirectoryLock> {
     if path.is_empty() {
         return Err(io::Error::new(
             io::ErrorKind::InvalidInput,
@@ -109,17 +107,17 @@ fn take(path: &str) -> io::Result<DirectoryLock> {
 fn create_durably(directory: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = directory
         .ancestors()
-        .take_while(|at| !at.as_os_str().is_empty() && !at.exists())
+        .take_while(|path| !path.as_os_str().is_empty() && !path.exists())
         .collect();
 
-    for at in missing.into_iter().rev() {
-        match std::fs::create_dir(at) {
+    for path in missing.into_iter().rev() {
+        match std::fs::create_dir(path) {
             Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists && at.is_dir() => {}
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => {}
             Err(error) => return Err(error),
         }
 
-        let parent = match at.parent() {
+        let parent = match path.parent() {
             Some(parent) if !parent.as_os_str().is_empty() => parent,
             _ => Path::new("."),
         };

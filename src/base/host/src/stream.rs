@@ -20,13 +20,11 @@ const SEND_MAX: usize = 512 << 10;
 /// Splits `stream` into its halves.
 pub(crate) fn halves(stream: TcpStream) -> (TcpRead, TcpWrite) {
     let (read, write) = stream.into_split();
-    (
-        TcpRead(read),
-        TcpWrite {
-            half: write,
-            warming: None,
-        },
-    )
+    let write = TcpWrite {
+        half: write,
+        warming: None,
+    };
+    (TcpRead(read), write)
 }
 
 /// The receiving half.
@@ -139,8 +137,9 @@ impl WriteHalf for TcpWrite {
 
 fn send(stream: &TcpStream, file: &HostFile, offset: u64, len: usize) -> io::Result<usize> {
     let file = file.fd().expect("a file of the host has a descriptor");
-    let mut at = offset;
-    Ok(rustix::io::retry_on_intr(|| {
-        rustix::fs::sendfile(stream.as_fd(), file, Some(&mut at), len)
-    })?)
+    let mut position = offset;
+    let sent = rustix::io::retry_on_intr(|| {
+        rustix::fs::sendfile(stream.as_fd(), file, Some(&mut position), len)
+    })?;
+    Ok(sent)
 }

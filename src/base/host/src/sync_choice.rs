@@ -54,12 +54,12 @@ impl SyncTimes {
         if files < WHOLE_FILES_MIN || dirty_bytes > DIRTY_BYTES_MAX {
             return Way::Separate;
         }
-        let Some((whole, measured)) = self.whole[size_of(files)] else {
+        let Some((whole, measured)) = self.whole[size_class(files)] else {
             return Way::FileSystem;
         };
 
-        let guess = || EACH_GUESS.saturating_mul(u32::try_from(files).unwrap_or(u32::MAX));
-        let each = self.each[size_of(files)].unwrap_or_else(guess);
+        let guess = EACH_GUESS.saturating_mul(u32::try_from(files).unwrap_or(u32::MAX));
+        let each = self.each[size_class(files)].unwrap_or(guess);
         let is_expired = now.saturating_duration_since(measured) > EXPIRY;
         if whole <= each || is_expired {
             Way::FileSystem
@@ -72,26 +72,31 @@ impl SyncTimes {
     pub(crate) fn note(&mut self, way: Way, files: usize, took: Duration, now: Instant) {
         match way {
             Way::Separate => {
-                let of_size = &mut self.each[size_of(files)];
-                *of_size = Some(of_size.map_or(took, |each| blend(each, took)));
+                let average = &mut self.each[size_class(files)];
+                *average = Some(average.map_or(took, |each| blend(each, took)));
             }
             Way::FileSystem => {
-                let of_size = &mut self.whole[size_of(files)];
-                let known = of_size.map_or(took, |(whole, measured)| {
-                    let is_expired = now.saturating_duration_since(measured) > EXPIRY;
-                    if is_expired { took } else { blend(whole, took) }
-                });
-                *of_size = Some((known, now));
+                let entry = &mut self.whole[size_class(files)];
+                let average = match *entry {
+                    Some((whole, measured))
+                        if now.saturating_duration_since(measured) <= EXPIRY =>
+                    {
+                        blend(whole, took)
+                    }
+                    _ => took,
+                };
+                *entry = Some((average, now));
             }
         }
     }
 }
 
-fn size_of(files: usize) -> usize {
+fn size_class(files: usize) -> usize {
     let digits = usize::BITS - files.leading_zeros();
     (digits as usize).min(SIZES - 1)
 }
 
+/// Adds a measurement to a moving average.
 fn blend(known: Duration, new: Duration) -> Duration {
     known - known / WEIGHT + new / WEIGHT
 }

@@ -91,16 +91,16 @@ impl SyncGroups {
 
         let times = self.times.clone();
         let count = files.len();
-        let chosen =
+        let prefers_whole =
             move |dirty| lock(&times).choose(count, dirty, Instant::now()) == Way::FileSystem;
 
         // read the dirty bytes from /proc only if they can matter
-        if !chosen(0) {
+        if !prefers_whole(0) {
             return Err(files);
         }
 
         jobs.run(move || match dirty_bytes() {
-            Ok(dirty) if chosen(dirty) => Ok(whole.sync(&files)),
+            Ok(dirty) if prefers_whole(dirty) => Ok(whole.sync(&files)),
             _ => Err(files),
         })
         .await
@@ -141,14 +141,13 @@ impl Whole {
         results
     }
 
+    /// Starts to write the dirty pages of `file`.
     fn begin(&self, file: &HostFile) -> io::Result<()> {
-        if file
+        let metadata = file
             .file()
             .metadata()
-            .map_err(|error| file.failed_to_sync(error))?
-            .st_dev()
-            != self.device
-        {
+            .map_err(|error| file.failed_to_sync(error))?;
+        if metadata.st_dev() != self.device {
             // the file is on another file system, reached through a link or a mount
             return file.sync();
         }

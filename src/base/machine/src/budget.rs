@@ -39,10 +39,10 @@ impl Budget {
 
     /// How long to wait until the debt is paid off. A budget of 0 bytes per second always has debt.
     pub fn wait(&self, now: Instant) -> Duration {
-        match self.bytes_per_second {
-            0.0 => Duration::from_secs(1),
-            _ => self.paid_at.since(now),
+        if self.bytes_per_second == 0.0 {
+            return Duration::from_secs(1);
         }
+        self.paid_at.since(now)
     }
 }
 

@@ -63,7 +63,12 @@ macro_rules! always {
         assert!($condition, "invariant broken: {}", stringify!($condition))
     };
     ($condition:expr, $($message:tt)+) => {
-        assert!($condition, "invariant broken: {}: {}", stringify!($condition), format_args!($($message)+))
+        assert!(
+            $condition,
+            "invariant broken: {}: {}",
+            stringify!($condition),
+            format_args!($($message)+)
+        )
     };
 }
 

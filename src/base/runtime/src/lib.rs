@@ -118,13 +118,13 @@ impl Runtime {
     /// result.
     pub async fn blocking<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         let (sender, receiver) = sync::oneshot::channel();
-        self.tasks
-            .blocking(Box::new(move || {
-                // sending fails only if the waiting task was dropped, and then the result is not
-                // needed
-                let _ = sender.send(job());
-            }))
-            .await;
+        let job_with_reply = Box::new(move || {
+            // sending fails only if the waiting task was dropped, and then the result is not
+            // needed
+            let _ = sender.send(job());
+        });
+
+        self.tasks.blocking(job_with_reply).await;
         receiver
             .await
             .expect("a blocking job always sends its result")

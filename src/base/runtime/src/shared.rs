@@ -44,10 +44,8 @@ impl<T: Send> Shared<T> {
 
     /// Runs `enter` with exclusive access to the value. It must be short, and cannot await.
     pub async fn with<R>(&self, enter: impl FnOnce(&mut T) -> R) -> R {
-        if let Some(wait) = self
-            .interleave
-            .as_ref()
-            .and_then(|interleave| interleave.before_entry())
+        if let Some(interleave) = &self.interleave
+            && let Some(wait) = interleave.before_entry()
         {
             wait.await;
         }

@@ -73,6 +73,8 @@ impl Decimal {
             return None;
         }
 
+        // IEEE 754: the number is ±mantissa × 2^(biased_exponent - 1075). A subnormal number has no
+        // leading 1, and the exponent of the smallest normal one.
         let biased_exponent = (number.to_bits() >> 52) & 0x7ff;
         let fraction = number.to_bits() & ((1 << 52) - 1);
         let mantissa = if biased_exponent == 0 {
@@ -84,12 +86,19 @@ impl Decimal {
             return Some(Self::from_i64(0));
         }
 
-        let exponent = biased_exponent as i32 - 1075 + mantissa.trailing_zeros() as i32;
-        let mantissa = BigInt::from(mantissa >> mantissa.trailing_zeros()) * number.signum() as i32;
-        Some(match exponent.unsigned_abs() {
-            shift if exponent >= 0 => Self::new(mantissa << shift, 0),
-            scale => Self::new(mantissa * BigInt::from(5).pow(scale), scale.into()),
-        })
+        let zeros = mantissa.trailing_zeros();
+        let exponent = biased_exponent as i32 - 1075 + zeros as i32;
+        let mantissa = BigInt::from(mantissa >> zeros) * number.signum() as i32;
+        if exponent >= 0 {
+            return Some(Self::new(mantissa << exponent.unsigned_abs(), 0));
+        }
+
+        // 2^-n is 5^n / 10^n.
+        let scale = exponent.unsigned_abs();
+        Some(Self::new(
+            mantissa * BigInt::from(5).pow(scale),
+            scale.into(),
+        ))
     }
 
     /// Reads `-12.50` or `1.2e3`, with a scale that is not negative. `None` for other text, and for
@@ -111,10 +120,12 @@ impl Decimal {
     /// Reads a number like `new BigDecimal(text)`: `1.2e3` has the scale -2. It takes quadratic
     /// time.
     pub fn parse_unlimited(text: &str) -> Option<Self> {
-        Self::parse_short(text).or_else(|| {
-            let (digits, scale) = split_number(text)?;
-            Self::from_digits(text.starts_with('-'), &digits, scale)
-        })
+        if let Some(short) = Self::parse_short(text) {
+            return Some(short);
+        }
+
+        let (digits, scale) = split_number(text)?;
+        Self::from_digits(text.starts_with('-'), &digits, scale)
     }
 
     /// The common case, which a scan meets in every record: a point, and digits that fit 64 bits.
@@ -132,6 +143,7 @@ impl Decimal {
             }
             magnitude = magnitude * 10 + i64::from(digit - b'0');
         }
+
         let unscaled = if text.starts_with('-') {
             -magnitude
         } else {
@@ -142,10 +154,8 @@ impl Decimal {
 
     fn from_digits(is_negative: bool, digits: &str, scale: i64) -> Option<Self> {
         let magnitude: BigInt = digits.parse().ok()?;
-        Some(Self::new(
-            if is_negative { -magnitude } else { magnitude },
-            scale,
-        ))
+        let unscaled = if is_negative { -magnitude } else { magnitude };
+        Some(Self::new(unscaled, scale))
     }
 
     /// Reads the unscaled number in two's complement, as Avro and Connect store it; `None` if it is
@@ -213,10 +223,10 @@ impl Decimal {
 
         match usize::try_from(self.scale) {
             Ok(places) if exponent >= -6 => self.with_point(&digits, places),
-            _ => format!(
-                "{}E{exponent:+}",
-                self.with_point(&digits, digits.len() - 1)
-            ),
+            _ => {
+                let mantissa = self.with_point(&digits, digits.len() - 1);
+                format!("{mantissa}E{exponent:+}")
+            }
         }
     }
 
@@ -245,10 +255,10 @@ impl Decimal {
             Ordering::Greater => {
                 Self::new(self.unscaled() * power_of_ten(scale - self.scale), scale)
             }
-            Ordering::Less => Self::new(
-                divide(&self.unscaled, &power_of_ten(self.scale - scale), rounding),
-                scale,
-            ),
+            Ordering::Less => {
+                let divisor = power_of_ten(self.scale - scale);
+                Self::new(divide(&self.unscaled, &divisor, rounding), scale)
+            }
         }
     }
 
@@ -341,7 +351,8 @@ impl Decimal {
     /// The number in units of 10^-18, if it is short. Such numbers are compared without allocating.
     fn in_small_units(&self) -> Option<i128> {
         let unscaled = i64::try_from(self.unscaled()).ok()?;
-        let factor = 10i64.checked_pow(u32::try_from(18 - self.scale).ok()?)?;
+        let missing_places = u32::try_from(18 - self.scale).ok()?;
+        let factor = 10i64.checked_pow(missing_places)?;
         Some(i128::from(unscaled) * i128::from(factor))
     }
 }
@@ -354,18 +365,18 @@ fn split_number(text: &str) -> Option<(String, i64)> {
     let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
 
     let digits = [whole, fraction].concat();
-    let scale = fraction.len() as i64 - i64::from(exponent);
-    digits
-        .bytes()
-        .all(|digit| digit.is_ascii_digit())
-        .then_some((digits, scale))
+    if !digits.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    Some((digits, fraction.len() as i64 - i64::from(exponent)))
 }
 
 fn power_of_ten(exponent: i64) -> BigInt {
     let exponent = u32::try_from(exponent).expect("callers limit their scales");
-    10u128
-        .checked_pow(exponent)
-        .map_or_else(|| BigInt::from(10).pow(exponent), BigInt::from)
+    match 10u128.checked_pow(exponent) {
+        Some(small) => BigInt::from(small),
+        None => BigInt::from(10).pow(exponent),
+    }
 }
 
 /// `divisor` must be positive.
@@ -388,7 +399,9 @@ fn divide(dividend: &BigInt, divisor: &BigInt, rounding: Rounding) -> BigInt {
 
 impl Ord for Decimal {
     fn cmp(&self, other: &Self) -> Ordering {
-        if let Some((left, right)) = self.in_small_units().zip(other.in_small_units()) {
+        if let Some(left) = self.in_small_units()
+            && let Some(right) = other.in_small_units()
+        {
             return left.cmp(&right);
         }
         let (left, right) = self.aligned(other);

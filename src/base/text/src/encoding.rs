@@ -23,13 +23,17 @@ pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
         [0xff, 0xfe, 0, 0, ..] | [0, _, ..] | [_, 0, ..] => Err(NotText::Wide),
         [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
-            str::from_utf8(rest).map(str::to_owned).map_err(|error| {
-                let line_feeds = rest[..error.valid_up_to()]
-                    .iter()
-                    .filter(|byte| **byte == b'\n');
-                NotText::NotUtf8(1 + line_feeds.count())
-            })
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => decode_utf8(rest),
+    }
+}
+
+fn decode_utf8(bytes: &[u8]) -> Result<String, NotText> {
+    match str::from_utf8(bytes) {
+        Ok(text) => Ok(text.to_owned()),
+        Err(error) => {
+            let valid = &bytes[..error.valid_up_to()];
+            let line_feeds = valid.iter().filter(|byte| **byte == b'\n').count();
+            Err(NotText::NotUtf8(1 + line_feeds))
         }
     }
 }

@@ -24,21 +24,19 @@ pub fn parse_float<T: FromStr>(text: &str) -> Option<T> {
     if !unsigned.starts_with(|first: char| first.is_ascii_digit() || first == '.') {
         return None;
     }
-    text.strip_suffix(['f', 'F', 'd', 'D'])
-        .unwrap_or(text)
-        .parse()
-        .ok()
+
+    let without_suffix = text.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(text);
+    without_suffix.parse().ok()
 }
 
 impl<T: Copy + Into<f64> + Debug + LowerExp> Display for Float<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number: f64 = self.0.into();
-        if number.is_infinite() {
-            return f.write_str(if number > 0.0 {
-                "Infinity"
-            } else {
-                "-Infinity"
-            });
+        if number == f64::INFINITY {
+            return f.write_str("Infinity");
+        }
+        if number == f64::NEG_INFINITY {
+            return f.write_str("-Infinity");
         }
         if number == 0.0 || number.is_nan() || (1e-3..1e7).contains(&number.abs()) {
             return write!(f, "{:?}", self.0);

@@ -312,7 +312,8 @@ error_codes! {
     /// Kafka's `GROUP_DELETION_FAILED`.
     GroupDeletionFailed = 134, "GROUP_DELETION_FAILED", false;
     /// Kafka's `STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED`.
-    StreamsTopologyDescriptionUpdateFailed = 135, "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", false;
+    StreamsTopologyDescriptionUpdateFailed = 135,
+        "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", false;
     /// Kafka's `CONTROLLER_ID_NOT_REGISTERED`.
     ControllerIdNotRegistered = 136, "CONTROLLER_ID_NOT_REGISTERED", false;
 }

@@ -46,10 +46,9 @@ impl TopicName {
             return Err(InvalidTopicName::TooLong(name.len()));
         }
 
-        if !name
-            .bytes()
-            .all(|c| c.is_ascii_alphanumeric() || matches!(c, b'.' | b'_' | b'-'))
-        {
+        let is_legal =
+            |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
+        if !name.bytes().all(is_legal) {
             return Err(InvalidTopicName::Character(name.to_owned()));
         }
 
@@ -64,12 +63,8 @@ impl TopicName {
     /// Whether the names differ only in `.` and `_`. They would be the same in metric names, so
     /// Kafka rejects the second topic.
     pub fn collides_with(&self, other: &TopicName) -> bool {
-        self.0.len() == other.0.len()
-            && self
-                .0
-                .bytes()
-                .zip(other.0.bytes())
-                .all(|(a, b)| a == b || matches!((a, b), (b'.', b'_') | (b'_', b'.')))
+        let unify = |byte: u8| if byte == b'.' { b'_' } else { byte };
+        self.0.len() == other.0.len() && self.0.bytes().map(unify).eq(other.0.bytes().map(unify))
     }
 }
 

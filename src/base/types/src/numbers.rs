@@ -148,22 +148,16 @@ impl LeaderEpoch {
 
     /// The next epoch.
     pub fn next(self) -> LeaderEpoch {
-        LeaderEpoch(
-            self.0
-                .checked_add(1)
-                .expect("fewer than 2^31 leader changes"),
-        )
+        let next = self.0.checked_add(1);
+        LeaderEpoch(next.expect("fewer than 2^31 leader changes"))
     }
 }
 
 impl PartitionEpoch {
     /// The next epoch.
     pub fn next(self) -> PartitionEpoch {
-        PartitionEpoch(
-            self.0
-                .checked_add(1)
-                .expect("fewer than 2^31 partition changes"),
-        )
+        let next = self.0.checked_add(1);
+        PartitionEpoch(next.expect("fewer than 2^31 partition changes"))
     }
 }
 

@@ -43,13 +43,11 @@ struct Refusal {
 impl ForbiddenPath {
     /// The I/O error for an `attempt` such as `cannot open /etc/a`.
     pub fn into_error(self, attempt: String) -> io::Error {
-        io::Error::new(
-            io::ErrorKind::PermissionDenied,
-            Refusal {
-                attempt,
-                reason: self,
-            },
-        )
+        let refusal = Refusal {
+            attempt,
+            reason: self,
+        };
+        io::Error::new(io::ErrorKind::PermissionDenied, refusal)
     }
 
     /// The reason in an error from [`ForbiddenPath::into_error`]. `None` for any other error.

@@ -18,30 +18,23 @@ impl Instant {
     /// This instant plus `span`, limited to the maximum value.
     #[inline]
     pub fn after(self, span: Duration) -> Instant {
-        Instant(
-            self.0
-                .saturating_add(u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)),
-        )
+        let nanos = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
+        Instant(self.0.saturating_add(nanos))
     }
 
     /// This instant minus `span`, limited to zero.
     #[inline]
     pub fn before(self, span: Duration) -> Instant {
-        Instant(
-            self.0
-                .saturating_sub(u64::try_from(span.as_nanos()).unwrap_or(u64::MAX)),
-        )
+        let nanos = u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
+        Instant(self.0.saturating_sub(nanos))
     }
 }
 
 impl fmt::Debug for Instant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{}.{:09}s",
-            self.0 / 1_000_000_000,
-            self.0 % 1_000_000_000
-        )
+        let seconds = self.0 / 1_000_000_000;
+        let nanos = self.0 % 1_000_000_000;
+        write!(f, "{seconds}.{nanos:09}s")
     }
 }
 

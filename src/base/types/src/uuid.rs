@@ -34,9 +34,13 @@ impl Uuid {
         let mut bytes = [0; 16];
         bytes[..8].copy_from_slice(&high.to_be_bytes());
         bytes[8..].copy_from_slice(&low.to_be_bytes());
+
+        // The version and the variant of RFC 4122.
         bytes[6] = bytes[6] & 0x0f | 0x40;
         bytes[8] = bytes[8] & 0x3f | 0x80;
-        if bytes[0] >> 2 == 62 {
+
+        let first_character = ALPHABET[usize::from(bytes[0] >> 2)];
+        if first_character == b'-' {
             bytes[0] &= 0x7f;
         }
         Uuid(bytes)
@@ -57,14 +61,14 @@ impl fmt::Display for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let value = u128::from_be_bytes(self.0);
         let mut text = [0u8; 22];
-        for (i, c) in text.iter_mut().enumerate() {
+        for (index, character) in text.iter_mut().enumerate() {
             // 21 characters with six bits each, then one with the last two bits
-            let six = if i < 21 {
-                (value >> (122 - 6 * i)) & 63
+            let six_bits = if index < 21 {
+                (value >> (122 - 6 * index)) & 63
             } else {
                 (value << 4) & 63
             };
-            *c = ALPHABET[six as usize];
+            *character = ALPHABET[six_bits as usize];
         }
 
         f.write_str(std::str::from_utf8(&text).expect("the alphabet is ASCII"))
@@ -87,12 +91,14 @@ impl FromStr for Uuid {
         }
 
         let mut value = 0u128;
-        for (i, c) in text.bytes().enumerate() {
-            let six = ALPHABET.iter().position(|a| *a == c).ok_or_else(invalid)? as u128;
-            if i < 21 {
-                value = value << 6 | six;
-            } else if six & 15 == 0 {
-                value = value << 2 | six >> 4;
+        for (index, character) in text.bytes().enumerate() {
+            let position = ALPHABET.iter().position(|letter| *letter == character);
+            let six_bits = position.ok_or_else(invalid)? as u128;
+            if index < 21 {
+                value = value << 6 | six_bits;
+            } else if six_bits & 15 == 0 {
+                // The last character has only two bits of the id. Its other four must be zero.
+                value = value << 2 | six_bits >> 4;
             } else {
                 return Err(invalid());
             }

@@ -97,17 +97,22 @@ impl GroupConfig {
         let number = |name: &str| number(settings, own, name);
         let ms = |name: &str| Duration::from_millis(number(name).unsigned_abs());
         let count = |name: &str| usize::try_from(number(name)).unwrap_or(0);
+
         let policy = settings
             .value("group.consumer.migration.policy")
             .text()
             .unwrap_or_default()
             .to_lowercase();
+
         let names = settings.value("group.consumer.assignors");
-        let assignors: Vec<Assignor> = names
+        let mut assignors: Vec<Assignor> = names
             .list()
             .iter()
             .filter_map(|name| Assignor::of(name))
             .collect();
+        if assignors.is_empty() {
+            assignors.push(Assignor::Uniform);
+        }
 
         GroupConfig {
             consumer: ConsumerGroupConfig {
@@ -115,11 +120,7 @@ impl GroupConfig {
                 heartbeat_interval: ms("consumer.heartbeat.interval.ms"),
                 assignment_interval: ms("consumer.assignment.interval.ms"),
                 max_size: count("consumer.max.size"),
-                assignors: if assignors.is_empty() {
-                    vec![Assignor::Uniform]
-                } else {
-                    assignors
-                },
+                assignors,
                 allows_upgrade: matches!(policy.as_str(), "upgrade" | "bidirectional"),
                 allows_downgrade: matches!(policy.as_str(), "downgrade" | "bidirectional"),
             },
@@ -143,20 +144,25 @@ impl GroupConfig {
         before: &BTreeMap<String, String>,
         after: &BTreeMap<String, String>,
     ) -> Result<(), String> {
-        for (name, text) in after
-            .iter()
-            .filter(|(name, text)| before.get(*name) != Some(*text))
-        {
+        for (name, text) in after {
+            if before.get(name) == Some(text) {
+                continue;
+            }
+
             let key =
                 group_key(name).ok_or_else(|| format!("Unknown group config name: {name}"))?;
             let value = Value::parse(key, text).map_err(|error| error.to_string())?;
             let Some(number) = value.number() else {
                 continue;
             };
-            if let Some(min) = limit_key(name, "min").filter(|min| number < long(settings, min)) {
+            if let Some(min) = limit_key(name, "min")
+                && number < long(settings, min)
+            {
                 return Err(format!("{name} must be greater than or equal to {min}"));
             }
-            if let Some(max) = limit_key(name, "max").filter(|max| number > long(settings, max)) {
+            if let Some(max) = limit_key(name, "max")
+                && number > long(settings, max)
+            {
                 return Err(format!("{name} must be less than or equal to {max}"));
             }
         }
@@ -180,33 +186,33 @@ impl Default for GroupConfig {
 }
 
 fn own_value(own: &BTreeMap<String, String>, name: &str) -> Option<Value> {
-    own.get(name)
-        .and_then(|text| Value::parse(group_key(name)?, text).ok())
+    let text = own.get(name)?;
+    Value::parse(group_key(name)?, text).ok()
 }
 
 /// The group's value of `name` within the broker's limits, otherwise the broker's value of
 /// `group.NAME`.
 fn number(settings: &Settings, own: &BTreeMap<String, String>, name: &str) -> i64 {
-    let limit = |side| limit_key(name, side).map(|key| long(settings, key));
-    match own_value(own, name).and_then(|value| value.number()) {
-        Some(number) => number
-            .max(limit("min").unwrap_or(number))
-            .min(limit("max").unwrap_or(i64::MAX)),
-        None => long(settings, &format!("group.{name}")),
+    let Some(mut number) = own_value(own, name).and_then(|value| value.number()) else {
+        return long(settings, &format!("group.{name}"));
+    };
+
+    if let Some(min) = limit_key(name, "min") {
+        number = number.max(long(settings, min));
     }
+    if let Some(max) = limit_key(name, "max") {
+        number = number.min(long(settings, max));
+    }
+    number
 }
 
 /// The broker key with the `min` or `max` of a group key: `group.streams.max.standby.replicas` for
 /// `streams.num.standby.replicas`.
 fn limit_key(name: &str, side: &str) -> Option<&'static str> {
     let (kind, rest) = name.split_once('.')?;
-    Some(
-        broker_key(&format!(
-            "group.{kind}.{side}.{}",
-            rest.trim_start_matches("num.")
-        ))?
-        .name(),
-    )
+    let setting = rest.trim_start_matches("num.");
+    let key = broker_key(&format!("group.{kind}.{side}.{setting}"))?;
+    Some(key.name())
 }
 
 #[cfg(test)]

@@ -31,30 +31,31 @@ impl Network {
 
         let map = protocol_map(settings)?;
         let protocol = |name: &str| {
-            let mapped = map
-                .iter()
-                .find(|(mapped, _)| mapped == name)
-                .map(|(_, protocol)| *protocol);
+            if let Some((_, protocol)) = map.iter().find(|(mapped, _)| mapped == name) {
+                return Some(*protocol);
+            }
 
             // as in Kafka, a controller listener needs no entry in the map
-            mapped.or_else(|| {
-                controller_names
-                    .iter()
-                    .any(|c| c == name)
-                    .then_some(SecurityProtocol::Plaintext)
-            })
+            let is_controller = controller_names.iter().any(|controller| controller == name);
+            is_controller.then_some(SecurityProtocol::Plaintext)
         };
+
         let listeners = listeners(settings, "listeners", protocol)?;
         check_ports(settings, &listeners)?;
         check_unmapped_controllers(settings, roles, &map, &listeners, &controller_names)?;
 
         let is_broker = |listener: &&Listener| !controller_names.contains(&listener.name);
         check_roles(settings, roles, &listeners, is_broker)?;
-        let told = match settings.get("advertised.listeners") {
+
+        let explicit = match settings.get("advertised.listeners") {
             Some(text) if !text.is_empty() => listeners_advertised(settings, &listeners, protocol)?,
             _ => Vec::new(),
         };
-        let all = if told.is_empty() { &listeners } else { &told };
+        let all = if explicit.is_empty() {
+            &listeners
+        } else {
+            &explicit
+        };
         let advertised: Vec<Listener> = all.iter().filter(is_broker).cloned().collect();
         let inter_broker = if roles.broker {
             inter_broker(settings, &advertised)?
@@ -62,17 +63,16 @@ impl Network {
             String::new()
         };
 
-        let controller = |name: &String| {
-            let named = |listener: &&Listener| listener.name == *name;
-            told.iter()
-                .find(named)
-                .or_else(|| listeners.iter().find(named))
-                .cloned()
-        };
-
-        let controllers = controller_names.iter().filter_map(controller).collect();
+        let mut controllers = Vec::new();
+        for name in &controller_names {
+            let mut candidates = explicit.iter().chain(&listeners);
+            if let Some(listener) = candidates.find(|listener| listener.name == *name) {
+                controllers.push(listener.clone());
+            }
+        }
         let controller_protocol =
             protocol(&controller_names[0]).unwrap_or(SecurityProtocol::Plaintext);
+
         Ok(Network {
             listeners,
             advertised,
@@ -91,7 +91,9 @@ impl Network {
             .iter()
             .map(|listener| (listener.name.as_str(), listener.security));
         let controller = self.controller_names[0].as_str();
-        own.chain((!self.listens_at(controller)).then_some((controller, self.controller_protocol)))
+        let remote =
+            (!self.listens_at(controller)).then_some((controller, self.controller_protocol));
+        own.chain(remote)
     }
 
     /// The protocol of the listener `name`, if the node has it or connects to it.
@@ -179,14 +181,18 @@ impl Network {
             .iter()
             .chain(&self.advertised)
             .chain(&self.controllers);
+        for Listener { endpoint, .. } in own {
+            if endpoint.port != server.port {
+                continue;
+            }
 
-        own.filter(|own| own.endpoint.port == server.port)
-            .any(|own| {
-                let host = &own.endpoint.host;
-                let is_everywhere = host.is_empty() || is_wildcard(host);
-                *host == server.host
-                    || (is_loopback(&server.host) && (is_loopback(host) || is_everywhere))
-            })
+            let host = &endpoint.host;
+            let accepts_loopback = host.is_empty() || is_wildcard(host) || is_loopback(host);
+            if *host == server.host || (is_loopback(&server.host) && accepts_loopback) {
+                return true;
+            }
+        }
+        false
     }
 }
 
@@ -229,20 +235,16 @@ fn check_roles(
     is_broker: impl Fn(&&Listener) -> bool,
 ) -> Result<(), ConfigError> {
     let brokers = listeners.iter().filter(is_broker).count();
-    match (roles.broker, roles.controller) {
-        (true, _) if brokers == 0 => {
-            Err(settings.refuse("listeners", "a broker needs a listener that is not a controller's"))
-        }
-        (false, _) if brokers > 0 => Err(settings.refuse(
-            "listeners",
-            "a node that is only a controller must have only listeners in controller.listener.names",
-        )),
-        (_, false) if brokers < listeners.len() => Err(settings.refuse(
-            "listeners",
-            "a node that is only a broker must have no listener in controller.listener.names",
-        )),
-        _ => Ok(()),
-    }
+    let reason = if roles.broker && brokers == 0 {
+        "a broker needs a listener that is not a controller's"
+    } else if !roles.broker && brokers > 0 {
+        "a node that is only a controller must have only listeners in controller.listener.names"
+    } else if !roles.controller && brokers < listeners.len() {
+        "a node that is only a broker must have no listener in controller.listener.names"
+    } else {
+        return Ok(());
+    };
+    Err(settings.refuse("listeners", reason))
 }
 
 /// The listener that brokers use among themselves. As in Kafka, it is set by name or by security
@@ -260,7 +262,10 @@ fn inter_broker(settings: &Settings, advertised: &[Listener]) -> Result<String, 
     if named.is_some() && is_protocol_set {
         return Err(settings.refuse(NAME, format!("it must not be set together with {PROTOCOL}")));
     }
-    if let ([only], None, false) = (advertised, &named, is_protocol_set) {
+    if named.is_none()
+        && !is_protocol_set
+        && let [only] = advertised
+    {
         return Ok(only.name.clone());
     }
 
@@ -300,15 +305,14 @@ fn protocol_map(settings: &Settings) -> Result<Vec<(String, SecurityProtocol)>, 
 
     let mut map: Vec<(String, SecurityProtocol)> = Vec::new();
     for entry in entries {
-        let (name, protocol) = entry
-            .split_once(':')
-            .ok_or_else(|| settings.refuse(KEY, format!("`{entry}` is not NAME:PROTOCOL")))?;
-        let protocol = SecurityProtocol::from_name(protocol.trim()).ok_or_else(|| {
-            settings.refuse(
-                KEY,
-                format!("`{protocol}` is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"),
-            )
-        })?;
+        let Some((name, protocol)) = entry.split_once(':') else {
+            return Err(settings.refuse(KEY, format!("`{entry}` is not NAME:PROTOCOL")));
+        };
+        let Some(protocol) = SecurityProtocol::from_name(protocol.trim()) else {
+            let reason = format!("`{protocol}` is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
+            return Err(settings.refuse(KEY, reason));
+        };
+
         let name = name.trim().to_ascii_uppercase();
         if map
             .iter()
@@ -350,13 +354,10 @@ fn listeners(
 fn check_ports(settings: &Settings, listeners: &[Listener]) -> Result<(), ConfigError> {
     for (index, listener) in listeners.iter().enumerate() {
         let port = listener.endpoint.port;
-        let clash = listeners[..index].iter().any(|other| {
-            let both = (address(listener), address(other));
-            let are_apart =
-                matches!(both, (Some(one), Some(other)) if one.is_ipv4() != other.is_ipv4());
-            port != 0 && other.endpoint.port == port && !are_apart
-        });
-        if clash {
+        let clashes = |other: &Listener| {
+            other.endpoint.port == port && !differ_in_ip_version(listener, other)
+        };
+        if port != 0 && listeners[..index].iter().any(clashes) {
             return Err(settings.refuse("listeners", format!("two listeners have port {port}")));
         }
     }
@@ -364,8 +365,10 @@ fn check_ports(settings: &Settings, listeners: &[Listener]) -> Result<(), Config
     Ok(())
 }
 
-fn address(listener: &Listener) -> Option<IpAddr> {
-    listener.endpoint.host.parse().ok()
+fn differ_in_ip_version(left: &Listener, right: &Listener) -> bool {
+    let left = left.endpoint.host.parse::<IpAddr>();
+    let right = right.endpoint.host.parse::<IpAddr>();
+    matches!((left, right), (Ok(left), Ok(right)) if left.is_ipv4() != right.is_ipv4())
 }
 
 fn listeners_advertised(

@@ -19,6 +19,18 @@ impl Conflict {
             sentence: sentence.into(),
         }
     }
+
+    /// The error for a node's start. It names where the first of the keys is set, if one is.
+    fn into_error(self, settings: &Settings) -> ConfigError {
+        for key in &self.keys {
+            let origin = settings.origin(key);
+            if origin != Origin::Default {
+                let invalid = InvalidConfig::Conflict(self.sentence);
+                return ConfigError::Invalid { origin, invalid };
+            }
+        }
+        ConfigError::Contradiction(self.sentence)
+    }
 }
 
 /// Checks the retention and roll times that topics inherit, in whichever unit they are set.
@@ -28,24 +40,10 @@ pub(crate) fn check_log(settings: &Settings) -> Result<(), InvalidConfig> {
 
 /// Checks all settings that depend on each other, except for listeners and the quorum.
 pub(crate) fn check_node(settings: &Settings) -> Result<(), ConfigError> {
-    let checks = [groups, log, cleaner, replication, connections, directories];
-    checks
-        .iter()
-        .try_for_each(|check| check(settings))
-        .map_err(|Conflict { keys, sentence }| {
-            let set = keys
-                .iter()
-                .map(|key| settings.origin(key))
-                .find(|origin| *origin != Origin::Default);
-
-            match set {
-                Some(origin) => ConfigError::Invalid {
-                    origin,
-                    invalid: InvalidConfig::Conflict(sentence),
-                },
-                None => ConfigError::Contradiction(sentence),
-            }
-        })
+    for check in [groups, log, cleaner, replication, connections, directories] {
+        check(settings).map_err(|conflict| conflict.into_error(settings))?;
+    }
+    Ok(())
 }
 
 fn log(settings: &Settings) -> Result<(), Conflict> {
@@ -173,6 +171,9 @@ const OF_SHARE: [(&str, Relation, &str); 7] = [
 ];
 
 fn groups(settings: &Settings) -> Result<(), Conflict> {
+    const TAGS: &str = "group.streams.rack.aware.assignment.tags";
+    const PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
+
     for key in [
         "offsets.topic.compression.codec",
         "share.coordinator.state.topic.compression.codec",
@@ -196,33 +197,24 @@ fn groups(settings: &Settings) -> Result<(), Conflict> {
 
     for (kind, relations) in relations {
         for (left, relation, right) in relations {
-            compare(
-                settings,
-                &format!("group.{kind}.{left}"),
-                *relation,
-                &format!("group.{kind}.{right}"),
-            )?;
+            let left = format!("group.{kind}.{left}");
+            let right = format!("group.{kind}.{right}");
+            compare(settings, &left, *relation, &right)?;
         }
     }
 
-    const TAGS: &str = "group.streams.rack.aware.assignment.tags";
-
-    let tags = settings.value(TAGS).list().len();
-    if tags > 0
-        && settings
-            .get(TAGS)
-            .is_some_and(|text| text.split(',').count() > tags)
-    {
+    // Parsing removes duplicates, so the list is then shorter than its text.
+    let distinct_tags = settings.value(TAGS).list().len();
+    let written_tags = settings.get(TAGS).map_or(0, |text| text.split(',').count());
+    if distinct_tags > 0 && written_tags > distinct_tags {
         return Err(Conflict::new(
             &[TAGS],
             format!("{TAGS} must not contain duplicate tag keys."),
         ));
     }
 
-    const PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
-
-    if !settings
-        .value(PROTOCOLS)
+    let protocols = settings.value(PROTOCOLS);
+    if !protocols
         .list()
         .iter()
         .any(|protocol| protocol == "classic")
@@ -242,12 +234,12 @@ fn compare(
     relation: Relation,
     right: &str,
 ) -> Result<(), Conflict> {
-    let a = long(settings, left);
-    let b = long(settings, right);
+    let left_value = long(settings, left);
+    let right_value = long(settings, right);
     let (holds, words) = match relation {
-        AtLeast => (a >= b, "greater than or equal to"),
-        AtMost => (a <= b, "less than or equal to"),
-        Below => (a < b, "less than"),
+        AtLeast => (left_value >= right_value, "greater than or equal to"),
+        AtMost => (left_value <= right_value, "less than or equal to"),
+        Below => (left_value < right_value, "less than"),
     };
 
     if holds {
@@ -303,6 +295,10 @@ fn replication(settings: &Settings) -> Result<(), Conflict> {
 fn connections(settings: &Settings) -> Result<(), Conflict> {
     const QUEUED: &str = "queued.max.request.bytes";
     const LARGEST: &str = "socket.request.max.bytes";
+    const PER_ADDRESS: &str = "max.connections.per.ip";
+    const OVERRIDES: &str = "max.connections.per.ip.overrides";
+    const DELAY: &str = "connection.failed.authentication.delay.ms";
+    const IDLE: &str = "connections.max.idle.ms";
 
     // unlike Kafka's default, Milena's is a limit; it grows with the largest request
     let queued = settings.get(QUEUED).map_or(0, |_| long(settings, QUEUED));
@@ -313,19 +309,13 @@ fn connections(settings: &Settings) -> Result<(), Conflict> {
         ));
     }
 
-    const PER_ADDRESS: &str = "max.connections.per.ip";
-    const OVERRIDES: &str = "max.connections.per.ip.overrides";
-
-    let overrides = overrides(settings.value(OVERRIDES).text().unwrap_or_default())
+    let overrides = count_overrides(settings.value(OVERRIDES).text().unwrap_or_default())
         .map_err(|sentence| Conflict::new(&[OVERRIDES], sentence))?;
     if long(settings, PER_ADDRESS) == 0 && overrides == 0 {
         let sentence =
             format!("{PER_ADDRESS} can be set to zero only if {OVERRIDES} property is set.");
         return Err(Conflict::new(&[PER_ADDRESS], sentence));
     }
-
-    const DELAY: &str = "connection.failed.authentication.delay.ms";
-    const IDLE: &str = "connections.max.idle.ms";
 
     let delay = long(settings, DELAY);
     let idle = long(settings, IDLE);
@@ -341,12 +331,15 @@ fn connections(settings: &Settings) -> Result<(), Conflict> {
 }
 
 /// The number of addresses with their own limit, in a list of `address:connections`.
-fn overrides(text: &str) -> Result<usize, String> {
+fn count_overrides(text: &str) -> Result<usize, String> {
     const OVERRIDES: &str = "max.connections.per.ip.overrides";
 
     let text = text.trim_end_matches([',', ' ']);
-    let entries = || text.split(',').map(str::trim).filter(|_| !text.is_empty());
-    for entry in entries() {
+    if text.is_empty() {
+        return Ok(0);
+    }
+
+    for entry in text.split(',').map(str::trim) {
         let address = entry
             .rsplit_once(':')
             .filter(|(_, limit)| limit.trim().parse::<i32>().is_ok());
@@ -357,17 +350,16 @@ fn overrides(text: &str) -> Result<usize, String> {
             ));
         };
 
-        if !address
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || "-%._:".contains(c))
-        {
+        let is_legal =
+            |character: char| character.is_ascii_alphanumeric() || "-%._:".contains(character);
+        if !address.chars().all(is_legal) {
             return Err(format!(
                 "{OVERRIDES} contains invalid addresses : {address}"
             ));
         }
     }
 
-    Ok(entries().count())
+    Ok(text.split(',').count())
 }
 
 fn directories(settings: &Settings) -> Result<(), Conflict> {
@@ -375,20 +367,17 @@ fn directories(settings: &Settings) -> Result<(), Conflict> {
 
     let cordoned = settings.value(CORDONED);
     if cordoned.list().iter().any(|dir| dir == "*") {
-        return match cordoned.list().len() {
-            1 => Ok(()),
-            _ => Err(Conflict::new(
-                &[CORDONED],
-                format!("When {CORDONED} is set to *, it must not contain other values"),
-            )),
-        };
+        if cordoned.list().len() == 1 {
+            return Ok(());
+        }
+        let sentence = format!("When {CORDONED} is set to *, it must not contain other values");
+        return Err(Conflict::new(&[CORDONED], sentence));
     }
 
-    let dirs = settings.value(if settings.get("log.dirs").is_some() {
-        "log.dirs"
-    } else {
-        "log.dir"
-    });
+    let dirs = match settings.get("log.dirs") {
+        Some(_) => settings.value("log.dirs"),
+        None => settings.value("log.dir"),
+    };
     let missing: Vec<&str> = cordoned
         .list()
         .iter()
@@ -397,16 +386,14 @@ fn directories(settings: &Settings) -> Result<(), Conflict> {
         .collect();
 
     if missing.is_empty() {
-        Ok(())
-    } else {
-        Err(Conflict::new(
-            &[CORDONED],
-            format!(
-                "All entries in {CORDONED} must be present in log.dirs or log.dir. Missing entries : {}",
-                missing.join(", ")
-            ),
-        ))
+        return Ok(());
     }
+
+    let sentence = format!(
+        "All entries in {CORDONED} must be present in log.dirs or log.dir. Missing entries : {}",
+        missing.join(", ")
+    );
+    Err(Conflict::new(&[CORDONED], sentence))
 }
 
 #[cfg(test)]

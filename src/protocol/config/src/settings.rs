@@ -54,31 +54,31 @@ impl Settings {
                 continue;
             }
 
-            let again = earlier
-                .get(key)
-                .filter(|earlier| earlier.is_file() && origin.is_file() && is_known(key));
-            let again = again.map(|earlier| {
-                format!("{origin}: `{key}` was already set in {earlier}; this line wins")
-            });
-            result.take(setting, &mut warnings)?;
-            warnings.extend(again);
+            let repetition = match earlier.get(key) {
+                Some(earlier) if earlier.is_file() && origin.is_file() && is_known(key) => Some(
+                    format!("{origin}: `{key}` was already set in {earlier}; this line wins"),
+                ),
+                _ => None,
+            };
+            result.add(setting, &mut warnings)?;
+            warnings.extend(repetition);
         }
 
         result.merge_broker_id()?;
 
         // with Kafka's heartbeat interval, the session timeout must be Kafka's default too
         if let Some((_, origin)) = result.set.get("broker.heartbeat.interval.ms") {
-            let kafkas = ("9000".to_owned(), origin.clone());
+            let kafka_default = ("9000".to_owned(), origin.clone());
             result
                 .set
                 .entry("broker.session.timeout.ms")
-                .or_insert(kafkas);
+                .or_insert(kafka_default);
         }
 
         Ok((result, warnings))
     }
 
-    fn take(&mut self, setting: Setting, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
+    fn add(&mut self, setting: Setting, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
         let Setting {
             key: name,
             value,
@@ -97,7 +97,10 @@ impl Settings {
         let value = value.trim().to_owned();
         let parsed =
             Value::parse(key, &value).map_err(|invalid| refused(&origin, &value, invalid))?;
-        if (1..value.split(',').count()).contains(&parsed.list().len()) {
+
+        // Parsing removes duplicates, so a list is then shorter than its text.
+        let distinct_items = parsed.list().len();
+        if distinct_items > 0 && distinct_items < value.split(',').count() {
             warnings.push(format!(
                 "{origin}: `{name}` has duplicate entries, which are ignored"
             ));
@@ -121,14 +124,12 @@ impl Settings {
     fn merge_broker_id(&mut self) -> Result<(), ConfigError> {
         const NONE: Value = Value::Number(-1);
 
-        let Some(older) = self
-            .set
-            .get("broker.id")
-            .filter(|_| self.value("broker.id") != NONE)
-            .cloned()
-        else {
+        let Some(older) = self.set.get("broker.id").cloned() else {
             return Ok(());
         };
+        if self.value("broker.id") == NONE {
+            return Ok(());
+        }
 
         self.set.entry("node.id").or_insert(older);
         if self.value("node.id") == self.value("broker.id") {
@@ -196,10 +197,12 @@ impl Settings {
     /// The value of `name`, or its default.
     pub fn value(&self, name: &str) -> Value {
         let key = known(name);
-        let text = self.get(name).or(key.default().text());
-        text.map_or(Value::Null, |text| {
-            Value::parse(key, text).expect("settings are checked when they are added")
-        })
+        match self.get(name).or(key.default().text()) {
+            Some(text) => {
+                Value::parse(key, text).expect("settings are checked when they are added")
+            }
+            None => Value::Null,
+        }
     }
 
     /// An error for the value of `name`, with what is expected instead.
@@ -253,18 +256,18 @@ fn refused(origin: &Origin, value: &str, invalid: InvalidConfig) -> ConfigError 
 pub(crate) fn hide_provided(origin: &Origin, value: &str, invalid: InvalidConfig) -> InvalidConfig {
     match (origin, invalid) {
         (Origin::Provided { written, .. }, InvalidConfig::Value { key, expected, .. }) => {
-            let quoted = |(index, part)| {
-                if index % 2 == 1 && value.contains(part) {
-                    "…"
-                } else {
-                    part
+            // Every second part stands between backticks, where a message quotes the value.
+            let mut parts: Vec<&str> = expected.split('`').collect();
+            for quoted in parts.iter_mut().skip(1).step_by(2) {
+                if value.contains(*quoted) {
+                    *quoted = "…";
                 }
-            };
-            let expected: Vec<&str> = expected.split('`').enumerate().map(quoted).collect();
+            }
+
             InvalidConfig::Value {
                 key,
                 value: written.to_string(),
-                expected: expected.join("`"),
+                expected: parts.join("`"),
             }
         }
         (_, invalid) => invalid,
@@ -283,13 +286,11 @@ pub fn is_secret(name: &str) -> bool {
 impl fmt::Debug for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut map = f.debug_map();
-        let plain = self.set.iter().map(|(name, (value, _))| (*name, value));
-        for (name, value) in plain.chain(
-            self.of_listeners
-                .iter()
-                .map(|(name, (value, _))| (&**name, value)),
-        ) {
-            map.entry(&name, &if is_secret(name) { "[hidden]" } else { value });
+        let of_listeners = self.of_listeners().map(|(name, value, _)| (name, value));
+        let plain = self.iter().map(|(name, value, _)| (name, value));
+        for (name, value) in plain.chain(of_listeners) {
+            let shown = if is_secret(name) { "[hidden]" } else { value };
+            map.entry(&name, &shown);
         }
 
         map.finish()

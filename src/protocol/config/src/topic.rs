@@ -42,11 +42,16 @@ impl ThrottledReplicas {
             return ThrottledReplicas::All;
         }
 
-        let pair = |item: &String| {
-            let (partition, broker) = item.split_once(':')?;
-            Some((partition.parse().ok()?, broker.parse().ok()?))
-        };
-        ThrottledReplicas::These(value.list().iter().filter_map(pair).collect())
+        let mut replicas = Vec::new();
+        for item in value.list() {
+            if let Some((partition, broker)) = item.split_once(':')
+                && let Ok(partition) = partition.parse()
+                && let Ok(broker) = broker.parse()
+            {
+                replicas.push((partition, broker));
+            }
+        }
+        ThrottledReplicas::These(replicas)
     }
 
     /// Whether the replica of `partition` on `broker` is throttled.
@@ -221,7 +226,8 @@ impl Lookup<'_> {
             .own("internal.segment.bytes")
             .unwrap_or_else(|| self.value("segment.bytes"));
         let policy = self.value("cleanup.policy");
-        let does = |what: &str| policy.list().iter().any(|item| item == what);
+        let has_policy = |name: &str| policy.list().iter().any(|item| item == name);
+
         TopicConfig {
             segment_bytes: u32::try_from(segment_bytes.number().unwrap_or(0))
                 .unwrap_or(0)
@@ -242,8 +248,8 @@ impl Lookup<'_> {
             timestamp_before_max_ms: self.number("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: self.number("message.timestamp.after.max.ms"),
             cleanup_policy: CleanupPolicy {
-                delete: does("delete"),
-                compact: does("compact"),
+                delete: has_policy("delete"),
+                compact: has_policy("compact"),
             },
             deletes_nothing: false,
             retention_ms: self.number("retention.ms").max(-1),
@@ -306,24 +312,25 @@ impl Lookup<'_> {
             return own;
         }
 
-        self.of_node(key).unwrap_or_else(|| {
-            let default = key
-                .default()
-                .text()
-                .expect("a topic key read here has a default");
-            Value::parse(key, default).expect("defaults are valid")
-        })
+        if let Some(inherited) = self.of_node(key) {
+            return inherited;
+        }
+
+        let default = key
+            .default()
+            .text()
+            .expect("a topic key read here has a default");
+        Value::parse(key, default).expect("defaults are valid")
     }
 
     /// The value of the first broker key that is set among those for the default of `key`, in the
     /// unit of `key`.
     fn of_node(&self, key: &Key) -> Option<Value> {
-        key.broker_synonyms().iter().find_map(|(name, factor)| {
-            self.settings.get(name)?;
-            Some(match self.settings.value(name) {
-                Value::Number(number) => Value::Number(number.saturating_mul(*factor)),
-                other => other,
-            })
+        let mut synonyms = key.broker_synonyms().iter();
+        let (name, factor) = synonyms.find(|(name, _)| self.settings.get(name).is_some())?;
+        Some(match self.settings.value(name) {
+            Value::Number(number) => Value::Number(number.saturating_mul(*factor)),
+            other => other,
         })
     }
 

@@ -40,8 +40,8 @@ pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> 
         ));
     }
 
-    if let Some(suggestion) = suggest::nearest(key, broker_keys().chain(own_keys()).map(Key::name))
-    {
+    let known = broker_keys().chain(own_keys()).map(Key::name);
+    if let Some(suggestion) = suggest::nearest(key, known) {
         return Err(ConfigError::UnknownKey {
             key: key.to_owned(),
             origin: origin.clone(),
@@ -90,6 +90,7 @@ pub(crate) fn meant_security_key(wrong: &str) -> Option<&'static str> {
         })
     };
 
+    // After the prefix of a listener, the key may start at any word.
     let words: Vec<&str> = wrong.splitn(MOST_WORDS, ['.', '_']).collect();
     let has_prefix = words.len() > 2
         && (words[0].eq_ignore_ascii_case("listener")

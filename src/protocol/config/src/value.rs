@@ -38,7 +38,8 @@ impl Value {
         };
 
         let mut value = typed(key.kind(), trim(text)).map_err(refuse)?;
-        if let (Value::List(items), Some((words, may_be_empty))) = (&mut value, key.check().items())
+        if let Value::List(items) = &mut value
+            && let Some((words, may_be_empty)) = key.check().items()
         {
             let mut seen = BTreeSet::new();
             items.retain(|item| seen.insert(item.clone()));
@@ -164,10 +165,7 @@ fn check_items(
 
 fn check(key: &Key, value: &Value) -> Result<(), String> {
     match (key.check(), value) {
-        (Check::AtLeast(min), Value::Number(number)) if *number < min => {
-            Err(format!("Value must be at least {min}"))
-        }
-        (Check::Between(min, _), Value::Number(number)) if *number < min => {
+        (Check::AtLeast(min) | Check::Between(min, _), Value::Number(number)) if *number < min => {
             Err(format!("Value must be at least {min}"))
         }
         (Check::Between(_, max), Value::Number(number)) if *number > max => {

@@ -14,13 +14,20 @@ use crate::trace::{Data, digest};
 /// How long a sender retransmits without an acknowledgement.
 pub const GIVE_UP_NS: u64 = 900_000_000_000;
 
+/// The side that has opened a connection.
+pub(crate) const CLIENT: usize = 0;
+/// The side that has accepted it.
+pub(crate) const SERVER: usize = 1;
+
 /// The state of one end in its kernel.
 pub(crate) struct End {
     pub(crate) node: usize,
+    /// The power cycle of its node in which it was made.
     pub(crate) machine: u64,
     pub(crate) addr: SocketAddr,
     /// Whether it was accepted.
     pub(crate) accepted: bool,
+    /// How many of its two halves, reader and writer, the process still holds.
     pub(crate) halves: u8,
     /// Closed: further data is answered with a reset.
     pub(crate) closed: bool,
@@ -49,6 +56,17 @@ impl End {
             stuck_since: None,
         }
     }
+
+    /// Notes that what it sends is not acknowledged. An earlier start of that stays.
+    pub(crate) fn mark_stuck(&mut self) {
+        self.stuck_since.get_or_insert(now_ns());
+    }
+
+    /// When it stops retransmitting, if it is stuck.
+    pub(crate) fn gives_up_at(&self) -> Option<u64> {
+        self.stuck_since
+            .map(|since| since.saturating_add(GIVE_UP_NS))
+    }
 }
 
 /// One direction of a connection.
@@ -56,6 +74,7 @@ impl End {
 pub(crate) struct Pipe {
     /// The data with its time of arrival; `None` while a blocked link delays it.
     pub(crate) segments: VecDeque<(Option<u64>, Bytes)>,
+    /// The bytes that were sent and not read yet. They count against the window.
     pub(crate) held: usize,
     /// When the last data arrives.
     pub(crate) last: u64,
@@ -102,6 +121,19 @@ impl Pipe {
         taken
     }
 
+    /// When the next segment or FIN arrives, if the link alone would deliver it at `arrives`.
+    /// It never overtakes earlier data, so it is delayed too (`None`) if that data is.
+    pub(crate) fn arrival_in_order(&mut self, arrives: Option<u64>) -> Option<u64> {
+        self.last = self.last.max(self.late_until);
+        if matches!(self.segments.back(), Some((None, _))) {
+            return None;
+        }
+
+        self.last = self.last.max(arrives?);
+        Some(self.last)
+    }
+
+    /// Takes the wakers of the reader and the writer.
     pub(crate) fn wake(&mut self) -> Vec<Waker> {
         self.reader
             .take()
@@ -134,10 +166,10 @@ impl Conn {
         if end.reset_at.is_some_and(|at| at <= now_ns()) {
             return Some(io::ErrorKind::ConnectionReset);
         }
-
-        end.stuck_since
-            .filter(|since| since.saturating_add(GIVE_UP_NS) <= now_ns())
-            .map(|_| io::ErrorKind::TimedOut)
+        if end.gives_up_at().is_some_and(|at| at <= now_ns()) {
+            return Some(io::ErrorKind::TimedOut);
+        }
+        None
     }
 
     /// When `side` must be polled again if nothing wakes it before.
@@ -147,10 +179,8 @@ impl Conn {
             Some((at, _)) => *at,
             None => incoming.fin.flatten(),
         };
-        let gives_up = self.ends[side]
-            .stuck_since
-            .map(|since| since.saturating_add(GIVE_UP_NS));
-        [next, self.ends[side].reset_at, gives_up]
+        let end = &self.ends[side];
+        [next, end.reset_at, end.gives_up_at()]
             .into_iter()
             .flatten()
             .min()
@@ -177,43 +207,42 @@ impl State {
         self.net.stats.bytes += len as u64;
 
         let conn = &self.net.conns[&id];
-        let me = conn.ends[side].node;
+        let from = conn.ends[side].node;
         let peer = &conn.ends[1 - side];
-        let there = peer.node;
+        let to = peer.node;
         let closed = peer.closed;
         let gone = peer.gone;
-        let rebooted = self.nodes[there].powered && self.nodes[there].machine != peer.machine;
-        let arrives = self.arrival(me, there, len);
-        let answers = if closed || (gone && rebooted) {
-            arrives.and_then(|at| Some(at + (self.arrival(there, me, 0)?.saturating_sub(now_ns()))))
-        } else {
-            None
-        };
+        let rebooted = self.nodes[to].powered && self.nodes[to].machine != peer.machine;
+        let arrives = self.arrival(from, to, len);
+
+        // A kernel answers with a reset if it has closed the connection, or has lost it in a power
+        // cycle.
+        let mut reset_at = None;
+        if (closed || (gone && rebooted))
+            && let Some(there) = arrives
+            && let Some(back) = self.arrival(to, from, 0)
+        {
+            reset_at = Some(there + back.saturating_sub(now_ns()));
+        }
+
         let conn = self.net.conns.get_mut(&id).expect("looked up above");
         let pipe = &mut conn.pipes[side];
         pipe.held += len;
 
         if closed || gone {
-            match answers {
+            match reset_at {
                 Some(at) => conn.reset(side, at),
-                None => {
-                    conn.ends[side].stuck_since = conn.ends[side].stuck_since.or(Some(now_ns()))
-                }
+                None => conn.ends[side].mark_stuck(),
             }
         } else {
-            // data arrives in order: after delayed data, and never before earlier data
-            let arrives =
-                arrives.filter(|_| pipe.segments.back().is_none_or(|(at, _)| at.is_some()));
-            pipe.last = pipe.last.max(arrives.unwrap_or(0)).max(pipe.late_until);
-            pipe.segments.push_back((arrives.map(|_| pipe.last), data));
-
+            let arrives = pipe.arrival_in_order(arrives);
+            pipe.segments.push_back((arrives, data));
             if arrives.is_none() {
-                conn.ends[side].stuck_since = conn.ends[side].stuck_since.or(Some(now_ns()));
+                conn.ends[side].mark_stuck();
                 self.net.stats.held_segments += 1;
             }
         }
 
-        let conn = self.net.conns.get_mut(&id).expect("looked up above");
         let mut woken = conn.pipes[side].wake();
         woken.extend(conn.pipes[1 - side].wake());
         woken.into_iter().for_each(Waker::wake);

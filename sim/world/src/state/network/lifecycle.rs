@@ -5,7 +5,7 @@
 
 use std::task::Waker;
 
-use super::connection::Conn;
+use super::connection::{CLIENT, Conn, End, SERVER};
 use crate::executor::now_ns;
 use crate::state::State;
 
@@ -21,10 +21,7 @@ impl State {
         let conn = self.net.conns.get_mut(&id).expect("looked up above");
         let pipe = &mut conn.pipes[side];
         if pipe.fin.is_none() {
-            let arrives =
-                arrives.filter(|_| pipe.segments.back().is_none_or(|(at, _)| at.is_some()));
-            pipe.last = pipe.last.max(arrives.unwrap_or(0)).max(pipe.late_until);
-            pipe.fin = Some(arrives.map(|_| pipe.last));
+            pipe.fin = Some(pipe.arrival_in_order(arrives));
             self.note(from, "fin", &[id, side as u64], || format!("{id}.{side}"));
         }
 
@@ -50,22 +47,20 @@ impl State {
     /// The process dropped `side` or died. Its kernel closes the connection, with RST if data was
     /// unread.
     pub(crate) fn close_end(&mut self, id: u64, side: usize) -> Vec<Waker> {
-        let Some(conn) = self
-            .net
-            .conns
-            .get_mut(&id)
-            .filter(|conn| !conn.ends[side].closed)
-        else {
+        let Some(conn) = self.net.conns.get_mut(&id) else {
             return Vec::new();
         };
+        if conn.ends[side].closed {
+            return Vec::new();
+        }
 
         conn.ends[side].closed = true;
         let unread = !conn.pipes[1 - side].segments.is_empty() || !conn.ends[side].accepted;
-        let over = conn.ends[side].reset_at.is_some_and(|at| at <= now_ns());
+        let is_reset = conn.ends[side].reset_at.is_some_and(|at| at <= now_ns());
         conn.pipes[1 - side].segments.clear();
 
         let mut woken = Vec::new();
-        if over {
+        if is_reset {
             // the peer has reset it already
         } else if unread {
             self.send_reset(id, side);
@@ -80,14 +75,12 @@ impl State {
 
     /// The process resets the connection.
     pub(crate) fn abort_end(&mut self, id: u64, side: usize) -> Vec<Waker> {
-        let Some(conn) = self
-            .net
-            .conns
-            .get_mut(&id)
-            .filter(|conn| !conn.ends[side].closed)
-        else {
+        let Some(conn) = self.net.conns.get_mut(&id) else {
             return Vec::new();
         };
+        if conn.ends[side].closed {
+            return Vec::new();
+        }
 
         conn.reset(side, now_ns());
         conn.pipes[side].segments.clear();
@@ -95,6 +88,7 @@ impl State {
         self.conn_wakers(id)
     }
 
+    /// The nodes of `side` and of its peer.
     fn ends(&self, id: u64, side: usize) -> Option<(usize, usize)> {
         let conn = self.net.conns.get(&id)?;
         Some((conn.ends[side].node, conn.ends[1 - side].node))
@@ -111,11 +105,8 @@ impl State {
 
     /// Removes a connection that neither kernel knows any more.
     fn forget_conn(&mut self, id: u64) {
-        if self
-            .net
-            .conns
-            .get(&id)
-            .is_some_and(|conn| conn.ends.iter().all(|end| end.closed || end.gone))
+        if let Some(conn) = self.net.conns.get(&id)
+            && conn.ends.iter().all(|end| end.closed || end.gone)
         {
             self.net.conns.remove(&id);
         }
@@ -130,16 +121,19 @@ impl State {
         which: u64,
         until_ns: u64,
     ) -> bool {
-        let lives = |conn: &Conn| conn.ends.iter().all(|end| !end.closed && !end.gone);
-        let side = |conn: &Conn| {
-            [0, 1]
-                .into_iter()
-                .find(|side| conn.ends[*side].node == from && conn.ends[1 - side].node == to)
-        };
-        let all = self.net.conns.iter().filter(|(_, conn)| lives(conn));
-        let found: Vec<(u64, usize)> = all
-            .filter_map(|(id, conn)| Some((*id, side(conn)?)))
-            .collect();
+        let mut found = Vec::new();
+        for (&id, conn) in &self.net.conns {
+            if conn.ends.iter().any(|end| end.closed || end.gone) {
+                continue;
+            }
+
+            let nodes = [conn.ends[CLIENT].node, conn.ends[SERVER].node];
+            if nodes == [from, to] {
+                found.push((id, CLIENT));
+            } else if nodes == [to, from] {
+                found.push((id, SERVER));
+            }
+        }
         if found.is_empty() {
             return false;
         }
@@ -147,16 +141,15 @@ impl State {
         let (id, side) = found[(which % found.len() as u64) as usize];
         let pipe = &mut self.net.conns.get_mut(&id).expect("just found").pipes[side];
         pipe.late_until = pipe.late_until.max(until_ns);
-
-        for (at, _) in pipe
-            .segments
-            .iter_mut()
-            .filter(|(at, _)| at.is_some_and(|at| at > now_ns()))
-        {
-            *at = at.map(|at| at.max(until_ns));
+        for (arrives, _) in &mut pipe.segments {
+            if let Some(at) = arrives
+                && *at > now_ns()
+            {
+                *at = until_ns.max(*at);
+            }
         }
-
         pipe.last = pipe.last.max(until_ns);
+
         self.net.stats.connections_held += 1;
         self.note(from, "hold", &[id, side as u64, until_ns], || {
             format!("{id}.{side} until {until_ns}")
@@ -164,21 +157,26 @@ impl State {
         true
     }
 
+    /// The connection and side of each end on `node` that is not closed.
     fn ends_on(&self, node: usize) -> Vec<(u64, usize)> {
-        let sides = |(id, conn): (&u64, &Conn)| {
-            let id = *id;
-            let here = [0, 1].map(|side| conn.ends[side].node == node && !conn.ends[side].closed);
-            [0, 1]
-                .into_iter()
-                .filter(move |side| here[*side])
-                .map(move |side| (id, side))
-        };
-        self.net.conns.iter().flat_map(sides).collect()
+        self.ends_where(|end| end.node == node && !end.closed)
+    }
+
+    fn ends_where(&self, is_wanted: impl Fn(&End) -> bool) -> Vec<(u64, usize)> {
+        let mut found = Vec::new();
+        for (&id, conn) in &self.net.conns {
+            for (side, end) in conn.ends.iter().enumerate() {
+                if is_wanted(end) {
+                    found.push((id, side));
+                }
+            }
+        }
+        found
     }
 
     /// The process on `node` died, and its kernel closes its connections.
     pub(crate) fn network_process_died(&mut self, node: usize) -> Vec<Waker> {
-        self.net.listening.retain(|(at, _), _| *at != node);
+        self.net.listening.retain(|(owner, _), _| *owner != node);
         let mut woken = Vec::new();
         for (id, side) in self.ends_on(node) {
             woken.extend(self.close_end(id, side));
@@ -188,7 +186,7 @@ impl State {
 
     /// The machine of `node` lost power: it does not answer, and its peers are not told.
     pub(crate) fn network_powers_off(&mut self, node: usize) -> Vec<Waker> {
-        self.net.listening.retain(|(at, _), _| *at != node);
+        self.net.listening.retain(|(owner, _), _| *owner != node);
         let mut woken = Vec::new();
         for (id, side) in self.ends_on(node) {
             let conn = self.net.conns.get_mut(&id).expect("just listed");
@@ -198,7 +196,7 @@ impl State {
             let peer = &mut conn.ends[1 - side];
             if !peer.closed && !peer.gone {
                 if conn.pipes[1 - side].held > 0 {
-                    peer.stuck_since = peer.stuck_since.or(Some(now_ns()));
+                    peer.mark_stuck();
                 }
                 self.net.stats.half_open += 1;
             }
@@ -240,12 +238,12 @@ impl State {
 
     /// The link from `from` to `to` works again, and delayed data arrives in order.
     pub(crate) fn network_heals(&mut self, from: usize, to: usize) -> Vec<Waker> {
+        // A closed end may still have data, a FIN or a reset to deliver.
+        let mut senders = self.ends_on(from);
+        senders.extend(self.ends_where(|end| end.node == from && end.closed));
+
         let mut woken = Vec::new();
-        for (id, side) in self
-            .ends_on(from)
-            .into_iter()
-            .chain(self.ends_closed_on(from))
-        {
+        for (id, side) in senders {
             if self.ends(id, side) != Some((from, to)) {
                 continue;
             }
@@ -265,11 +263,11 @@ impl State {
             let pipe = &mut conn.pipes[side];
             pipe.last = pipe.last.max(at);
             let last = pipe.last;
-            pipe.segments
-                .iter_mut()
-                .for_each(|(arrives, _)| *arrives = arrives.or(Some(last)));
+            for (arrives, _) in &mut pipe.segments {
+                arrives.get_or_insert(last);
+            }
             if let Some(fin) = &mut pipe.fin {
-                *fin = fin.or(Some(last));
+                fin.get_or_insert(last);
             }
 
             if !conn.ends[1 - side].gone {
@@ -286,39 +284,21 @@ impl State {
         woken
     }
 
-    /// As `ends_on`, for ends that are closed while their peers are not.
-    fn ends_closed_on(&self, node: usize) -> Vec<(u64, usize)> {
-        let sides = |(id, conn): (&u64, &Conn)| {
-            let id = *id;
-            let here = [0, 1].map(|side| conn.ends[side].node == node && conn.ends[side].closed);
-            [0, 1]
-                .into_iter()
-                .filter(move |side| here[*side])
-                .map(move |side| (id, side))
-        };
-        self.net.conns.iter().flat_map(sides).collect()
-    }
-
     /// A device between `one` and `other` resets all their connections.
     pub(crate) fn network_resets(&mut self, one: usize, other: usize) -> (usize, Vec<Waker>) {
-        let between = |conn: &Conn| {
-            let nodes = [conn.ends[0].node, conn.ends[1].node];
-            nodes == [one, other] || nodes == [other, one]
-        };
-
-        let ids: Vec<u64> = self
-            .net
-            .conns
-            .iter()
-            .filter(|(_, conn)| between(conn))
-            .map(|(id, _)| *id)
-            .collect();
+        let mut ids = Vec::new();
+        for (&id, conn) in &self.net.conns {
+            let nodes = [conn.ends[CLIENT].node, conn.ends[SERVER].node];
+            if nodes == [one, other] || nodes == [other, one] {
+                ids.push(id);
+            }
+        }
 
         let mut woken = Vec::new();
         for id in &ids {
             let conn = self.net.conns.get_mut(id).expect("just listed");
-            conn.reset(0, now_ns());
-            conn.reset(1, now_ns());
+            conn.reset(CLIENT, now_ns());
+            conn.reset(SERVER, now_ns());
             woken.extend(conn.wakers());
             self.note(one, "reset-both", &[*id], || id.to_string());
         }

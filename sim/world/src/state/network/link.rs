@@ -49,17 +49,14 @@ const LOOPBACK_NS: (u64, u64) = (5_000, 50_000);
 
 impl Net {
     pub(crate) fn link(&self, from: usize, to: usize) -> Link {
-        self.links
-            .get(&(from, to))
-            .cloned()
-            .unwrap_or_else(|| Link {
-                latency_ns: if from == to {
-                    LOOPBACK_NS
-                } else {
-                    Link::default().latency_ns
-                },
+        match self.links.get(&(from, to)) {
+            Some(link) => link.clone(),
+            None if from == to => Link {
+                latency_ns: LOOPBACK_NS,
                 ..Link::default()
-            })
+            },
+            None => Link::default(),
+        }
     }
 }
 
@@ -73,9 +70,9 @@ impl State {
 
         let mut leaves_ns = now_ns();
         if let Some(rate) = link.bandwidth {
-            let takes = u64::try_from(len as u128 * 1_000_000_000 / u128::from(rate.max(1)))
-                .unwrap_or(u64::MAX);
-            leaves_ns = leaves_ns.max(link.busy_until_ns).saturating_add(takes);
+            let takes_ns = len as u128 * 1_000_000_000 / u128::from(rate.max(1));
+            let takes_ns = u64::try_from(takes_ns).unwrap_or(u64::MAX);
+            leaves_ns = leaves_ns.max(link.busy_until_ns).saturating_add(takes_ns);
             link.busy_until_ns = leaves_ns;
         }
 

@@ -18,6 +18,10 @@ use tap::Tap;
 use crate::entropy::Ratio;
 use crate::state::{DRIVER, State};
 
+/// The ports that a kernel assigns by itself: the first, and how many there are.
+const EPHEMERAL_PORT_FIRST: u16 = 32_768;
+const EPHEMERAL_PORTS: u16 = 28_000;
+
 /// How a node's kernel handles incoming connections.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeFaults {
@@ -100,21 +104,22 @@ pub(crate) struct Net {
 impl Net {
     /// Removes everything and returns the wakers, to be dropped once the world is unlocked.
     pub(crate) fn end(&mut self) -> Vec<Waker> {
-        let listening = std::mem::take(&mut self.listening)
-            .into_values()
-            .flat_map(|listening| listening.waiting);
-        let conns = std::mem::take(&mut self.conns).into_values();
-        listening
-            .chain(conns.flat_map(|mut conn| conn.wakers()))
-            .chain(self.tap.reader.take())
-            .collect()
+        let mut wakers = Vec::new();
+        for listening in std::mem::take(&mut self.listening).into_values() {
+            wakers.extend(listening.waiting);
+        }
+        for mut conn in std::mem::take(&mut self.conns).into_values() {
+            wakers.extend(conn.wakers());
+        }
+        wakers.extend(self.tap.reader.take());
+        wakers
     }
 
     /// A free port on `node`.
     pub(crate) fn free_port(&mut self, node: usize) -> u16 {
         loop {
-            self.next_port = (self.next_port + 1) % 28_000;
-            let port = 32_768 + self.next_port;
+            self.next_port = (self.next_port + 1) % EPHEMERAL_PORTS;
+            let port = EPHEMERAL_PORT_FIRST + self.next_port;
             if !self.listening.contains_key(&(node, port)) {
                 return port;
             }
@@ -135,15 +140,13 @@ impl State {
             return Some(from);
         }
 
-        let named = self
-            .nodes
-            .iter()
-            .position(|node| &*node.name == host)
-            .filter(|index| *index != DRIVER);
-        let by_address =
-            || (DRIVER + 1..self.nodes.len()).find(|node| ip(*node).to_string() == host);
-        named
-            .or_else(|| self.net.aliases.get(host).copied())
-            .or_else(by_address)
+        let mut nodes = DRIVER + 1..self.nodes.len();
+        if let Some(node) = nodes.clone().find(|node| &*self.nodes[*node].name == host) {
+            return Some(node);
+        }
+        if let Some(node) = self.net.aliases.get(host) {
+            return Some(*node);
+        }
+        nodes.find(|node| ip(*node).to_string() == host)
     }
 }

@@ -5,7 +5,7 @@ use std::task::Waker;
 
 use bytes::{Buf, Bytes};
 
-use super::connection::Conn;
+use super::connection::SERVER;
 use crate::state::State;
 
 /// A frame begins with its length, as a big-endian `u32`.
@@ -14,32 +14,49 @@ const LENGTH_BYTES: usize = size_of::<u32>();
 #[derive(Default)]
 pub(crate) struct Tap {
     pub(crate) port: Option<u16>,
-    /// Each with its connection, its side, and the machines of both ends.
-    pub(crate) frames: VecDeque<(u64, usize, [usize; 2], Bytes)>,
+    pub(crate) frames: VecDeque<TappedFrame>,
     pub(crate) reader: Option<Waker>,
+}
+
+/// A complete frame that the tap's reader has not taken yet.
+pub(crate) struct TappedFrame {
+    pub(crate) connection: u64,
+    /// The end of the connection that sent it.
+    pub(crate) side: usize,
+    /// The nodes of the sender and of the receiver.
+    pub(crate) from: usize,
+    pub(crate) to: usize,
+    pub(crate) bytes: Bytes,
 }
 
 impl State {
     /// Shows the tap what `side` of a connection sends.
     pub(crate) fn tap(&mut self, id: u64, side: usize, data: &[u8]) {
         let tap = &mut self.net.tap;
-        let is_tapped = |conn: &&mut Conn| tap.port == Some(conn.ends[1].addr.port());
-        let Some(conn) = self.net.conns.get_mut(&id).filter(is_tapped) else {
+        let Some(conn) = self.net.conns.get_mut(&id) else {
             return;
         };
+        if tap.port != Some(conn.ends[SERVER].addr.port()) {
+            return;
+        }
 
-        let machines = [conn.ends[0].node, conn.ends[1].node];
         let sent = &mut conn.pipes[side].tapped;
         sent.extend_from_slice(data);
 
-        while let Some(length) = sent
-            .first_chunk()
-            .map(|length| u32::from_be_bytes(*length) as usize)
-            && sent.len() >= LENGTH_BYTES + length
-        {
+        while let Some(prefix) = sent.first_chunk() {
+            let length = u32::from_be_bytes(*prefix) as usize;
+            if sent.len() < LENGTH_BYTES + length {
+                break;
+            }
+
             sent.advance(LENGTH_BYTES);
-            tap.frames
-                .push_back((id, side, machines, sent.split_to(length).freeze()));
+            tap.frames.push_back(TappedFrame {
+                connection: id,
+                side,
+                from: conn.ends[side].node,
+                to: conn.ends[1 - side].node,
+                bytes: sent.split_to(length).freeze(),
+            });
             tap.reader.take().into_iter().for_each(Waker::wake);
         }
     }

@@ -90,6 +90,7 @@ impl<'a, C: Charset> Cursor<'a, C> {
             .and_then(|at| self.unit(before, at));
 
         match (last, self.peek()) {
+            // The bytes ended between the two characters of a CRLF.
             (Some(b'\r'), _) => _ = self.take(b'\n'),
             (Some(last), Some(b'\r' | b'\n')) if last != b'\n' => self.end_line()?,
             _ => {}
@@ -153,49 +154,46 @@ impl<'a, C: Charset> Cursor<'a, C> {
         }
 
         self.end_line()?;
-        problem.map_or(Ok(fields), |reason| Err(Stop::Bad(reason)))
+        match problem {
+            Some(reason) => Err(Stop::Bad(reason)),
+            None => Ok(fields),
+        }
     }
 
     /// The inner error is one of the encoding.
     fn field(&mut self, separator: u8, trims: bool) -> Result<Result<String, String>, Stop> {
         let start = self.at;
+        let is_field_end = |unit| unit == separator || is_line_break(unit);
 
         self.skip_while(|unit| unit == b' ');
         let Some(quoted) = self.quoted()? else {
-            self.skip_while(|unit| unit != separator && !is_line_break(unit));
-            let text = self.charset.decode(&self.bytes[start..self.at]);
-            let is_padded = |text: &str| trims && text.trim().len() < text.len();
-            return Ok(text.map(|text| {
-                if is_padded(&text) {
-                    text.trim().to_owned()
-                } else {
-                    text
-                }
-            }));
+            self.skip_while(|unit| !is_field_end(unit));
+            let mut field = self.charset.decode(&self.bytes[start..self.at]);
+            if trims
+                && let Ok(text) = &mut field
+                && text.trim().len() < text.len()
+            {
+                *text = text.trim().to_owned();
+            }
+            return Ok(field);
         };
         if !quoted.is_closed {
             return Err(Stop::Bad("a quote is opened and never closed".into()));
         }
 
         self.skip_while(|unit| unit == b' ');
-        if self
-            .peek()
-            .is_some_and(|unit| unit != separator && !is_line_break(unit))
-        {
+        if self.peek().is_some_and(|unit| !is_field_end(unit)) {
             let reason = "text follows a closing quote; write a quote within quotes as \"\"";
             return Err(Stop::Bad(reason.into()));
         }
 
         // The line breaks in a field are the same whatever system saved the file.
-        let unescaped = |text: String| {
+        let field = self.charset.decode(&self.bytes[quoted.content]);
+        Ok(field.map(|text| {
             text.replace("\"\"", "\"")
                 .replace("\r\n", "\n")
                 .replace('\r', "\n")
-        };
-        Ok(self
-            .charset
-            .decode(&self.bytes[quoted.content])
-            .map(unescaped))
+        }))
     }
 
     /// Takes a text in quotes, if one starts here.
@@ -210,6 +208,7 @@ impl<'a, C: Charset> Cursor<'a, C> {
             let content = start..self.at;
 
             if self.take(b'"') {
+                // Two quotes stand for one, and a single one closes the text.
                 if !self.take(b'"') {
                     return Ok(Some(Quoted {
                         content,

@@ -31,7 +31,11 @@ pub fn rows(text: &str, separator: char, spaces: Spaces) -> impl Iterator<Item =
     let mut has_more = true;
 
     iter::from_fn(move || {
-        let row = has_more.then(|| splitter.row())?;
+        if !has_more {
+            return None;
+        }
+
+        let row = splitter.row();
         has_more = !splitter.rest().is_empty();
         splitter.cursor.end_line().expect("the text is whole");
         Some(row)
@@ -82,11 +86,11 @@ impl<'a> Splitter<'a> {
                 Some(quoted) => {
                     row.has_open_quote = !quoted.is_closed;
                     let mut field = self.text[quoted.content].replace("\"\"", "\"");
-                    field.extend(
-                        unquoted
-                            .chars()
-                            .filter(|character| !(trims && character.is_whitespace())),
-                    );
+                    for character in unquoted.chars() {
+                        if !(trims && character.is_whitespace()) {
+                            field.push(character);
+                        }
+                    }
                     field
                 }
             };

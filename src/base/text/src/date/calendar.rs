@@ -51,12 +51,11 @@ impl Calendar {
             (100 * centuries + years, day_of_year)
         };
 
-        let months = (5 * day_of_year + 2) / 153;
-        (
-            year + i64::from(months >= 10),
-            (months + 2) % 12 + 1,
-            day_of_year - days_before(months) + 1,
-        )
+        let months_since_march = (5 * day_of_year + 2) / 153;
+        let is_january_or_february = months_since_march >= 10;
+        let month = (months_since_march + 2) % 12 + 1;
+        let day = day_of_year - days_before(months_since_march) + 1;
+        (year + i64::from(is_january_or_february), month, day)
     }
 
     /// The number of days in a month.
@@ -71,6 +70,7 @@ impl Calendar {
 
 /// 0 for Sunday.
 pub fn weekday(days: i64) -> i64 {
+    // 1970-01-01 was a Thursday.
     (days + 4).rem_euclid(7)
 }
 
@@ -81,8 +81,10 @@ fn days_before(months: i64) -> i64 {
 
 /// Whole years, of which every fourth is a leap year, and the days that are left.
 fn split_years(days: i64) -> (i64, i64) {
-    let years = (4 * days + 3).div_euclid(1461);
-    (years, days - (1461 * years).div_euclid(4))
+    const FOUR_YEARS: i64 = 4 * 365 + 1;
+
+    let years = (4 * days + 3).div_euclid(FOUR_YEARS);
+    (years, days - (FOUR_YEARS * years).div_euclid(4))
 }
 
 #[cfg(test)]

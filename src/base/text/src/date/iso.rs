@@ -34,9 +34,13 @@ pub fn format_offset(millis: i64) -> String {
 
 /// `09:30:15`, without milliseconds, and without the seconds if they are zero.
 pub fn format_short_time(millis: i64) -> String {
-    match (millis / 3_600_000, millis / 60_000 % 60, millis / 1000 % 60) {
-        (hour, minute, 0) => format!("{hour:02}:{minute:02}"),
-        (hour, minute, second) => format!("{hour:02}:{minute:02}:{second:02}"),
+    let hour = millis / 3_600_000;
+    let minute = millis / 60_000 % 60;
+    let second = millis / 1000 % 60;
+    if second == 0 {
+        format!("{hour:02}:{minute:02}")
+    } else {
+        format!("{hour:02}:{minute:02}:{second:02}")
     }
 }
 
@@ -60,10 +64,11 @@ pub fn push_time(out: &mut String, micros: i64, places: usize) {
 
     out.push('.');
     push_digits(out, micros % SECOND_MICROS, 6);
-    out.truncate(match places {
+    let length = match places {
         0 => out.trim_end_matches('0').trim_end_matches('.').len(),
         _ => out.len() - 6 + places.min(6),
-    });
+    };
+    out.truncate(length);
 }
 
 /// Appends `number`, which is not negative, with at least `width` digits. It is much faster than
@@ -77,19 +82,16 @@ pub fn push_digits(out: &mut String, mut number: i64, width: usize) {
         number /= 10;
     }
 
-    out.extend(
-        digits[start.min(20 - width)..]
-            .iter()
-            .map(|&digit| char::from(digit)),
-    );
+    let start = start.min(digits.len() - width);
+    out.extend(digits[start..].iter().map(|&digit| char::from(digit)));
 }
 
 /// A number of exactly `width` digits that is below `limit`.
 pub fn parse_digits(text: &str, width: usize, limit: i64) -> Option<i64> {
-    let is_plain = text.len() == width && text.bytes().all(|digit| digit.is_ascii_digit());
-    text.parse()
-        .ok()
-        .filter(|number| is_plain && *number < limit)
+    if text.len() != width || !text.bytes().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    text.parse().ok().filter(|number| *number < limit)
 }
 
 /// The days of `2026`, `2026-03` or `2026-03-31`.
@@ -97,26 +99,25 @@ pub fn parse_date(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, '-');
     let year = parse_digits(parts.next()?, 4, 10_000)?;
     let month = parse_digits(parts.next().unwrap_or("01"), 2, 13)?;
-    let day = parse_digits(
-        parts.next().unwrap_or("01"),
-        2,
-        Calendar::Iso.month_length(year, month) + 1,
-    )?;
+    let last_day = Calendar::Iso.month_length(year, month);
+    let day = parse_digits(parts.next().unwrap_or("01"), 2, last_day + 1)?;
     (month > 0 && day > 0).then(|| Calendar::Iso.days_of(year, month, day))
 }
 
 /// The milliseconds of `09`, `09:30`, `09:30:15` or `09:30:15.25`.
 pub fn parse_time(text: &str) -> Option<i64> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    if fraction.len() > 9 || text.contains('.') && whole.len() != 8 {
+    let has_seconds = whole.len() == "09:30:15".len();
+    if fraction.len() > 9 || (text.contains('.') && !has_seconds) {
         return None;
     }
 
     let mut parts = whole.splitn(3, ':');
-    let mut next = |limit| parse_digits(parts.next().unwrap_or("00"), 2, limit);
-    let seconds = next(24)? * 3600 + next(60)? * 60 + next(60)?;
+    let hours = parse_digits(parts.next().unwrap_or("00"), 2, 24)?;
+    let minutes = parse_digits(parts.next().unwrap_or("00"), 2, 60)?;
+    let seconds = parse_digits(parts.next().unwrap_or("00"), 2, 60)?;
     let nanos = parse_digits(&format!("{fraction:0<9}"), 9, i64::MAX)?;
-    Some(seconds * 1000 + nanos / 1_000_000)
+    Some((hours * 3600 + minutes * 60 + seconds) * 1000 + nanos / 1_000_000)
 }
 
 /// The milliseconds of `Z`, `+2`, `+02`, `+0230`, `-02:30` or `+02:30:15`.
@@ -137,11 +138,15 @@ pub fn parse_offset(text: &str) -> Option<i64> {
     }
 
     // Java's offsets end at 18:00:00.
-    let all = parse_digits(&format!("{digits:0<6}"), 6, 180_001)?;
-    let hours = all / 10_000;
-    let minutes = all / 100 % 100;
-    let seconds = all % 100;
-    (minutes < 60 && seconds < 60).then_some(sign * 1000 * (hours * 3600 + minutes * 60 + seconds))
+    let hhmmss = parse_digits(&format!("{digits:0<6}"), 6, 180_001)?;
+    let hours = hhmmss / 10_000;
+    let minutes = hhmmss / 100 % 100;
+    let seconds = hhmmss % 100;
+    if minutes >= 60 || seconds >= 60 {
+        return None;
+    }
+
+    Some(sign * 1000 * (hours * 3600 + minutes * 60 + seconds))
 }
 
 /// The milliseconds since 1970 of a text such as `2026-03`, `2026-03-31 09:30` or
@@ -149,11 +154,11 @@ pub fn parse_offset(text: &str) -> Option<i64> {
 ///
 /// Missing parts are the first of their kind; the zone is UTC unless the text has an offset.
 pub fn parse_timestamp(text: &str) -> Option<i64> {
-    let (date, time) = text
-        .trim()
-        .split_once(['T', ' '])
-        .unwrap_or((text.trim(), ""));
-    let (time, offset) = time.split_at(time.find(['+', '-', 'Z']).unwrap_or(time.len()));
+    let text = text.trim();
+    let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, ""));
+    let offset_start = time.find(['+', '-', 'Z']).unwrap_or(time.len());
+    let (time, offset) = time.split_at(offset_start);
+
     let offset = if offset.is_empty() {
         0
     } else {

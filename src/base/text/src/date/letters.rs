@@ -81,7 +81,10 @@ pub fn field(calendar: Calendar, letter: char, local_millis: i64) -> Option<i64>
         'y' => year_of_era(year),
         'Y' => calendar.date_of(saturday).0,
         'M' | 'L' => month,
-        'w' => (saturday - calendar.days_of(calendar.date_of(saturday).0, 1, 1)) / 7 + 1,
+        'w' => {
+            let (week_year, ..) = calendar.date_of(saturday);
+            (saturday - calendar.days_of(week_year, 1, 1)) / 7 + 1
+        }
         'W' => (day + 5 - weekday(days)) / 7 + 1,
         'D' => days - calendar.days_of(year, 1, 1) + 1,
         'd' => day,

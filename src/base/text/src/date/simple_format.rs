@@ -89,7 +89,13 @@ impl DatePattern {
             match *part {
                 Part::Literal(literal) => text = text.strip_prefix(literal)?,
                 Part::Field(letter, count) => {
-                    let is_adjacent = matches!(self.0.get(index + 1), Some(&Part::Field(next, count)) if is_number(next, count));
+                    // If another number follows at once, this one has exactly its width.
+                    let is_adjacent = match self.0.get(index + 1) {
+                        Some(&Part::Field(next_letter, next_count)) => {
+                            is_number(next_letter, next_count)
+                        }
+                        _ => false,
+                    };
                     text = text.trim_start_matches([' ', '\t']);
                     parsed.read(&mut text, letter, count, is_adjacent)?;
                 }
@@ -110,13 +116,8 @@ fn is_number(letter: char, count: usize) -> bool {
 
 fn format_field(text: &mut String, letter: char, count: usize, millis: i64) {
     let value = match letter {
-        'z' => {
-            return text.push_str(if count >= 4 {
-                "Coordinated Universal Time"
-            } else {
-                "UTC"
-            });
-        }
+        'z' if count >= 4 => return text.push_str("Coordinated Universal Time"),
+        'z' => return text.push_str("UTC"),
         'Z' => return text.push_str("+0000"),
         'X' => return text.push('Z'),
         'u' => (weekday(millis.div_euclid(DAY_MS)) + 6) % 7 + 1,
@@ -144,6 +145,7 @@ fn format_field(text: &mut String, letter: char, count: usize, millis: i64) {
     let _ = write!(text, "{number:0count$}");
 }
 
+/// The fields that were read from a text so far.
 #[derive(Default)]
 struct Parsed {
     year: i64,
@@ -157,6 +159,7 @@ struct Parsed {
     hour_of_day: Option<i64>,
     /// From the hour of the half day and AM or PM.
     hour: i64,
+    /// Minutes, seconds and milliseconds, less the offset of the zone.
     millis: i64,
 }
 
@@ -219,24 +222,27 @@ impl Parsed {
         let year = if self.is_bc { 1 - self.year } else { self.year };
         let days = if self.by_week || self.week.is_some() {
             let new_year = CALENDAR.days_of(year, 1, 1);
-            new_year - weekday(new_year) + (self.week.unwrap_or(1) - 1) * 7 + self.weekday
+            let first_sunday = new_year - weekday(new_year);
+            first_sunday + (self.week.unwrap_or(1) - 1) * 7 + self.weekday
         } else {
             CALENDAR.days_of(year, self.month, self.day)
         };
-        days.checked_mul(DAY_MS)?
-            .checked_add(self.hour_of_day.unwrap_or(self.hour) * 3_600_000 + self.millis)
+
+        let time = self.hour_of_day.unwrap_or(self.hour) * 3_600_000 + self.millis;
+        days.checked_mul(DAY_MS)?.checked_add(time)
     }
 }
 
-fn take_number(text: &mut &str, most: usize) -> Option<i64> {
+/// Takes an integer of at most `length_max` characters, with its sign.
+fn take_number(text: &mut &str, length_max: usize) -> Option<i64> {
     let sign = usize::from(text.starts_with('-'));
-    let length = (sign
-        + text
-            .bytes()
-            .skip(sign)
-            .take_while(u8::is_ascii_digit)
-            .count())
-    .min(most);
+    let digit_count = text
+        .bytes()
+        .skip(sign)
+        .take_while(u8::is_ascii_digit)
+        .count();
+    let length = (sign + digit_count).min(length_max);
+
     let (digits, rest) = text.split_at(length);
     *text = rest;
     digits.parse::<i32>().ok().map(i64::from)
@@ -267,8 +273,10 @@ fn take_zone(text: &mut &str, letter: char, count: usize) -> Option<i64> {
 
     let sign = if take_prefix(text, "-") {
         -1
+    } else if take_prefix(text, "+") {
+        1
     } else {
-        take_prefix(text, "+").then_some(1)?
+        return None;
     };
     let hours = take_number(text, 2).filter(|hours| (0..24).contains(hours))?;
     if letter == 'X' && count == 1 {
@@ -278,5 +286,6 @@ fn take_zone(text: &mut &str, letter: char, count: usize) -> Option<i64> {
         return None;
     }
 
-    Some(sign * (hours * 60 + take_number(text, 2).filter(|minutes| (0..60).contains(minutes))?))
+    let minutes = take_number(text, 2).filter(|minutes| (0..60).contains(minutes))?;
+    Some(sign * (hours * 60 + minutes))
 }

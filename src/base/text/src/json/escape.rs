@@ -65,12 +65,13 @@ impl Escapes {
 pub(super) fn quote(text: &str, escapes: Escapes, out: &mut impl Write) -> fmt::Result {
     let is_suspect = escapes.suspects();
 
-    out.write_str("\"")?;
     // Without an early exit, the compiler checks many bytes at once.
-    if text
+    let has_suspect = text
         .bytes()
-        .fold(false, |found, byte| found | is_suspect(byte))
-    {
+        .fold(false, |found, byte| found | is_suspect(byte));
+
+    out.write_str("\"")?;
+    if has_suspect {
         write_escaped(text, escapes, out)?;
     } else {
         out.write_str(text)?;

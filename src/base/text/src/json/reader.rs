@@ -191,6 +191,7 @@ impl<'a> Reader<'a> {
             [b'/', b'*', rest @ ..] => (b"*/", rest),
             _ => return false,
         };
+
         let length = rest.windows(end.len()).position(|window| window == end);
         self.at += 2 + length.map_or(rest.len(), |length| length + end.len());
         true
@@ -494,9 +495,9 @@ fn plain_end(bytes: &[u8], mut at: usize) -> usize {
         at += 8;
     }
 
-    while bytes
-        .get(at)
-        .is_some_and(|byte| *byte >= b' ' && !matches!(byte, b'"' | b'\\'))
+    while let Some(&byte) = bytes.get(at)
+        && byte >= b' '
+        && !matches!(byte, b'"' | b'\\')
     {
         at += 1;
     }

@@ -170,10 +170,14 @@ impl<'a> Json<'a> {
 
     /// A schema's parameters as an object, if it has any.
     pub fn of_parameters(parameters: &[(String, String)]) -> Option<Json<'a>> {
+        if parameters.is_empty() {
+            return None;
+        }
+
         let members = parameters
             .iter()
             .map(|(name, value)| (name.clone().into(), value.as_str().into()));
-        (!parameters.is_empty()).then(|| Json::Object(members.collect()))
+        Some(Json::Object(members.collect()))
     }
 
     /// Adds or replaces a member of an object.
@@ -313,12 +317,9 @@ impl<'a> DistinctMembers<'a> {
             return self.members.push((key, value));
         }
 
-        let position = match self
-            .members
-            .iter()
-            .take(FEW_MEMBERS)
-            .position(|(other, _)| *other == key)
-        {
+        // A key that is not found gets the position `count`, behind all others.
+        let mut first_members = self.members.iter().take(FEW_MEMBERS);
+        let position = match first_members.position(|(other, _)| *other == key) {
             Some(position) => position,
             None if count < FEW_MEMBERS => count,
             None => *self.later_positions.entry(key.clone()).or_insert(count),

@@ -77,12 +77,11 @@ impl Automaton {
         let whole = self
             .whole
             .get_or_init(|| Dfa::new(tree, Extent::Whole, thompson::Config::new()));
+        let whole = whole.as_ref().ok_or(GaveUp)?;
+
         let start = start::Config::new().anchored(Anchored::Yes);
-        Ok(whole
-            .as_ref()
-            .ok_or(GaveUp)?
-            .scan(&start, text.bytes(), text.len(), budget)?
-            .is_some())
+        let length = whole.scan(&start, text.bytes(), text.len(), budget)?;
+        Ok(length.is_some())
     }
 
     /// The first match that starts at `from` or later.
@@ -95,30 +94,31 @@ impl Automaton {
     ) -> Result<Option<Range<usize>>, GaveUp> {
         let bytes = text.as_bytes();
 
+        // Scan forwards to the end of the match.
         let start = start::Config::new().look_behind(bytes[..from].last().copied());
         let ahead = bytes[from..].iter().copied();
-        let Some(distance) = self
+        let distance = self
             .forward
-            .scan(&start, ahead, bytes.len() - from, budget)?
-        else {
+            .scan(&start, ahead, bytes.len() - from, budget)?;
+        let Some(distance) = distance else {
             return Ok(None);
         };
         let end = from + distance;
 
+        // Scan backwards from there to its start.
         let reverse = thompson::Config::new().reverse(true);
         let backward = self
             .backward
             .get_or_init(|| Dfa::new(tree, Extent::Anywhere, reverse));
+        let backward = backward.as_ref().ok_or(GaveUp)?;
         let start = start::Config::new()
             .look_behind(bytes.get(end).copied())
             .anchored(Anchored::Yes);
         let behind = bytes[..end].iter().rev().copied();
-        let length = backward
-            .as_ref()
-            .ok_or(GaveUp)?
-            .scan(&start, behind, distance, budget)?;
+        let length = backward.scan(&start, behind, distance, budget)?;
+        let length = length.ok_or(GaveUp)?;
 
-        Ok(Some(end - length.ok_or(GaveUp)?..end))
+        Ok(Some(end - length..end))
     }
 
     /// The groups of a match that [`Automaton::find`] has found.
@@ -130,19 +130,18 @@ impl Automaton {
         budget: &mut Budget,
     ) -> Result<Groups, GaveUp> {
         // At worst, the library follows every part of the pattern at every byte.
-        budget.spend(
-            found.len().saturating_mul(1 + tree.size / 4) + STEPS_PER_SCAN * tree.group_count,
-        )?;
+        let steps_per_byte = 1 + tree.size / 4;
+        let steps = found.len().saturating_mul(steps_per_byte) + STEPS_PER_SCAN * tree.group_count;
+        budget.spend(steps)?;
 
         let regex = self.groups.get_or_init(|| {
             meta::Regex::new(&print(tree, Engine::Automaton, Extent::Anywhere)).ok()
         });
         let regex = regex.as_ref().ok_or(GaveUp)?;
+
+        let input = Input::new(text).range(found).anchored(Anchored::Yes);
         let mut captures = regex.create_captures();
-        regex.search_captures(
-            &Input::new(text).range(found).anchored(Anchored::Yes),
-            &mut captures,
-        );
+        regex.search_captures(&input, &mut captures);
 
         Ok((1..=tree.group_count)
             .map(|group| captures.get_group(group).map(|span| span.range()))
@@ -205,6 +204,7 @@ impl Dfa {
             state = next.map_err(|_| GaveUp)?;
 
             budget.spend(1)?;
+            // The DFA has dropped its states. Building them was work too.
             if cache.clear_count() != clear_count {
                 clear_count = cache.clear_count();
                 budget.spend(CACHE_BYTES)?;

@@ -65,16 +65,18 @@ impl Backtracker {
             budget.spend(limit.saturating_mul(steps_per_backtrack))?;
             let program = self.program(tree, extent, level).map_err(|_| GaveUp)?;
 
-            let captures =
-                match program.captures_input(input.clone().anchored(extent == Extent::Whole)) {
-                    Ok(Some(captures)) => captures,
-                    Ok(None) => return Ok(None),
-                    Err(Error::RuntimeError(RuntimeError::BacktrackLimitExceeded)) => continue,
-                    Err(_) => return Err(GaveUp),
-                };
+            let input = input.clone().anchored(extent == Extent::Whole);
+            let captures = match program.captures_input(input) {
+                Ok(Some(captures)) => captures,
+                Ok(None) => return Ok(None),
+                Err(Error::RuntimeError(RuntimeError::BacktrackLimitExceeded)) => continue,
+                Err(_) => return Err(GaveUp),
+            };
+
             let range_of = |group| captures.get(group).map(|found| found.range());
             let groups = (1..=tree.group_count).map(range_of).collect();
-            return Ok(Some(Match::new(text, range_of(0).ok_or(GaveUp)?, groups)));
+            let range = range_of(0).ok_or(GaveUp)?;
+            return Ok(Some(Match::new(text, range, groups)));
         }
         Err(GaveUp)
     }

@@ -80,15 +80,17 @@ pub fn negated(mut class: ClassUnicode) -> ClassUnicode {
 
 /// Adds the other case of each ASCII letter.
 pub fn fold_ascii_case(class: &mut ClassUnicode) {
+    // The two cases of an ASCII letter differ in this bit.
+    const CASE_BIT: u32 = 0x20;
+
     for (first, last) in [(b'a', b'z'), (b'A', b'Z')] {
         let mut letters = range(first.into(), last.into());
         letters.intersect(class);
 
         for letters in letters.iter() {
-            class.union(&range(
-                u32::from(letters.start()) ^ 0x20,
-                u32::from(letters.end()) ^ 0x20,
-            ));
+            let first = u32::from(letters.start()) ^ CASE_BIT;
+            let last = u32::from(letters.end()) ^ CASE_BIT;
+            class.union(&range(first, last));
         }
     }
 }
@@ -172,7 +174,10 @@ fn look_up(members: &str) -> Option<ClassUnicode> {
     match regex_syntax::parse(members).ok()?.into_kind() {
         HirKind::Class(Class::Unicode(class)) => Some(class),
         HirKind::Class(Class::Bytes(class)) => class.to_unicode_class(),
-        HirKind::Literal(only) => Some(of(&[str::from_utf8(&only.0).ok()?.parse().ok()?])),
+        HirKind::Literal(literal) => {
+            let character = str::from_utf8(&literal.0).ok()?.parse().ok()?;
+            Some(of(&[character]))
+        }
         _ => None,
     }
 }

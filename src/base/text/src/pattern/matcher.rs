@@ -26,10 +26,10 @@ pub struct Matcher<'a> {
 
 impl<'a> Matcher<'a> {
     pub(super) fn new(compiled: &'a Compiled, text: &'a str) -> Matcher<'a> {
-        let automaton = compiled
-            .automaton
-            .as_ref()
-            .filter(|_| Automaton::is_exact_for(&compiled.tree, text));
+        let automaton = match &compiled.automaton {
+            Some(automaton) if Automaton::is_exact_for(&compiled.tree, text) => Some(automaton),
+            _ => None,
+        };
 
         Matcher {
             compiled,
@@ -63,14 +63,11 @@ impl<'a> Matcher<'a> {
         } = self.compiled;
         let outcome = match self.automaton {
             Some(automaton) => automaton.matches(tree, self.text, &mut self.budget),
-            None => backtracker
-                .find(
-                    tree,
-                    Extent::Whole,
-                    &RegexInput::new(self.text),
-                    &mut self.budget,
-                )
-                .map(|found| found.is_some()),
+            None => {
+                let input = RegexInput::new(self.text);
+                let found = backtracker.find(tree, Extent::Whole, &input, &mut self.budget);
+                found.map(|found| found.is_some())
+            }
         };
         outcome.map_err(|GaveUp| self.too_much_work())
     }

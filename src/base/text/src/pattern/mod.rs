@@ -5,7 +5,8 @@
 //!
 //! let pattern = Pattern::new(r"\Qshop.\E(?!tmp_)(\w+)")?;
 //! assert!(!pattern.matches("shop.tmp_orders")?);
-//! assert_eq!(pattern.replace_first("shop.orders", &pattern.replacement("cdc-$1")?)?, "cdc-orders");
+//! let replacement = pattern.replacement("cdc-$1")?;
+//! assert_eq!(pattern.replace_first("shop.orders", &replacement)?, "cdc-orders");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
@@ -104,13 +105,11 @@ impl Pattern {
     /// # Errors
     /// As [`Pattern::new`].
     pub fn ignoring_case(source: &str) -> Result<Pattern, PatternError> {
-        Pattern::compile(
-            source,
-            flags::Flags {
-                ignores_case: true,
-                ..flags::Flags::default()
-            },
-        )
+        let flags = flags::Flags {
+            ignores_case: true,
+            ..flags::Flags::default()
+        };
+        Pattern::compile(source, flags)
     }
 
     fn compile(source: &str, flags: flags::Flags) -> Result<Pattern, PatternError> {
@@ -186,13 +185,13 @@ impl Pattern {
         &self,
         text: &str,
         replacement: &Replacement,
-        most: usize,
+        count_max: usize,
     ) -> Result<String, TooMuchWork> {
         let mut matcher = self.matcher(text);
         let mut result = String::new();
         let mut copied = 0;
 
-        for _ in 0..most {
+        for _ in 0..count_max {
             let Some(found) = matcher.find_with_groups()? else {
                 break;
             };

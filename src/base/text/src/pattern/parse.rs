@@ -40,20 +40,13 @@ pub fn parse(pattern: &str, flags: Flags) -> Result<Tree> {
         return Err(PatternError::TooLarge);
     }
 
-    let Parser {
-        group_count,
-        group_names,
-        range_count,
-        features,
-        ..
-    } = parser;
     Ok(Tree {
         root,
-        group_count,
-        group_names,
+        group_count: parser.group_count,
+        group_names: parser.group_names,
         size,
-        range_count,
-        features,
+        range_count: parser.range_count,
+        features: parser.features,
     })
 }
 
@@ -154,6 +147,8 @@ impl Parser<'_> {
         } else {
             return Ok(body);
         };
+
+        // RE2 allows `a**` and `a+*`, which both mean `a*`.
         while min <= 1 && max.is_none() && self.eat("*") {
             min = 0;
         }
@@ -172,6 +167,8 @@ impl Parser<'_> {
             max,
             is_lazy,
         };
+
+        // A possessive repetition is a greedy one in an atomic group.
         if !is_lazy && self.eat("+") {
             self.features.needs_backtracking = true;
             return Ok(Node::Group(GroupKind::Atomic, Box::new(repeat)));
@@ -253,11 +250,8 @@ impl Parser<'_> {
 
         if self.eat("<") || self.eat("P<") {
             let name = self.group_name()?;
-            if self
-                .group_names
-                .insert(name.clone(), self.group_count + 1)
-                .is_some()
-            {
+            let group = self.group_count + 1;
+            if self.group_names.insert(name.clone(), group).is_some() {
                 return invalid(format!("two groups have the name {name}"));
             }
 
@@ -289,19 +283,13 @@ impl Parser<'_> {
 
     /// After the `<` of `<name>`.
     fn group_name(&mut self) -> Result<String> {
-        let is_valid = |name: &str| {
-            name.starts_with(|first: char| !first.is_numeric())
-                && name
-                    .chars()
-                    .all(|character| character.is_alphanumeric() || character == '_')
-        };
-        let Some((name, rest)) = self.rest.split_once('>').filter(|(name, _)| is_valid(name))
-        else {
-            return invalid("the name of a group must be a letter, then letters or digits, then >");
-        };
-
-        self.rest = rest;
-        Ok(name.to_owned())
+        if let Some((name, rest)) = self.rest.split_once('>')
+            && is_group_name(name)
+        {
+            self.rest = rest;
+            return Ok(name.to_owned());
+        }
+        invalid("the name of a group must be a letter, then letters or digits, then >")
     }
 
     fn anchor(&mut self, anchor: Anchor) -> Node {
@@ -319,6 +307,7 @@ impl Parser<'_> {
         Node::Anchor(anchor)
     }
 
+    /// Applies `rule` one level deeper. The limit keeps the recursion within the stack.
     fn nested<T>(&mut self, rule: fn(&mut Self) -> Result<T>) -> Result<T> {
         if self.depth == DEPTH_MAX {
             return Err(PatternError::TooLarge);
@@ -329,6 +318,11 @@ impl Parser<'_> {
         self.depth -= 1;
         result
     }
+}
+
+fn is_group_name(name: &str) -> bool {
+    let is_part = |character: char| character.is_alphanumeric() || character == '_';
+    name.starts_with(|first: char| !first.is_numeric()) && name.chars().all(is_part)
 }
 
 // Escapes.
@@ -358,14 +352,10 @@ impl Parser<'_> {
             }
             'k' if self.eat("<") => {
                 let name = self.group_name()?;
-                match self.group_names.get(&name) {
-                    Some(group) => self.back_reference(*group)?,
-                    None => {
-                        return invalid(format!(
-                            "no group before the reference has the name {name}"
-                        ));
-                    }
-                }
+                let Some(&group) = self.group_names.get(&name) else {
+                    return invalid(format!("no group before the reference has the name {name}"));
+                };
+                self.back_reference(group)?
             }
             '1'..='9' => {
                 // Further digits belong to the number as long as such a group has started.
@@ -408,8 +398,10 @@ impl Parser<'_> {
     }
 
     fn escaped_letter(&mut self) -> Result<char> {
-        self.take_even_blank()
-            .map_or_else(|| invalid("it ends with a backslash"), Ok)
+        match self.take_even_blank() {
+            Some(letter) => Ok(letter),
+            None => invalid("it ends with a backslash"),
+        }
     }
 
     fn escaped_member(&mut self, letter: char) -> Result<Member> {
@@ -430,7 +422,7 @@ impl Parser<'_> {
             'c' => self.take().map(|control| u32::from(control) ^ 0x40),
             '0' if self.rest.starts_with(['0', '1', '2', '3']) => self.number(8, 3),
             '0' => self.number(8, 2),
-            'x' | 'u' if self.eat("{") => self.number(16, usize::MAX).filter(|_| self.eat("}")),
+            'x' | 'u' if self.eat("{") => self.braced_hexadecimal(),
             'x' => self.hexadecimal(2),
             'u' => self.utf16(),
             _ if letter.is_ascii_alphanumeric() => None,
@@ -440,6 +432,12 @@ impl Parser<'_> {
             Some(code_point) => Ok(Member::CodePoint(code_point)),
             None => invalid(format!(r"invalid escape \{letter}")),
         }
+    }
+
+    /// After the `{` of `\x{…}`.
+    fn braced_hexadecimal(&mut self) -> Option<u32> {
+        let number = self.number(16, usize::MAX)?;
+        self.eat("}").then_some(number)
     }
 
     /// After `\u`. Two such escapes may be the surrogates of one character.
@@ -476,6 +474,7 @@ impl Parser<'_> {
 impl Parser<'_> {
     /// After a `[`. A `^` negates all of it, and `&&` intersects the unions on its two sides.
     fn class(&mut self) -> Result<ClassUnicode> {
+        // Only the very first character negates, even where the flag `x` drops blanks.
         let is_negated = self.rest.starts_with('^') && self.eat("^");
         let mut intersection: Option<ClassUnicode> = None;
         let mut union = Vec::new();
@@ -510,10 +509,12 @@ impl Parser<'_> {
 
     fn class_member(&mut self) -> Result<ClassUnicode> {
         if self.eat("[") {
-            return self
-                .bracketed_posix()
-                .map_or_else(|| self.nested(Parser::class), Ok);
+            return match self.bracketed_posix() {
+                Some(class) => Ok(class),
+                None => self.nested(Parser::class),
+            };
         }
+
         let first = match self.character_or_escape()? {
             Member::CodePoint(first) => first,
             Member::Class(class) => return Ok(class),
@@ -570,6 +571,7 @@ impl Parser<'_> {
         self.counted(class)
     }
 
+    /// Counts the ranges of `class` against [`RANGES_MAX`].
     fn counted(&mut self, class: ClassUnicode) -> Result<ClassUnicode> {
         self.range_count += class.ranges().len();
         if self.range_count > RANGES_MAX {
@@ -585,27 +587,30 @@ impl Parser<'_> {
     /// The next character. With the flag `x`, blanks and comments are dropped first.
     fn peek(&mut self) -> Option<char> {
         if self.flags.has_comments {
-            let terminators = if self.flags.lines == Lines::Unix {
-                &['\n']
-            } else {
-                &LINE_TERMINATORS[..]
-            };
-
-            loop {
-                self.rest = self
-                    .rest
-                    .trim_start_matches([' ', '\t', '\n', '\u{b}', '\u{c}', '\r']);
-                if !self.rest.starts_with('#') {
-                    break;
-                }
-
-                self.rest = self
-                    .rest
-                    .trim_start_matches(|character| !terminators.contains(&character));
-            }
+            self.skip_blanks_and_comments();
         }
-
         self.rest.chars().next()
+    }
+
+    fn skip_blanks_and_comments(&mut self) {
+        let terminators = if self.flags.lines == Lines::Unix {
+            &['\n']
+        } else {
+            &LINE_TERMINATORS[..]
+        };
+
+        loop {
+            self.rest = self
+                .rest
+                .trim_start_matches([' ', '\t', '\n', '\u{b}', '\u{c}', '\r']);
+            if !self.rest.starts_with('#') {
+                break;
+            }
+
+            self.rest = self
+                .rest
+                .trim_start_matches(|character| !terminators.contains(&character));
+        }
     }
 
     fn take(&mut self) -> Option<char> {
@@ -637,12 +642,8 @@ impl Parser<'_> {
             };
 
             self.take();
-            number = Some(
-                number
-                    .unwrap_or(0)
-                    .saturating_mul(radix)
-                    .saturating_add(digit),
-            );
+            let shifted = number.unwrap_or(0).saturating_mul(radix);
+            number = Some(shifted.saturating_add(digit));
         }
 
         number

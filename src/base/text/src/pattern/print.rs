@@ -70,10 +70,8 @@ impl Printer {
             } => {
                 self.repeated_body(body, counts_loops);
                 let max = max.map_or(String::new(), |max| max.to_string());
-                self.out.push_str(&format!(
-                    "{{{min},{max}}}{}",
-                    if *is_lazy { "?" } else { "" }
-                ));
+                let lazy = if *is_lazy { "?" } else { "" };
+                self.out.push_str(&format!("{{{min},{max}}}{lazy}"));
             }
             Node::Anchor(anchor) => self.out.push_str(match self.engine {
                 Engine::Automaton => anchor_for_plain_text(*anchor),
@@ -111,12 +109,11 @@ impl Printer {
     }
 
     fn repeated_body(&mut self, body: &Node, counts_loops: bool) {
-        if !counts_loops
-            && matches!(
-                body,
-                Node::Class(_) | Node::Group(GroupKind::Plain | GroupKind::Capturing, _)
-            )
-        {
+        let is_atom = matches!(
+            body,
+            Node::Class(_) | Node::Group(GroupKind::Plain | GroupKind::Capturing, _)
+        );
+        if is_atom && !counts_loops {
             return self.node(body, counts_loops);
         }
 
@@ -125,7 +122,6 @@ impl Printer {
         if counts_loops {
             self.out.push_str(COUNT_ONE_BACKTRACK);
         }
-
         self.out.push(')');
     }
 

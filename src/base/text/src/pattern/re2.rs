@@ -42,11 +42,8 @@ impl Re2 {
 
         // No limit covers the case folding of Unicode classes, so case is ignored for ASCII only.
         let ignores_case = flags(&source).any(|flag| flag == 'i');
-        Re2::compile(
-            &source,
-            syntax::Config::new().unicode(!ignores_case),
-            bytes_max,
-        )
+        let syntax = syntax::Config::new().unicode(!ignores_case);
+        Re2::compile(&source, syntax, bytes_max)
     }
 
     /// The same for texts of ASCII, such as the names of topics. The automaton is much smaller.
@@ -55,11 +52,8 @@ impl Re2 {
     /// As [`Re2::new`].
     pub fn for_ascii(source: &str, bytes_max: usize) -> Result<Re2, Re2Error> {
         let source = translated(&expand_quotes(source));
-        Re2::compile(
-            &source,
-            syntax::Config::new().unicode(false).octal(true),
-            bytes_max,
-        )
+        let syntax = syntax::Config::new().unicode(false).octal(true);
+        Re2::compile(&source, syntax, bytes_max)
     }
 
     /// Whether it matches all of `text`.
@@ -76,12 +70,11 @@ impl Re2 {
             ));
         }
 
+        let config = meta::Config::new()
+            .nfa_size_limit(Some(bytes_max))
+            .utf8_empty(false);
         let mut builder = meta::Builder::new();
-        builder.configure(
-            meta::Config::new()
-                .nfa_size_limit(Some(bytes_max))
-                .utf8_empty(false),
-        );
+        builder.configure(config);
         builder.syntax(syntax.utf8(false));
         let build = |source: &str| builder.build(source).map_err(|error| explain(&error));
 
@@ -97,16 +90,12 @@ fn explain(error: &meta::BuildError) -> Re2Error {
     }
 
     // A syntax error first shows the pattern, and has its reason last.
-    let message = error
-        .syntax_error()
-        .map_or_else(|| error.to_string(), ToString::to_string);
-    Re2Error::Invalid(
-        message
-            .rsplit("error: ")
-            .next()
-            .unwrap_or_default()
-            .to_owned(),
-    )
+    let message = match error.syntax_error() {
+        Some(syntax_error) => syntax_error.to_string(),
+        None => error.to_string(),
+    };
+    let reason = message.rsplit("error: ").next().unwrap_or_default();
+    Re2Error::Invalid(reason.to_owned())
 }
 
 /// The letters of all that looks like a group of flags, such as `(?i)` or `(?s-m:`.
@@ -129,10 +118,8 @@ fn translated(mut rest: &str) -> String {
         result += before;
         rest = &after[letter.len_utf8()..];
 
-        match (
-            letter,
-            CLASSES.iter().find(|(name, _)| rest.starts_with(name)),
-        ) {
+        let known_class = CLASSES.iter().find(|(name, _)| rest.starts_with(name));
+        match (letter, known_class) {
             ('p' | 'P', Some((name, class))) => {
                 result.extend([if letter == 'p' { "[" } else { "[^" }, class, "]"]);
                 rest = &rest[name.len()..];

@@ -78,9 +78,8 @@ impl Replacement {
 
 /// The group that the text after a `$` names, and the text after that.
 fn reference<'a>(text: &'a str, tree: &Tree) -> Result<(usize, &'a str), PatternError> {
-    if let Some((name, rest)) = text
-        .strip_prefix('{')
-        .and_then(|inner| inner.split_once('}'))
+    if let Some(inner) = text.strip_prefix('{')
+        && let Some((name, rest)) = inner.split_once('}')
     {
         return match tree.group_names.get(name) {
             Some(group) => Ok((*group, rest)),

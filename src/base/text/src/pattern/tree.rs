@@ -104,9 +104,10 @@ impl Node {
                 .max(1),
             Node::Group(GroupKind::Plain, body) => body.size(),
             Node::Group(_, body) => body.size().saturating_add(1),
-            Node::Repeat { body, min, max, .. } => body
-                .size()
-                .saturating_mul(max.unwrap_or(*min).max(1) as usize),
+            Node::Repeat { body, min, max, .. } => {
+                let copies = max.unwrap_or(*min).max(1);
+                body.size().saturating_mul(copies as usize)
+            }
         }
     }
 }

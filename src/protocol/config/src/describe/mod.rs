@@ -68,13 +68,15 @@ impl Described {
     /// The entry of a key that this version does not know, set in `sources`.
     fn unknown(name: &str, sources: impl IntoIterator<Item = ConfigSource>) -> Described {
         let name: Cow<'static, str> = name.to_owned().into();
-        let synonym = |source| Synonym {
-            name: name.clone(),
-            value: None,
-            source,
-        };
+        let mut synonyms = Vec::new();
+        for source in sources {
+            synonyms.push(Synonym {
+                name: name.clone(),
+                value: None,
+                source,
+            });
+        }
 
-        let synonyms: Vec<Synonym> = sources.into_iter().map(synonym).collect();
         let source = synonyms
             .first()
             .map_or(ConfigSource::Default, |first| first.source);
@@ -103,20 +105,20 @@ impl Dynamic<'_> {
     }
 
     /// The entries that are set for keys that this version does not know.
-    fn unknown(self) -> impl Iterator<Item = Described> {
+    fn unknown(self) -> Vec<Described> {
         let names: BTreeSet<&String> = self.own.keys().chain(self.cluster.keys()).collect();
-        let is_unknown = |name: &&String| {
-            broker_key(name)
+
+        let mut entries = Vec::new();
+        for name in names {
+            let key = broker_key(name)
                 .or(dynamic_key(name))
-                .or(listener_key(name))
-                .is_none()
-        };
-        let sources =
-            move |name: &String| self.all(name).map(|(_, source)| source).collect::<Vec<_>>();
-        names
-            .into_iter()
-            .filter(is_unknown)
-            .map(move |name| Described::unknown(name, sources(name)))
+                .or(listener_key(name));
+            if key.is_none() {
+                let sources = self.all(name).map(|(_, source)| source);
+                entries.push(Described::unknown(name, sources));
+            }
+        }
+        entries
     }
 }
 
@@ -132,12 +134,8 @@ pub fn describe_topic(
     own: &BTreeMap<String, String>,
     dynamic: Dynamic<'_>,
 ) -> Vec<Described> {
-    describe_resource(
-        settings,
-        (own, ConfigSource::DynamicTopic),
-        dynamic,
-        topic_keys().collect(),
-    )
+    let keys = topic_keys().collect();
+    describe_resource(settings, own, ConfigSource::DynamicTopic, dynamic, keys)
 }
 
 /// As [`describe_topic`], for a group.
@@ -147,97 +145,76 @@ pub fn describe_group(settings: &Settings, own: &BTreeMap<String, String>) -> Ve
         own: &none,
         cluster: &none,
     };
-    describe_resource(
-        settings,
-        (own, ConfigSource::DynamicGroup),
-        dynamic,
-        group_keys().collect(),
-    )
+    let keys = group_keys().collect();
+    describe_resource(settings, own, ConfigSource::DynamicGroup, dynamic, keys)
 }
 
 fn describe_resource(
     settings: &Settings,
-    (own, source): (&BTreeMap<String, String>, ConfigSource),
+    own: &BTreeMap<String, String>,
+    own_source: ConfigSource,
     dynamic: Dynamic<'_>,
     keys: Vec<&'static Key>,
 ) -> Vec<Described> {
-    let shown = keys
-        .iter()
-        .filter(|key| !key.is_internal() || own.contains_key(key.name()));
-    let unknown = own
-        .keys()
-        .filter(|name| keys.iter().all(|key| key.name() != name.as_str()));
-    let mut all: Vec<Described> = shown
-        .map(|key| resource_value(settings, (own, source), dynamic, key))
-        .chain(unknown.map(|name| Described::unknown(name, [source])))
-        .collect();
-    all.sort_by(|one, other| one.name.cmp(&other.name));
+    let mut all = Vec::new();
+    for key in &keys {
+        if !key.is_internal() || own.contains_key(key.name()) {
+            all.push(resource_value(settings, own, own_source, dynamic, key));
+        }
+    }
+    for name in own.keys() {
+        if keys.iter().all(|key| key.name() != name.as_str()) {
+            all.push(Described::unknown(name, [own_source]));
+        }
+    }
+
+    all.sort_by(|left, right| left.name.cmp(&right.name));
     all
 }
 
+/// The entry of `key` for a topic or group: its own value, or else what it inherits from a broker
+/// key.
 fn resource_value(
     settings: &Settings,
-    (own, own_source): (&BTreeMap<String, String>, ConfigSource),
+    own: &BTreeMap<String, String>,
+    own_source: ConfigSource,
     dynamic: Dynamic<'_>,
     key: &'static Key,
 ) -> Described {
     let mut synonyms = Vec::new();
     let mut in_effect = None;
-    let mut add = |name: &'static str, source, text: String, value: Option<String>| {
-        in_effect.get_or_insert((value, source));
+    if let Some(text) = own.get(key.name()) {
+        let value = printed(key, text);
+        synonyms.push(Synonym {
+            name: key.name().into(),
+            value: Some(value.clone().unwrap_or_default()),
+            source: own_source,
+        });
+        in_effect = Some((value, own_source));
+    }
+
+    // The broker keys follow in order of precedence: dynamic values, the file, the defaults.
+    let mut inherit = |name: &'static str, factor: i64, text: &str, source| {
+        in_effect.get_or_insert_with(|| (inherited_value(name, factor, text), source));
         synonyms.push(Synonym {
             name: name.into(),
-            value: Some(text),
+            value: Some(text.to_owned()),
             source,
         });
     };
-
-    if let Some(text) = own.get(key.name()) {
-        let value = printed(key, text);
-        add(
-            key.name(),
-            own_source,
-            value.clone().unwrap_or_default(),
-            value,
-        );
-    }
-
-    let inherited = |name: &str, factor: i64, text: &str| {
-        let value =
-            broker_key(name).map_or_else(|| Some(text.to_owned()), |broker| printed(broker, text));
-        value.map(|value| scaled(value, factor))
-    };
-
     for (name, factor) in key.broker_synonyms() {
         for (text, source) in dynamic.all(name) {
-            add(
-                name,
-                source,
-                text.to_owned(),
-                inherited(name, *factor, text),
-            );
+            inherit(name, *factor, text, source);
         }
     }
-
     for (name, factor) in key.broker_synonyms() {
         if let Some(text) = settings.get(name) {
-            add(
-                name,
-                ConfigSource::StaticBroker,
-                text.to_owned(),
-                inherited(name, *factor, text),
-            );
+            inherit(name, *factor, text, ConfigSource::StaticBroker);
         }
     }
-
     for (name, factor) in key.broker_synonyms() {
         if let Some(text) = broker_key(name).and_then(|key| key.default().text()) {
-            add(
-                name,
-                ConfigSource::Default,
-                text.to_owned(),
-                inherited(name, *factor, text),
-            );
+            inherit(name, *factor, text, ConfigSource::Default);
         }
     }
 
@@ -256,6 +233,15 @@ fn resource_value(
         source,
         synonyms,
     }
+}
+
+/// The value `text` of the broker key `name`, in its normal form and in the unit of the topic key.
+fn inherited_value(name: &str, factor: i64, text: &str) -> Option<String> {
+    let value = match broker_key(name) {
+        Some(key) => printed(key, text)?,
+        None => text.to_owned(),
+    };
+    Some(scaled(value, factor))
 }
 
 /// Converts a broker key's value to the unit of the topic key.
@@ -277,47 +263,45 @@ pub fn describe_broker(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Describ
         .chain(of_listeners(settings, dynamic))
         .chain(dynamic.unknown())
         .collect();
-    all.sort_by(|one, other| one.name.cmp(&other.name));
+    all.sort_by(|left, right| left.name.cmp(&right.name));
     all
 }
 
 /// The keys that are set with the prefix of a listener.
 fn of_listeners(settings: &Settings, dynamic: Dynamic<'_>) -> Vec<Described> {
-    let running = dynamic
-        .own
-        .keys()
-        .chain(dynamic.cluster.keys())
-        .map(String::as_str);
-    let names: BTreeSet<&str> = running
-        .chain(settings.of_listeners().map(|(name, _, _)| name))
-        .collect();
+    let mut names: BTreeSet<&str> = settings.of_listeners().map(|(name, _, _)| name).collect();
+    names.extend(dynamic.own.keys().map(String::as_str));
+    names.extend(dynamic.cluster.keys().map(String::as_str));
 
-    let describe = |name: &str| {
-        let key = listener_key(name)?;
+    let mut entries = Vec::new();
+    for name in names {
+        let Some(key) = listener_key(name) else {
+            continue;
+        };
+
         let in_file = settings
             .of_listener(name)
             .map(|(text, _)| (text, ConfigSource::StaticBroker));
-        let synonym = |(text, source): (&str, ConfigSource)| Synonym {
-            name: name.to_owned().into(),
-            value: (key.kind() != Kind::Password).then(|| text.to_owned()),
-            source,
-        };
-        let synonyms: Vec<Synonym> = dynamic.all(name).chain(in_file).map(synonym).collect();
-        let Synonym {
-            name,
-            value,
-            source,
-        } = synonyms.first()?.clone();
+        let mut synonyms = Vec::new();
+        for (text, source) in dynamic.all(name).chain(in_file) {
+            synonyms.push(Synonym {
+                name: name.to_owned().into(),
+                value: (key.kind() != Kind::Password).then(|| text.to_owned()),
+                source,
+            });
+        }
 
-        Some(Described {
-            name,
-            key: Some(key),
-            value,
-            source,
-            synonyms,
-        })
-    };
-    names.into_iter().filter_map(describe).collect()
+        if let Some(in_effect) = synonyms.first().cloned() {
+            entries.push(Described {
+                name: in_effect.name,
+                key: Some(key),
+                value: in_effect.value,
+                source: in_effect.source,
+                synonyms,
+            });
+        }
+    }
+    entries
 }
 
 /// The dynamic defaults of all brokers, in order of names. The values are as they were set, since
@@ -327,43 +311,48 @@ pub fn describe_cluster(cluster: &BTreeMap<String, String>) -> Vec<Described> {
         own: &BTreeMap::new(),
         cluster,
     };
-    let all = describe_broker(&Settings::default(), dynamic).into_iter();
-    let is_dynamic = |described: &Described| described.source == ConfigSource::DynamicDefaultBroker;
-    let only = |mut described: Described| {
+
+    let mut entries = describe_broker(&Settings::default(), dynamic);
+    entries.retain(|described| described.source == ConfigSource::DynamicDefaultBroker);
+    for described in &mut entries {
         described.synonyms.truncate(1);
         described.value = described.synonyms[0].value.clone();
-        described
-    };
-    all.filter(is_dynamic).map(only).collect()
+    }
+    entries
 }
 
 fn broker_value(settings: &Settings, dynamic: Dynamic<'_>, key: &'static Key) -> Described {
     let names = same_in_other_units(key);
-    let running = names.iter().flat_map(|name| {
-        dynamic
-            .all(name)
-            .map(|(text, source)| (*name, text, source))
-    });
-    let mut known: Vec<(&'static str, &str, ConfigSource)> = running.collect();
+    let synonym = |name: &'static str, text: &str, source| Synonym {
+        name: name.into(),
+        value: (key.kind() != Kind::Password).then(|| text.to_owned()),
+        source,
+    };
 
+    let mut synonyms = Vec::new();
+    for name in &names {
+        for (text, source) in dynamic.all(name) {
+            synonyms.push(synonym(name, text, source));
+        }
+    }
     // a value for this broker, in any unit, overrides one for all brokers
-    known.sort_by_key(|(_, _, source)| *source);
-    let set = names
-        .iter()
-        .filter_map(|name| Some((*name, in_file(settings, name)?, ConfigSource::StaticBroker)));
-    let default =
-        |name: &&'static str| Some((*name, broker_default(key, name)?, ConfigSource::Default));
-    known.extend(set.chain(names.iter().filter_map(default)));
+    synonyms.sort_by_key(|synonym| synonym.source);
 
-    let is_open = key.kind() != Kind::Password;
-    let synonyms: Vec<Synonym> = known
+    for name in &names {
+        if let Some(text) = in_file(settings, name) {
+            synonyms.push(synonym(name, text, ConfigSource::StaticBroker));
+        }
+    }
+    for name in &names {
+        if let Some(text) = broker_default(key, name) {
+            synonyms.push(synonym(name, text, ConfigSource::Default));
+        }
+    }
+
+    // The list begins with the first value under the key's own name.
+    let synonyms: Vec<Synonym> = synonyms
         .into_iter()
-        .skip_while(|(name, _, _)| *name != key.name())
-        .map(|(name, text, source)| Synonym {
-            name: name.into(),
-            value: is_open.then(|| text.to_owned()),
-            source,
-        })
+        .skip_while(|synonym| synonym.name != key.name())
         .collect();
 
     let first = synonyms.first();
@@ -384,22 +373,21 @@ fn in_file<'a>(settings: &'a Settings, name: &str) -> Option<&'a str> {
 }
 
 fn broker_default(key: &'static Key, name: &str) -> Option<&'static str> {
-    let of_name = if key.name() == name {
-        Some(key)
-    } else {
-        broker_key(name)
-    };
-    of_name.and_then(|key| key.default().text())
+    if key.name() == name {
+        return key.default().text();
+    }
+    broker_key(name)?.default().text()
 }
 
 /// The broker keys for the same setting in other units, with `key`, in order of precedence.
 fn same_in_other_units(key: &'static Key) -> Vec<&'static str> {
-    let mut names = topic_keys().map(|topic| topic.broker_synonyms());
-    let together = names.find(|names| names.iter().any(|(name, _)| *name == key.name()));
-    together.map_or_else(
-        || vec![key.name()],
-        |names| names.iter().map(|(name, _)| *name).collect(),
-    )
+    for topic_key in topic_keys() {
+        let synonyms = topic_key.broker_synonyms();
+        if synonyms.iter().any(|(name, _)| *name == key.name()) {
+            return synonyms.iter().map(|(name, _)| *name).collect();
+        }
+    }
+    vec![key.name()]
 }
 
 /// The default of a topic, group or dynamic broker key whose value is a list, separated by commas.

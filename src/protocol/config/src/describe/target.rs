@@ -54,10 +54,11 @@ impl<'a> DescribeTarget<'a> {
 
 /// The entries of `all` whose names are in `keys`, in the order of `all`; all of them if `keys` is
 /// empty.
-pub fn only_named(all: Vec<Described>, keys: &[&str]) -> Vec<Described> {
-    let is_named =
-        |described: &Described| keys.is_empty() || keys.contains(&described.name.as_ref());
-    all.into_iter().filter(is_named).collect()
+pub fn only_named(mut all: Vec<Described>, keys: &[&str]) -> Vec<Described> {
+    if !keys.is_empty() {
+        all.retain(|described| keys.contains(&described.name.as_ref()));
+    }
+    all
 }
 
 #[cfg(test)]

@@ -99,32 +99,37 @@ pub(crate) fn listener_key(name: &str) -> Option<&'static Key> {
 /// The listener in such a setting, in lower case and perhaps followed by a mechanism, and the key.
 pub(crate) fn split_listener_key(name: &str) -> Option<(&str, &'static Key)> {
     let rest = name.strip_prefix(LISTENER_PREFIX)?;
-    let is_of_listeners = |key: &str| {
-        key.starts_with("ssl.") || key.starts_with("sasl.") || LISTENER_KEYS.contains(&key)
-    };
-    let splits = rest
-        .match_indices('.')
-        .map(|(dot, _)| (&rest[..dot], &rest[dot + 1..]));
-    splits
-        .filter(|(_, key)| is_of_listeners(key))
-        .find_map(|(scope, key)| Some((scope, broker_key(key)?)))
+
+    // The name of a listener may have dots too, so each dot is tried as its end.
+    for (dot, _) in rest.match_indices('.') {
+        let scope = &rest[..dot];
+        let key = &rest[dot + 1..];
+        let is_of_listeners =
+            key.starts_with("ssl.") || key.starts_with("sasl.") || LISTENER_KEYS.contains(&key);
+        if is_of_listeners && let Some(key) = broker_key(key) {
+            return Some((scope, key));
+        }
+    }
+    None
 }
 
 /// The key `name`, if it can be changed while a broker runs (KIP-226): a default of topics, a
 /// replication quota, `cordoned.log.dirs`, or a key or trust store with the prefix of a listener.
 pub fn dynamic_key(name: &str) -> Option<&'static Key> {
-    let is_inherited = || {
-        topic_keys().any(|key| {
-            key.broker_synonyms()
-                .first()
-                .is_some_and(|(first, _)| *first == name)
-        })
-    };
-    let is_taken = || name == "cordoned.log.dirs" || is_inherited();
-    let is_store = || listener_key(name).filter(|key| is_dynamic(key));
-    find(dynamic::KEYS, name)
-        .or_else(|| broker_key(name).filter(|_| is_taken()))
-        .or_else(is_store)
+    if let Some(key) = find(dynamic::KEYS, name) {
+        return Some(key);
+    }
+    if let Some(key) = broker_key(name)
+        && (name == "cordoned.log.dirs" || is_topic_default(name))
+    {
+        return Some(key);
+    }
+    listener_key(name).filter(|key| is_dynamic(key))
+}
+
+/// Whether `name` is the broker key that a topic key inherits from first.
+fn is_topic_default(name: &str) -> bool {
+    topic_keys().any(|key| matches!(key.broker_synonyms(), [(first, _), ..] if *first == name))
 }
 
 /// Whether `key` can be changed for a listener while the broker runs.
@@ -188,18 +193,21 @@ impl Key {
 /// The documentation of the topic key whose default the broker key `name` sets, if it has an
 /// effect.
 fn effect_on_topics(name: &str) -> Option<&'static str> {
-    let inherits = |key: &&Key| {
-        key.broker_synonyms()
+    for key in topic_keys() {
+        let inherits = key
+            .broker_synonyms()
             .iter()
-            .any(|(broker, _)| *broker == name)
-    };
-    topic_keys().filter(inherits).find_map(Key::own_effect)
+            .any(|(broker, _)| *broker == name);
+        if inherits && let Some(effect) = key.own_effect() {
+            return Some(effect);
+        }
+    }
+    None
 }
 
 fn find(keys: &'static [Key], name: &str) -> Option<&'static Key> {
-    keys.binary_search_by(|key| key.name().cmp(name))
-        .ok()
-        .map(|index| &keys[index])
+    let index = keys.binary_search_by(|key| key.name().cmp(name)).ok()?;
+    Some(&keys[index])
 }
 
 #[cfg(test)]

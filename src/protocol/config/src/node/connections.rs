@@ -32,21 +32,19 @@ impl ConnectionsConfig {
         network: &Network,
         warnings: &mut Vec<String>,
     ) -> ConnectionsConfig {
-        let overrides = settings.value("max.connections.per.ip.overrides");
-        let overrides = overrides
-            .text()
-            .unwrap_or_default()
-            .split(',')
-            .filter_map(|entry| {
-                let (host, most) = entry.trim().rsplit_once(':')?;
+        let value = settings.value("max.connections.per.ip.overrides");
+        let mut overrides = Vec::new();
+        for entry in value.text().unwrap_or_default().split(',') {
+            if let Some((host, limit)) = entry.trim().rsplit_once(':') {
                 // a negative number allows no connections
-                Some((host.to_owned(), most.trim().parse().unwrap_or(0)))
-            });
+                overrides.push((host.to_owned(), limit.trim().parse().unwrap_or(0)));
+            }
+        }
 
         let mut config = ConnectionsConfig {
             max: size(settings, "max.connections"),
             max_per_address: size(settings, "max.connections.per.ip"),
-            overrides: overrides.collect(),
+            overrides,
             rate: rate(i64::from(int(settings, "max.connection.creation.rate"))),
             listener_max: BTreeMap::new(),
             listener_rate: BTreeMap::new(),
@@ -61,7 +59,7 @@ impl ConnectionsConfig {
             }
 
             let listener = listener.to_ascii_uppercase();
-            if !network.listeners.iter().any(|own| own.name == listener) {
+            if !network.listens_at(&listener) {
                 warnings.push(format!(
                     "{origin}: `{name}` has no effect, as `listeners` has no {listener}"
                 ));
@@ -73,15 +71,11 @@ impl ConnectionsConfig {
                 .and_then(|value| value.number())
                 .unwrap_or(0);
 
-            match key.name() {
-                "max.connections" => {
-                    config
-                        .listener_max
-                        .insert(listener, usize::try_from(number).unwrap_or(0));
-                }
-                _ => {
-                    config.listener_rate.insert(listener, rate(number));
-                }
+            if key.name() == "max.connections" {
+                let max = usize::try_from(number).unwrap_or(0);
+                config.listener_max.insert(listener, max);
+            } else {
+                config.listener_rate.insert(listener, rate(number));
             }
         }
 

@@ -48,6 +48,7 @@ impl GroupsConfig {
         let ms = |key: &str| Duration::from_millis(u64::try_from(long(settings, key)).unwrap_or(0));
         let count = |key: &str| usize::try_from(long(settings, key)).unwrap_or(0);
         let codec = u8::try_from(int(settings, "offsets.topic.compression.codec")).ok();
+
         GroupsConfig {
             min_session_timeout: ms("group.min.session.timeout.ms"),
             max_session_timeout: ms("group.max.session.timeout.ms"),

@@ -74,23 +74,26 @@ impl HttpConfig {
     /// Reads the settings. Fails for an unknown service, an invalid address, or a user without a
     /// password.
     pub fn new(settings: &Settings) -> Result<HttpConfig, ConfigError> {
-        let listeners = settings.value("http.listeners");
-        let listeners: Result<Vec<_>, _> =
-            listeners.list().iter().map(|text| listener(text)).collect();
-        let listeners = listeners.map_err(|reason| settings.refuse("http.listeners", reason))?;
-        let of = |service| {
-            listeners
-                .iter()
-                .filter(|one| one.0 == service)
-                .map(|one| one.1.clone())
-                .collect()
-        };
+        const LISTENERS: &str = "http.listeners";
+
+        let mut registry = Vec::new();
+        let mut connect = Vec::new();
+        let mut sql = Vec::new();
+        for text in settings.value(LISTENERS).list() {
+            let (service, endpoint) =
+                listener(text).map_err(|reason| settings.refuse(LISTENERS, reason))?;
+            match service {
+                Service::Registry => registry.push(endpoint),
+                Service::Connect => connect.push(endpoint),
+                Service::Sql => sql.push(endpoint),
+            }
+        }
 
         Ok(HttpConfig {
-            registry: of("registry"),
-            connect: of("connect"),
+            registry,
+            connect,
             connect_config: settings.get("milena.connect.config").map(str::to_owned),
-            sql: of("sql"),
+            sql,
             sql_config: settings.get("milena.sql.config").map(str::to_owned),
             allowed_hosts: allowed_hosts(settings)?,
             allowed_origins: settings
@@ -117,20 +120,27 @@ impl HttpConfig {
     }
 }
 
+/// What an HTTP listener serves.
+enum Service {
+    Registry,
+    Connect,
+    Sql,
+}
+
 /// The service and its address.
-fn listener(text: &str) -> Result<(&'static str, Endpoint), String> {
+fn listener(text: &str) -> Result<(Service, Endpoint), String> {
     const EXPECTED: &str = "expected registry://host:port, connect://host:port or sql://host:port";
 
     let (name, address) = text
         .split_once("://")
         .ok_or_else(|| format!("`{text}` names no service; {EXPECTED}"))?;
-    let service = ["registry", "connect", "sql"]
-        .into_iter()
-        .find(|service| service.eq_ignore_ascii_case(name));
-    Ok((
-        service.ok_or_else(|| format!("`{name}` is not a service; {EXPECTED}"))?,
-        Endpoint::parse(address)?,
-    ))
+    let service = match name.to_ascii_lowercase().as_str() {
+        "registry" => Service::Registry,
+        "connect" => Service::Connect,
+        "sql" => Service::Sql,
+        _ => return Err(format!("`{name}` is not a service; {EXPECTED}")),
+    };
+    Ok((service, Endpoint::parse(address)?))
 }
 
 /// A URL or a pattern would never match, so it is an error.
@@ -154,27 +164,27 @@ fn allowed_hosts(settings: &Settings) -> Result<Vec<String>, ConfigError> {
 fn users(settings: &Settings) -> Result<Vec<HttpUser>, ConfigError> {
     const KEY: &str = "milena.http.users";
 
-    let user = |(index, text): (usize, &str)| match text.trim().split_once(':') {
-        Some((name, password)) if !name.is_empty() && !password.is_empty() => Ok(HttpUser {
-            name: name.to_owned(),
-            password: password.to_owned(),
-        }),
-        _ => Err(ConfigError::Invalid {
-            origin: settings.origin(KEY),
-            invalid: InvalidConfig::Conflict(format!(
-                "entry {} of {KEY} is not name:password",
-                index + 1
-            )),
-        }),
+    let Some(entries) = settings.get(KEY) else {
+        return Ok(Vec::new());
     };
 
-    settings
-        .get(KEY)
-        .into_iter()
-        .flat_map(|all| all.split(','))
-        .enumerate()
-        .map(user)
-        .collect()
+    let mut users = Vec::new();
+    for (index, entry) in entries.split(',').enumerate() {
+        let (name, password) = entry.trim().split_once(':').unwrap_or_default();
+        if name.is_empty() || password.is_empty() {
+            let sentence = format!("entry {} of {KEY} is not name:password", index + 1);
+            return Err(ConfigError::Invalid {
+                origin: settings.origin(KEY),
+                invalid: InvalidConfig::Conflict(sentence),
+            });
+        }
+
+        users.push(HttpUser {
+            name: name.to_owned(),
+            password: password.to_owned(),
+        });
+    }
+    Ok(users)
 }
 
 #[cfg(test)]

@@ -8,11 +8,14 @@ use milena_types::NodeId;
 
 use crate::network::Network;
 use crate::roles::Roles;
-use crate::settings::{flag, int, long, size};
+use crate::settings::{flag, int, long, millis, size};
 use crate::{ConfigError, Endpoint, Settings, Voter};
 
 const VOTERS: &str = "controller.quorum.voters";
 const SERVERS: &str = "controller.quorum.bootstrap.servers";
+
+/// The smallest timeout, whatever is configured.
+const TIMEOUT_MIN: Duration = Duration::from_millis(1);
 
 /// The configured facts about the metadata quorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -70,20 +73,8 @@ impl QuorumConfig {
         node_id: NodeId,
         network: &Network,
     ) -> Result<QuorumConfig, ConfigError> {
-        let voters: Result<Vec<Voter>, String> = settings
-            .value(VOTERS)
-            .list()
-            .iter()
-            .map(|text| Voter::parse(text))
-            .collect();
-        let voters = voters.map_err(|reason| settings.refuse(VOTERS, reason))?;
-        let servers: Result<Vec<Endpoint>, String> = settings
-            .value(SERVERS)
-            .list()
-            .iter()
-            .map(|text| Endpoint::parse(text))
-            .collect();
-        let bootstrap_servers = servers.map_err(|reason| settings.refuse(SERVERS, reason))?;
+        let voters = parse_list(settings, VOTERS, Voter::parse)?;
+        let bootstrap_servers = parse_list(settings, SERVERS, Endpoint::parse)?;
         check_voters(settings, roles, node_id, &voters)?;
 
         let names_only_itself = voters.iter().all(|voter| voter.id == node_id)
@@ -104,12 +95,7 @@ impl QuorumConfig {
                 .max(TIMEOUT_MIN),
             retry_backoff: millis(settings, "controller.quorum.retry.backoff.ms"),
             fetch_max_bytes: int(settings, "controller.quorum.fetch.max.bytes"),
-            segment_bytes: match settings.get("internal.metadata.log.segment.bytes") {
-                Some(_) => usize::try_from(int(settings, "internal.metadata.log.segment.bytes"))
-                    .unwrap_or(0)
-                    .max(1),
-                None => size(settings, "metadata.log.segment.bytes"),
-            },
+            segment_bytes: segment_bytes(settings),
             segment_ms: long(settings, "metadata.log.segment.ms"),
             snapshot_bytes: size(settings, "metadata.log.max.record.bytes.between.snapshots")
                 as u64,
@@ -145,6 +131,27 @@ impl QuorumConfig {
     }
 }
 
+fn parse_list<T>(
+    settings: &Settings,
+    key: &str,
+    parse: fn(&str) -> Result<T, String>,
+) -> Result<Vec<T>, ConfigError> {
+    let mut items = Vec::new();
+    for text in settings.value(key).list() {
+        items.push(parse(text).map_err(|reason| settings.refuse(key, reason))?);
+    }
+    Ok(items)
+}
+
+fn segment_bytes(settings: &Settings) -> usize {
+    const INTERNAL: &str = "internal.metadata.log.segment.bytes";
+
+    if settings.get(INTERNAL).is_none() {
+        return size(settings, "metadata.log.segment.bytes");
+    }
+    usize::try_from(int(settings, INTERNAL)).unwrap_or(0).max(1)
+}
+
 fn check_voters(
     settings: &Settings,
     roles: Roles,
@@ -156,23 +163,16 @@ fn check_voters(
         return Err(settings.refuse(VOTERS, "a voter occurs twice"));
     }
 
-    match (roles.controller, distinct.contains(&node_id)) {
-        (true, false) if !voters.is_empty() => {
-            Err(settings.refuse(VOTERS, format!("this controller, node {node_id}, is not among the voters")))
-        }
-        (false, true) => Err(settings.refuse(
-            VOTERS,
-            format!(
-                "this node, {node_id}, is not a controller by its process.roles, so it cannot be a voter"
-            ),
-        )),
-        _ => Ok(()),
+    let is_voter = distinct.contains(&node_id);
+    if roles.controller && !is_voter && !voters.is_empty() {
+        let reason = format!("this controller, node {node_id}, is not among the voters");
+        return Err(settings.refuse(VOTERS, reason));
     }
-}
-
-/// The smallest timeout, whatever is configured.
-const TIMEOUT_MIN: Duration = Duration::from_millis(1);
-
-fn millis(settings: &Settings, key: &str) -> Duration {
-    Duration::from_millis(size(settings, key) as u64)
+    if !roles.controller && is_voter {
+        let reason = format!(
+            "this node, {node_id}, is not a controller by its process.roles, so it cannot be a voter"
+        );
+        return Err(settings.refuse(VOTERS, reason));
+    }
+    Ok(())
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::settings::long;
 use crate::{ConfigError, Settings};
 
 /// The `replica.*` keys, and `num.replica.fetchers`.
@@ -29,14 +30,14 @@ pub struct ReplicationConfig {
 
 impl ReplicationConfig {
     pub(crate) fn new(settings: &Settings) -> Result<ReplicationConfig, ConfigError> {
-        let number = |key: &str| {
-            settings
-                .value(key)
-                .number()
-                .expect("a key with a number type and default")
+        let bytes = |key: &str| {
+            i32::try_from(long(settings, key))
+                .unwrap_or(i32::MAX)
+                .max(0)
         };
-        let bytes = |key: &str| i32::try_from(number(key)).unwrap_or(i32::MAX).max(0);
-        let span = |key: &str| Duration::from_millis(u64::try_from(number(key)).unwrap_or(0));
+        let span =
+            |key: &str| Duration::from_millis(u64::try_from(long(settings, key)).unwrap_or(0));
+
         let lag_time_max = span("replica.lag.time.max.ms");
         if lag_time_max.is_zero() {
             return Err(settings.refuse("replica.lag.time.max.ms", "Value must be at least 1"));
@@ -50,7 +51,7 @@ impl ReplicationConfig {
             fetch_response_max_bytes: bytes("replica.fetch.response.max.bytes"),
             fetch_backoff: span("replica.fetch.backoff.ms"),
             socket_timeout: span("replica.socket.timeout.ms"),
-            fetchers: usize::try_from(number("num.replica.fetchers"))
+            fetchers: usize::try_from(long(settings, "num.replica.fetchers"))
                 .unwrap_or(1)
                 .max(1),
         })

@@ -151,8 +151,7 @@ impl CleanerConfig {
 
         CleanerConfig {
             enabled: flag(settings, "log.cleaner.enable"),
-            backoff: Duration::from_millis(size(settings, "log.cleaner.backoff.ms") as u64)
-                .max(CLEANER_BACKOFF_MIN),
+            backoff: millis(settings, "log.cleaner.backoff.ms").max(CLEANER_BACKOFF_MIN),
             dedupe_buffer_bytes: usize::try_from(long(settings, "log.cleaner.dedupe.buffer.size"))
                 .unwrap_or(0),
             load_factor: real("log.cleaner.io.buffer.load.factor"),
@@ -248,9 +247,7 @@ impl ServerConfig {
             checkpoint_interval: millis(&settings, "log.flush.offset.checkpoint.interval.ms"),
             delete_topics: flag(&settings, "delete.topic.enable"),
             retention_check_interval: span(&settings, "log.retention.check.interval.ms")?,
-            initial_task_delay: Duration::from_millis(
-                size(&settings, "log.initial.task.delay.ms") as u64
-            ),
+            initial_task_delay: millis(&settings, "log.initial.task.delay.ms"),
             producer_id_expiration_ms: long(&settings, "producer.id.expiration.ms"),
             controlled_shutdown: flag(&settings, "controlled.shutdown.enable"),
             broker_heartbeat_interval: span(&settings, "broker.heartbeat.interval.ms")?,
@@ -296,6 +293,7 @@ impl ServerConfig {
         always!(!self.log_dirs.is_empty());
         always!(self.roles.broker == (self.broker_listeners().count() > 0));
         always!(self.roles.broker || self.controller_listeners().count() > 0);
+
         if self.broker_session_timeout <= self.broker_heartbeat_interval {
             return Err(self.settings.refuse(
                 "broker.session.timeout.ms",
@@ -318,34 +316,26 @@ fn log_dirs(settings: &Settings) -> Vec<String> {
 fn check_early_start(settings: &Settings, network: &Network) -> Result<(), ConfigError> {
     const KEY: &str = "early.start.listeners";
 
-    let known = |name: &String| {
-        network.controller_names.contains(name)
-            || network
-                .listeners
-                .iter()
-                .any(|listener| listener.name == *name)
-    };
-
-    match settings.value(KEY).list().iter().find(|name| !known(name)) {
-        None => Ok(()),
-        Some(name) => {
+    for name in settings.value(KEY).list() {
+        if !network.controller_names.contains(name) && !network.listens_at(name) {
             let sentence = format!(
                 "{KEY} contains listener {name}, but this is not contained in listeners or controller.listener.names"
             );
-            Err(ConfigError::Invalid {
+            return Err(ConfigError::Invalid {
                 origin: settings.origin(KEY),
                 invalid: InvalidConfig::Conflict(sentence),
-            })
+            });
         }
     }
+    Ok(())
 }
 
 fn replication_factor(settings: &Settings) -> Result<i16, ConfigError> {
     const KEY: &str = "default.replication.factor";
-    let factor = i16::try_from(int(settings, KEY))
-        .ok()
-        .filter(|factor| *factor >= 1);
-    factor.ok_or_else(|| settings.refuse(KEY, "Value must be between 1 and 32767"))
+    match i16::try_from(int(settings, KEY)) {
+        Ok(factor) if factor >= 1 => Ok(factor),
+        _ => Err(settings.refuse(KEY, "Value must be between 1 and 32767")),
+    }
 }
 
 fn leader_balance_interval(settings: &Settings) -> Option<Duration> {
@@ -355,10 +345,11 @@ fn leader_balance_interval(settings: &Settings) -> Option<Duration> {
 
 /// The budget must be at least the largest request, which could not be read otherwise.
 fn request_budget(settings: &Settings, largest: usize) -> usize {
-    let bytes = usize::try_from(long(settings, "queued.max.request.bytes"))
-        .ok()
-        .filter(|bytes| *bytes > 0);
-    bytes.unwrap_or(QUEUED_MAX_REQUEST_BYTES).max(largest)
+    let bytes = match usize::try_from(long(settings, "queued.max.request.bytes")) {
+        Ok(bytes) if bytes > 0 => bytes,
+        _ => QUEUED_MAX_REQUEST_BYTES,
+    };
+    bytes.max(largest)
 }
 
 fn metadata_log_dir(settings: &Settings, log_dirs: &[String]) -> String {
@@ -376,10 +367,8 @@ fn connections_max_idle(settings: &Settings) -> Option<Duration> {
 
 /// A duration that must not be zero.
 fn span(settings: &Settings, key: &str) -> Result<Duration, ConfigError> {
-    let millis = u64::try_from(long(settings, key))
-        .ok()
-        .filter(|millis| *millis > 0);
-    millis
-        .map(Duration::from_millis)
-        .ok_or_else(|| settings.refuse(key, "Value must be at least 1"))
+    match u64::try_from(long(settings, key)) {
+        Ok(millis) if millis > 0 => Ok(Duration::from_millis(millis)),
+        _ => Err(settings.refuse(key, "Value must be at least 1")),
+    }
 }

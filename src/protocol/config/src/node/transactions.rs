@@ -33,15 +33,13 @@ pub struct TransactionsConfig {
 impl TransactionsConfig {
     pub(crate) fn new(settings: &Settings) -> TransactionsConfig {
         let ms = |key: &str| Duration::from_millis(u64::try_from(long(settings, key)).unwrap_or(0));
+        let count = |key: &str| usize::try_from(long(settings, key)).unwrap_or(0);
+
         TransactionsConfig {
             max_timeout: ms("transaction.max.timeout.ms"),
             id_expiration: ms("transactional.id.expiration.ms"),
             allows_two_phase_commit: flag(settings, "transaction.two.phase.commit.enable"),
-            load_buffer_bytes: usize::try_from(long(
-                settings,
-                "transaction.state.log.load.buffer.size",
-            ))
-            .unwrap_or(0),
+            load_buffer_bytes: count("transaction.state.log.load.buffer.size"),
             topic_partitions: int(settings, "transaction.state.log.num.partitions"),
             topic_replication_factor: i16::try_from(long(settings, REPLICATION_FACTOR))
                 .expect("a 16-bit type"),

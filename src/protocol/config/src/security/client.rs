@@ -41,30 +41,28 @@ impl ClientSecuritySettings {
             )
         })?;
 
-        let sasl = || {
+        let mut settings = ClientSecuritySettings::default();
+        if protocol.uses_tls() {
+            settings.tls = Some(TlsSettings::from_properties(properties)?);
+        }
+
+        if protocol.uses_sasl() {
             let name = get("sasl.mechanism", "GSSAPI");
             let mechanism = sasl::mechanism(name)
                 .map_err(|expected| invalid("sasl.mechanism", name, expected))?;
             let values = properties
                 .iter()
-                .filter(|(key, _)| key.starts_with("sasl."));
-            let values = values
+                .filter(|(key, _)| key.starts_with("sasl."))
                 .map(|(key, value)| (key.clone(), value.trim().to_owned()))
                 .collect();
-            Ok(SaslSettings {
+            settings.sasl = Some(SaslSettings {
                 mechanism: mechanism.to_owned(),
                 values,
                 max_reauth: None,
-            })
-        };
+            });
+        }
 
-        Ok(ClientSecuritySettings {
-            tls: protocol
-                .uses_tls()
-                .then(|| TlsSettings::from_properties(properties))
-                .transpose()?,
-            sasl: protocol.uses_sasl().then(sasl).transpose()?,
-        })
+        Ok(settings)
     }
 
     /// Whether `key` is one of a client's security keys.

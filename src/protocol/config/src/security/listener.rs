@@ -1,6 +1,8 @@
 //! The security settings of one listener: its own keys, `listener.name.NAME.KEY`, override those of
 //! the node.
 
+use std::collections::BTreeMap;
+
 use super::source::{Refusal, Source};
 use super::{ClientAuth, ClientSecuritySettings, SaslSettings, TlsSettings, sasl};
 use crate::{ConfigError, InvalidConfig, SecurityProtocol, Settings, broker_keys};
@@ -49,7 +51,9 @@ impl OfListener<'_> {
     /// The settings for accepting connections.
     pub(super) fn server(self) -> Result<ListenerSecuritySettings, ConfigError> {
         if self.protocol != SecurityProtocol::Plaintext {
-            Source::Node(self.settings, &[self.prefix()]).class(
+            let prefixes = [self.prefix()];
+            let source = Source::Node(self.settings, &prefixes);
+            source.class(
                 "principal.builder.class",
                 Some("DefaultKafkaPrincipalBuilder"),
             )?;
@@ -64,15 +68,12 @@ impl OfListener<'_> {
             )));
         }
 
-        let mechanisms = if self.protocol.uses_sasl() {
-            self.mechanisms()?
-        } else {
-            Vec::new()
-        };
-        let sasl = mechanisms
-            .into_iter()
-            .map(|mechanism| self.sasl(mechanism))
-            .collect::<Result<_, _>>()?;
+        let mut sasl = Vec::new();
+        if self.protocol.uses_sasl() {
+            for mechanism in self.mechanisms()? {
+                sasl.push(self.sasl(mechanism)?);
+            }
+        }
         Ok(ListenerSecuritySettings { tls, sasl })
     }
 
@@ -127,9 +128,12 @@ impl OfListener<'_> {
             )));
         }
 
-        let parse =
-            |name: &String| sasl::mechanism(name).map_err(|why| source.refuse(MECHANISMS, why));
-        Ok(names.iter().map(parse).collect::<Result<_, _>>()?)
+        let mut mechanisms = Vec::new();
+        for name in &names {
+            let mechanism = sasl::mechanism(name).map_err(|why| source.refuse(MECHANISMS, why))?;
+            mechanisms.push(mechanism);
+        }
+        Ok(mechanisms)
     }
 
     fn sasl(self, mechanism: &str) -> Result<SaslSettings, Refusal> {
@@ -138,20 +142,25 @@ impl OfListener<'_> {
             self.prefix(),
         ];
         let source = Source::Node(self.settings, &prefixes);
-        let find = |name: &str| match name {
-            // as in Kafka, a JAAS entry counts only under the prefix of its mechanism
-            "sasl.jaas.config" => Source::Node(self.settings, &prefixes[..1]).find_prefixed(name),
-            _ => source.find(name),
-        };
 
-        let names = broker_keys()
-            .map(|key| key.name())
-            .filter(|name| name.starts_with("sasl."));
+        let mut values = BTreeMap::new();
+        for key in broker_keys().filter(|key| key.name().starts_with("sasl.")) {
+            let name = key.name();
+            let found = match name {
+                // as in Kafka, a JAAS entry counts only under the prefix of its mechanism
+                "sasl.jaas.config" => {
+                    Source::Node(self.settings, &prefixes[..1]).find_prefixed(name)
+                }
+                _ => source.find(name),
+            };
+            if let Some((text, _)) = found {
+                values.insert(name.to_owned(), text.to_owned());
+            }
+        }
+
         Ok(SaslSettings {
             mechanism: mechanism.to_owned(),
-            values: names
-                .filter_map(|name| Some((name.to_owned(), find(name)?.0.to_owned())))
-                .collect(),
+            values,
             max_reauth: source.millis("connections.max.reauth.ms")?,
         })
     }
@@ -165,12 +174,11 @@ impl Settings {
         name: &str,
         protocol: SecurityProtocol,
     ) -> Result<Option<TlsSettings>, InvalidConfig> {
-        OfListener {
+        let listener = OfListener {
             settings: self,
             name,
             protocol,
-        }
-        .tls()
-        .map_err(|refusal| refusal.invalid)
+        };
+        listener.tls().map_err(|refusal| refusal.invalid)
     }
 }

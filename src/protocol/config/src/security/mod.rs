@@ -106,52 +106,35 @@ impl SecurityConfig {
 
         let mut listeners = BTreeMap::new();
         for listener in &network.listeners {
-            let of = OfListener {
+            let keys = OfListener {
                 settings,
                 name: &listener.name,
                 protocol: listener.security,
             };
-            listeners.insert(listener.name.clone(), of.server()?);
+            listeners.insert(listener.name.clone(), keys.server()?);
         }
 
-        let client = |name: &str, protocol, key| {
-            let client = OfListener {
-                settings,
-                name,
-                protocol,
-            }
-            .client(key)?;
-
-            let enabled = listeners.get(name).map(|listener| &listener.sasl);
-            match client.sasl.as_ref().zip(enabled) {
-                Some((own, enabled))
-                    if enabled.iter().all(|one| one.mechanism != own.mechanism) =>
-                {
-                    Err(settings.refuse(
-                        key,
-                        format!("it must be in sasl.enabled.mechanisms of listener {name}"),
-                    ))
-                }
-                _ => Ok(client),
-            }
+        let inter_broker = OfListener {
+            settings,
+            name: &network.inter_broker,
+            protocol: listeners.get(&network.inter_broker).map_or(
+                SecurityProtocol::Plaintext,
+                ListenerSecuritySettings::protocol,
+            ),
+        };
+        let controller = OfListener {
+            settings,
+            name: network.controller_names.first().map_or("", String::as_str),
+            protocol: network.controller_protocol,
         };
 
-        let between_brokers = listeners
-            .get(&network.inter_broker)
-            .map(ListenerSecuritySettings::protocol);
-        let between_brokers = between_brokers.unwrap_or(SecurityProtocol::Plaintext);
-        let controller = network.controller_names.first().map_or("", String::as_str);
         let config = SecurityConfig {
-            inter_broker: client(
-                &network.inter_broker,
-                between_brokers,
+            inter_broker: outgoing(
+                inter_broker,
                 "sasl.mechanism.inter.broker.protocol",
+                &listeners,
             )?,
-            controller: client(
-                controller,
-                network.controller_protocol,
-                "sasl.mechanism.controller.protocol",
-            )?,
+            controller: outgoing(controller, "sasl.mechanism.controller.protocol", &listeners)?,
             listeners,
             jaas_file: source.text("java.security.auth.login.config"),
             failed_authentication_delay: millis(
@@ -178,6 +161,29 @@ impl SecurityConfig {
         unused::check(&config, settings, network, warnings)?;
         Ok(config)
     }
+}
+
+/// The settings for connecting to `listener` on other nodes. If this node has that listener too,
+/// it must accept the mechanism that `mechanism_key` names.
+fn outgoing(
+    listener: OfListener<'_>,
+    mechanism_key: &str,
+    own_listeners: &BTreeMap<String, ListenerSecuritySettings>,
+) -> Result<ClientSecuritySettings, ConfigError> {
+    let client = listener.client(mechanism_key)?;
+
+    let name = listener.name;
+    if let Some(login) = &client.sasl
+        && let Some(own) = own_listeners.get(name)
+        && own
+            .sasl
+            .iter()
+            .all(|enabled| enabled.mechanism != login.mechanism)
+    {
+        let reason = format!("it must be in sasl.enabled.mechanisms of listener {name}");
+        return Err(listener.settings.refuse(mechanism_key, reason));
+    }
+    Ok(client)
 }
 
 fn window(settings: &Settings, prefix: &str) -> QuotaWindow {
@@ -217,9 +223,8 @@ fn authorizer(settings: &Settings) -> Result<Option<AuthorizerSettings>, ConfigE
         return Err(settings.refuse("super.users", expected));
     }
 
-    let allow_everyone_if_no_acl_found = flag(settings, "allow.everyone.if.no.acl.found");
     Ok(Some(AuthorizerSettings {
         super_users,
-        allow_everyone_if_no_acl_found,
+        allow_everyone_if_no_acl_found: flag(settings, "allow.everyone.if.no.acl.found"),
     }))
 }

@@ -31,10 +31,13 @@ impl fmt::Debug for SaslSettings {
 
 /// The supported mechanism `name`, or what is expected instead.
 pub(crate) fn mechanism(name: &str) -> Result<&'static str, &'static str> {
-    let supported = MECHANISMS
-        .into_iter()
-        .find(|mechanism| mechanism.eq_ignore_ascii_case(name));
-    supported.ok_or(if name.eq_ignore_ascii_case("GSSAPI") {
+    for mechanism in MECHANISMS {
+        if mechanism.eq_ignore_ascii_case(name) {
+            return Ok(mechanism);
+        }
+    }
+
+    Err(if name.eq_ignore_ascii_case("GSSAPI") {
         "GSSAPI (Kerberos) is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
     } else {
         "the mechanisms are PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER"

@@ -86,13 +86,10 @@ impl<'a> Source<'a> {
 
     /// A number of milliseconds. `None` if it is not set or not positive.
     pub(super) fn millis(self, name: &str) -> Result<Option<Duration>, Refusal> {
-        let number = self
-            .value(name)?
-            .number()
-            .and_then(|number| u64::try_from(number).ok());
-        Ok(number
-            .filter(|number| *number > 0)
-            .map(Duration::from_millis))
+        match self.value(name)?.number() {
+            Some(millis) if millis > 0 => Ok(Some(Duration::from_millis(millis.unsigned_abs()))),
+            _ => Ok(None),
+        }
     }
 
     /// Refuses a Java class in `name`, unless it is Kafka's class with the simple name `built_in`.
@@ -114,9 +111,7 @@ impl<'a> Source<'a> {
     /// The error for the value of `name`, which must not be a secret.
     pub(super) fn refuse(self, name: &str, expected: impl Into<String>) -> Refusal {
         let value = self.text(name).unwrap_or_default();
-        let origin = self
-            .find(name)
-            .map_or(Origin::Default, |(_, origin)| origin);
+        let origin = self.origin(name);
         let invalid = InvalidConfig::Value {
             key: key(name).name(),
             value: value.clone(),
@@ -130,13 +125,15 @@ impl<'a> Source<'a> {
 
     /// An error that says `sentence`, at the place where `name` is set.
     pub(super) fn conflict(self, name: &str, sentence: impl Into<String>) -> Refusal {
-        let origin = self
-            .find(name)
-            .map_or(Origin::Default, |(_, origin)| origin);
         Refusal {
-            origin,
+            origin: self.origin(name),
             invalid: InvalidConfig::Conflict(sentence.into()),
         }
+    }
+
+    fn origin(self, name: &str) -> Origin {
+        self.find(name)
+            .map_or(Origin::Default, |(_, origin)| origin)
     }
 }
 

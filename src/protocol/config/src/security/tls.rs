@@ -110,9 +110,10 @@ fn check_stores(source: Source<'_>) -> Result<(), Refusal> {
     const CHAIN: &str = "ssl.keystore.certificate.chain";
 
     let is_set = |name| source.text(name).is_some();
-    for (one, other) in [(KEY, CHAIN), (CHAIN, KEY)] {
-        if is_set(one) && !is_set(other) {
-            return Err(source.conflict(one, format!("{one} is set, so {other} must be set too")));
+    for (name, partner) in [(KEY, CHAIN), (CHAIN, KEY)] {
+        if is_set(name) && !is_set(partner) {
+            let sentence = format!("{name} is set, so {partner} must be set too");
+            return Err(source.conflict(name, sentence));
         }
     }
 
@@ -121,10 +122,8 @@ fn check_stores(source: Source<'_>) -> Result<(), Refusal> {
         ("ssl.truststore.certificates", "ssl.truststore.location"),
     ] {
         if is_set(text) && is_set(file) {
-            return Err(source.conflict(
-                text,
-                format!("{text} and {file} are both set; remove one of them"),
-            ));
+            let sentence = format!("{text} and {file} are both set; remove one of them");
+            return Err(source.conflict(text, sentence));
         }
     }
 
@@ -144,29 +143,26 @@ fn checks_host_name(source: Source<'_>) -> Result<bool, Refusal> {
 pub(crate) fn http_tls(settings: &Settings) -> Result<Option<TlsSettings>, ConfigError> {
     const PREFIX: &str = "milena.http.";
 
-    let set = settings
+    let set: Vec<_> = settings
         .iter()
-        .filter(|(name, _, _)| name.starts_with("milena.http.ssl."));
-    let set: Vec<_> = set.collect();
+        .filter(|(name, _, _)| name.starts_with("milena.http.ssl."))
+        .collect();
     let Some((first, _, origin)) = set.first() else {
         return Ok(None);
     };
 
-    let plain = set
-        .iter()
-        .map(|(name, text, _)| (name[PREFIX.len()..].to_owned(), (*text).to_owned()));
-    let refuse = |sentence: String| ConfigError::Invalid {
+    let mut properties = BTreeMap::new();
+    for (name, text, _) in &set {
+        properties.insert(name[PREFIX.len()..].to_owned(), (*text).to_owned());
+    }
+
+    let sentence = match TlsSettings::from_properties(&properties) {
+        Ok(tls) if tls.has_key() => return Ok(Some(tls)),
+        Ok(_) => format!("{first} is set, so milena.http.ssl.keystore.location must be set too"),
+        Err(invalid) => invalid.to_string().replace("ssl.", "milena.http.ssl."),
+    };
+    Err(ConfigError::Invalid {
         origin: (*origin).clone(),
         invalid: InvalidConfig::Conflict(sentence),
-    };
-
-    match TlsSettings::from_properties(&plain.collect()) {
-        Ok(tls) if tls.has_key() => Ok(Some(tls)),
-        Ok(_) => Err(refuse(format!(
-            "{first} is set, so milena.http.ssl.keystore.location must be set too"
-        ))),
-        Err(invalid) => Err(refuse(
-            invalid.to_string().replace("ssl.", "milena.http.ssl."),
-        )),
-    }
+    })
 }

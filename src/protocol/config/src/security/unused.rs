@@ -90,23 +90,20 @@ impl Node<'_> {
 
         if self.settings.get(CLIENT_AUTH) == Some("required") {
             let listeners = &self.config.listeners;
-            let skips = |(name, listener): (&String, &ListenerSecuritySettings)| {
+            let ignores_it = |(name, listener): (&String, &ListenerSecuritySettings)| {
                 let own = format!("listener.name.{}.{CLIENT_AUTH}", name.to_ascii_lowercase());
                 listener.protocol() == SecurityProtocol::SaslSsl
                     && self.settings.of_listener(&own).is_none()
             };
-            let applies = listeners
+            let has_ssl_listener = listeners
                 .values()
                 .any(|listener| listener.protocol() == SecurityProtocol::Ssl);
 
             if !self.network.uses_tls() {
                 // A controller may share its file with brokers that have TLS.
-                add(
-                    CLIENT_AUTH,
-                    "no listener uses TLS",
-                    self.is_broker() && !self.network.uses_sasl(),
-                );
-            } else if !applies && listeners.iter().any(skips) {
+                let loses_protection = self.is_broker() && !self.network.uses_sasl();
+                add(CLIENT_AUTH, "no listener uses TLS", loses_protection);
+            } else if !has_ssl_listener && listeners.iter().any(ignores_it) {
                 add(
                     CLIENT_AUTH,
                     "a SASL_SSL listener reads only listener.name.LISTENER.ssl.client.auth",
@@ -138,12 +135,9 @@ impl Node<'_> {
 
         let (reason, loses_protection) = match self.network.protocol_of(listener) {
             None => {
-                let is_misspelt = !self.is_of_other_nodes(listener)
-                    && self
-                        .config
-                        .listeners
-                        .keys()
-                        .any(|other| is_lacked_by(other));
+                let mut own_names = self.config.listeners.keys();
+                let is_misspelt =
+                    !self.is_of_other_nodes(listener) && own_names.any(|own| is_lacked_by(own));
                 (format!("`listeners` has no {listener}"), is_misspelt)
             }
             Some(protocol) if !uses(protocol, key) => (
@@ -197,12 +191,18 @@ impl Node<'_> {
         if !key.starts_with("sasl.") && mechanism.is_none() {
             return lacks_under(&[own]);
         }
-        let mut enabled = listener.sasl.iter().map(|sasl| sasl.mechanism.as_str());
-        enabled.any(|enabled| {
-            let of_mechanism = format!("{own}{}.", enabled.to_ascii_lowercase());
-            mechanism.is_none_or(|meant| meant == enabled)
-                && lacks_under(&[of_mechanism, own.clone()])
-        })
+
+        for sasl in &listener.sasl {
+            if mechanism.is_some_and(|meant| meant != sasl.mechanism) {
+                continue;
+            }
+
+            let of_mechanism = format!("{own}{}.", sasl.mechanism.to_ascii_lowercase());
+            if lacks_under(&[of_mechanism, own.clone()]) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Nodes that share a file have the listeners of all in the map. Names such as `SSL` are in
@@ -210,11 +210,12 @@ impl Node<'_> {
     /// listener.
     fn is_of_other_nodes(&self, listener: &str) -> bool {
         let is_protocol = SecurityProtocol::from_name(listener).is_some();
-        self.network
+        let is_mapped = self
+            .network
             .mapped_names
             .iter()
-            .any(|name| name == listener)
-            && !(is_protocol && self.is_broker())
+            .any(|name| name == listener);
+        is_mapped && !(is_protocol && self.is_broker())
     }
 
     fn is_broker(&self) -> bool {

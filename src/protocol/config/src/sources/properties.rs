@@ -1,7 +1,6 @@
 //! Parser of Java's properties format: comments, continued lines, three separators, escapes. The
 //! meaning of keys is not checked here.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::{ConfigError, Origin, Setting};
@@ -46,17 +45,14 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
 }
 
 fn utf8_or_latin1(bytes: &[u8]) -> String {
-    let latin1 = |line: &[u8]| {
-        line.iter()
-            .map(|byte| char::from(*byte))
-            .collect::<String>()
-    };
-    let line =
-        |line| std::str::from_utf8(line).map_or_else(|_| Cow::Owned(latin1(line)), Cow::Borrowed);
-    bytes
-        .split_inclusive(|byte| *byte == b'\n')
-        .map(line)
-        .collect()
+    let mut text = String::new();
+    for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+        match std::str::from_utf8(line) {
+            Ok(line) => text.push_str(line),
+            Err(_) => text.extend(line.iter().map(|byte| char::from(*byte))),
+        }
+    }
+    text
 }
 
 /// Parses `text`, the content of the file `name`. The settings are in file order.
@@ -68,17 +64,15 @@ pub fn parse_properties(text: &str, name: &str) -> Result<Vec<Setting>, ConfigEr
             name: name.clone(),
             line,
         };
+        let syntax_error = |reason| ConfigError::Syntax {
+            origin: origin.clone(),
+            reason,
+        };
 
         let (key, value) = split(&logical);
         settings.push(Setting {
-            key: unescape(key).map_err(|reason| ConfigError::Syntax {
-                origin: origin.clone(),
-                reason,
-            })?,
-            value: unescape(value).map_err(|reason| ConfigError::Syntax {
-                origin: origin.clone(),
-                reason,
-            })?,
+            key: unescape(key).map_err(syntax_error)?,
+            value: unescape(value).map_err(syntax_error)?,
             origin,
         });
     }
@@ -143,14 +137,16 @@ fn is_blank(c: char) -> bool {
 /// Key and value, still escaped. The key ends at the first `=`, `:` or blank that is not escaped.
 /// One `=` or `:` after blanks belongs to the separator.
 fn split(line: &str) -> (&str, &str) {
-    let mut escaped = false;
-    let end = line
-        .find(|c| {
-            let ends = !escaped && (c == '=' || c == ':' || is_blank(c));
-            escaped = !escaped && c == '\\';
-            ends
-        })
-        .unwrap_or(line.len());
+    let mut end = line.len();
+    let mut is_escaped = false;
+    for (index, character) in line.char_indices() {
+        if !is_escaped && (character == '=' || character == ':' || is_blank(character)) {
+            end = index;
+            break;
+        }
+        is_escaped = !is_escaped && character == '\\';
+    }
+
     let (key, rest) = line.split_at(end);
     let rest = rest.trim_start_matches(is_blank);
     let rest = rest.strip_prefix(['=', ':']).unwrap_or(rest);

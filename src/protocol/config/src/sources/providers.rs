@@ -57,23 +57,20 @@ pub fn resolve_providers(
 }
 
 fn read_password(setting: &mut Setting, sources: &dyn ConfigSources) -> Result<(), ConfigError> {
-    let Some(key) = password_in_file(&setting.key).filter(|_| setting.origin.variable().is_some())
-    else {
+    if setting.origin.variable().is_none() {
+        return Ok(());
+    }
+    let Some(key) = password_in_file(&setting.key) else {
         return Ok(());
     };
 
     let path = format!("{SECRETS}/{}", setting.value.trim());
-    let bytes = sources
-        .file(&path)
-        .and_then(|bytes| bytes.ok_or_else(|| "there is no such file".to_owned()));
+    let Ok(Some(bytes)) = sources.file(&path) else {
+        // the name is not shown, since the password itself may have been put there
+        let reason = format!("it must name a readable file in {SECRETS}");
+        return Err(refuse(setting, &reason));
+    };
 
-    // the name is not shown, since the password itself may have been put there
-    let bytes = bytes.map_err(|_| {
-        refuse(
-            setting,
-            &format!("it must name a readable file in {SECRETS}"),
-        )
-    })?;
     setting.key = key;
     setting.value = String::from_utf8_lossy(&bytes).trim().to_owned();
     Ok(())
@@ -101,20 +98,21 @@ fn providers(settings: &[Setting]) -> Result<Vec<Provider>, ConfigError> {
         return Ok(Vec::new());
     };
 
-    let names = all
-        .value
-        .split(',')
-        .map(str::trim)
-        .filter(|name| !name.is_empty());
+    let mut providers = Vec::new();
+    for name in items(&all.value) {
+        providers.push(Provider {
+            name: name.to_owned(),
+            kind: kind(settings, name)?,
+        });
+    }
+    Ok(providers)
+}
 
-    names
-        .map(|name| {
-            Ok(Provider {
-                name: name.to_owned(),
-                kind: kind(settings, name)?,
-            })
-        })
-        .collect()
+/// The items of a list with commas that are not blank.
+fn items(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',')
+        .map(str::trim)
+        .filter(|item| !item.is_empty())
 }
 
 fn kind(settings: &[Setting], name: &str) -> Result<Kind, ConfigError> {
@@ -123,33 +121,26 @@ fn kind(settings: &[Setting], name: &str) -> Result<Kind, ConfigError> {
         return Ok(Kind::Nothing);
     };
 
-    let paths = || {
-        of_provider("param.allowed.paths")
-            .map(AllowedPaths::new)
-            .transpose()
-            .map(Option::unwrap_or_default)
+    let paths = || match of_provider("param.allowed.paths") {
+        Some(setting) => AllowedPaths::new(setting),
+        None => Ok(AllowedPaths::default()),
     };
 
-    match class
-        .value
-        .trim()
-        .strip_prefix("org.apache.kafka.common.config.provider.")
-    {
+    let class_name = class.value.trim();
+    match class_name.strip_prefix("org.apache.kafka.common.config.provider.") {
         Some("EnvVarConfigProvider") => {
             let Some(pattern) = of_provider("param.allowlist.pattern") else {
-                return Ok(Kind::Environment(
-                    Pattern::new("(?s).*").expect("a constant pattern"),
-                ));
+                let every_name = Pattern::new("(?s).*").expect("a constant pattern");
+                return Ok(Kind::Environment(every_name));
             };
 
-            Pattern::new(&pattern.value)
-                .map(Kind::Environment)
-                .map_err(|error| {
-                    refuse(
-                        pattern,
-                        &format!("it is not a valid regular expression: {error}"),
-                    )
-                })
+            match Pattern::new(&pattern.value) {
+                Ok(allowed) => Ok(Kind::Environment(allowed)),
+                Err(error) => {
+                    let reason = format!("it is not a valid regular expression: {error}");
+                    Err(refuse(pattern, &reason))
+                }
+            }
         }
         Some("FileConfigProvider") => Ok(Kind::File(paths()?)),
         Some("DirectoryConfigProvider") => Ok(Kind::Directory(paths()?)),
@@ -166,11 +157,9 @@ fn last<'s>(settings: &'s [Setting], key: &str) -> Option<&'s Setting> {
 }
 
 fn refuse(setting: &Setting, reason: &str) -> ConfigError {
-    let key = setting.key.clone();
-    let origin = setting.origin.clone();
     ConfigError::Provider {
-        key,
-        origin,
+        key: setting.key.clone(),
+        origin: setting.origin.clone(),
         reason: reason.to_owned(),
     }
 }
@@ -181,24 +170,14 @@ struct AllowedPaths(Vec<Vec<String>>);
 
 impl AllowedPaths {
     fn new(setting: &Setting) -> Result<AllowedPaths, ConfigError> {
-        let paths = setting
-            .value
-            .split(',')
-            .map(str::trim)
-            .filter(|path| !path.is_empty());
-
-        let absolute = |path: &str| {
-            if path.starts_with('/') {
-                Ok(normal(path))
-            } else {
-                Err(refuse(setting, "each path must begin with a slash"))
+        let mut paths = Vec::new();
+        for path in items(&setting.value) {
+            if !path.starts_with('/') {
+                return Err(refuse(setting, "each path must begin with a slash"));
             }
-        };
-
-        paths
-            .map(absolute)
-            .collect::<Result<_, _>>()
-            .map(AllowedPaths)
+            paths.push(normal(path));
+        }
+        Ok(AllowedPaths(paths))
     }
 
     /// The path to open for `path`, if it is allowed. As in Kafka, that is the one that was
@@ -236,8 +215,7 @@ struct Variable<'v> {
 }
 
 /// The first variable in `value` at or after `from`.
-fn next_variable(value: &str, from: usize) -> Option<Variable<'_>> {
-    let mut from = from;
+fn next_variable(value: &str, mut from: usize) -> Option<Variable<'_>> {
     loop {
         let start = from + value[from..].find("${")?;
         let end = start + value[start..].find('}')?;
@@ -273,23 +251,22 @@ fn resolve(
         let provider = providers
             .iter()
             .find(|provider| provider.name == variable.provider);
-        let found = provider.map_or(Ok(None), |provider| {
-            provider.kind.get(&variable, sources).map(Some)
-        });
-        match found {
-            Ok(Some(found)) => {
+        let Some(provider) = provider else {
+            resolved.push_str(written);
+            continue;
+        };
+
+        match provider.kind.get(&variable, sources) {
+            Ok(found) => {
                 resolved.push_str(&found);
                 is_provided = true;
             }
-            Ok(None) => resolved.push_str(written),
             // Kafka would use the text itself as the value, for example as the name of a directory
             Err(Missing::Unset(_)) if !is_read(&setting.key) => resolved.push_str(written),
             Err(Missing::Unset(reason) | Missing::Unreadable(reason)) => {
-                let key = setting.key.clone();
-                let origin = setting.origin.clone();
                 return Err(ConfigError::Variable {
-                    key,
-                    origin,
+                    key: setting.key.clone(),
+                    origin: setting.origin.clone(),
                     variable: written.to_owned(),
                     reason,
                 });
@@ -346,19 +323,21 @@ impl Kind {
             Kind::Environment(_) if !path.is_empty() => Err(Missing::Unreadable(
                 "an environment variable has no path".to_owned(),
             )),
-            Kind::Environment(allowed)
-                if !allowed
+            Kind::Environment(allowlist) => {
+                let is_allowed = allowlist
                     .matches(key)
-                    .map_err(|error| Missing::Unreadable(error.to_string()))? =>
-            {
-                unset(format!(
-                    "config.providers.{provider}.param.allowlist.pattern does not allow {key}"
-                ))
+                    .map_err(|error| Missing::Unreadable(error.to_string()))?;
+                if !is_allowed {
+                    return unset(format!(
+                        "config.providers.{provider}.param.allowlist.pattern does not allow {key}"
+                    ));
+                }
+
+                match sources.variable(key) {
+                    Some(value) => Ok(value),
+                    None => unset(format!("the environment variable {key} is not set")),
+                }
             }
-            Kind::Environment(_) => match sources.variable(key) {
-                Some(value) => Ok(value),
-                None => unset(format!("the environment variable {key} is not set")),
-            },
             Kind::File(paths) => {
                 let path = &allowed(paths)?;
                 let bytes = sources

@@ -30,11 +30,13 @@ impl Dynamic<'_> {
     /// Whether the value that topics inherit for their key `topic` was set dynamically and is
     /// invalid.
     pub(crate) fn is_unreadable(&self, topic: &Key) -> bool {
-        let inherited = topic.broker_synonyms().first();
-        inherited.is_some_and(|(name, _)| {
-            let set = dynamic_key(name).zip(self.get(name));
-            set.is_some_and(|(key, text)| readable(key, text).is_err())
-        })
+        if let Some((name, _)) = topic.broker_synonyms().first()
+            && let Some(key) = dynamic_key(name)
+            && let Some(text) = self.get(name)
+        {
+            return readable(key, text).is_err();
+        }
+        false
     }
 
     /// The invalid values, which brokers ignore.
@@ -81,10 +83,10 @@ impl Settings {
 
     /// The bytes per second that the dynamic key `name` allows; infinite if there is no limit.
     pub fn rate(&self, name: &str) -> f64 {
-        match self
+        let rate = self
             .get(name)
-            .and_then(|text| text.trim().parse::<i64>().ok())
-        {
+            .and_then(|text| text.trim().parse::<i64>().ok());
+        match rate {
             None | Some(i64::MAX) => f64::INFINITY,
             Some(rate) => rate as f64,
         }
@@ -106,9 +108,9 @@ impl Settings {
                 }
                 // Kafka accepts them, and without Kerberos there is nothing to apply
                 None if name.starts_with("sasl.kerberos.") => {
-                    broker_key(name)
-                        .map(|key| Value::parse(key, value))
-                        .transpose()?;
+                    if let Some(key) = broker_key(name) {
+                        Value::parse(key, value)?;
+                    }
                 }
                 None if broker_key(name).is_some_and(is_dynamic) => {
                     return Err(InvalidConfig::Conflict(format!(
@@ -133,10 +135,9 @@ impl Settings {
 
 /// The keys that can only be set dynamically, if they are set.
 pub(crate) fn set_while_running(dynamic: Dynamic<'_>) -> impl Iterator<Item = &'static Key> {
-    let is_set = move |key: &&Key| {
+    crate::keys::running_keys().filter(move |key| {
         dynamic.own.contains_key(key.name()) || dynamic.cluster.contains_key(key.name())
-    };
-    crate::keys::running_keys().filter(is_set)
+    })
 }
 
 #[cfg(test)]

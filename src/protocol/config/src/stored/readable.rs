@@ -21,35 +21,31 @@ pub(super) fn readable<'a>(
     key: &'static Key,
     text: &'a str,
 ) -> Result<Cow<'a, str>, InvalidConfig> {
-    let gives = |topic: &&Key| {
-        topic.name() == key.name() || topic.broker_synonyms().contains(&(key.name(), 1))
-    };
-    let topic = topic_keys().find(gives).unwrap_or(key);
-    let refused = Value::parse(key, text).err();
+    // A broker key has the limits of the topic key whose default it sets in the same unit.
+    let topic = topic_keys()
+        .find(|topic| {
+            topic.name() == key.name() || topic.broker_synonyms().contains(&(key.name(), 1))
+        })
+        .unwrap_or(key);
 
-    if DELETING.contains(&topic.name()) {
-        // a retention time of 0 is valid for a topic, but not as the default of a broker
-        let is_zero = key.name() == "log.retention.ms" && text.trim().parse() == Ok(0);
-        let expected = || "-1, or at least 1".to_owned();
-        let zero = || InvalidConfig::Value {
+    // No limit replaces a value that decides which records are deleted.
+    if !DELETING.contains(&topic.name())
+        && let Ok(number) = text.trim().parse()
+        && let Some(limit) = nearest(topic.check(), number)
+    {
+        return Ok(limit.to_string().into());
+    }
+    Value::parse(key, text)?;
+
+    // a retention time of 0 is valid for a topic, but not as the default of a broker
+    if key.name() == "log.retention.ms" && text.trim().parse() == Ok(0) {
+        return Err(InvalidConfig::Value {
             key: key.name(),
             value: text.to_owned(),
-            expected: expected(),
-        };
-        return refused
-            .or_else(|| is_zero.then(zero))
-            .map_or(Ok(text.into()), Err);
+            expected: "-1, or at least 1".to_owned(),
+        });
     }
-
-    match text
-        .trim()
-        .parse()
-        .ok()
-        .and_then(|number| nearest(topic.check(), number))
-    {
-        Some(limit) => Ok(limit.to_string().into()),
-        None => refused.map_or(Ok(text.into()), Err),
-    }
+    Ok(text.into())
 }
 
 /// The limit that `number` exceeds, if any.

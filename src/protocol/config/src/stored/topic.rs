@@ -45,21 +45,19 @@ impl TopicConfig {
         before: &BTreeMap<String, String>,
         after: &BTreeMap<String, String>,
     ) -> Result<(), InvalidConfig> {
-        let is_changed = |(name, value): &(&String, &String)| before.get(*name) != Some(*value);
-        for (name, value) in after.iter().filter(is_changed) {
-            validate_topic_config(name, value)?;
+        for (name, value) in after {
+            if before.get(name) != Some(value) {
+                validate_topic_config(name, value)?;
+            }
         }
 
         let none = BTreeMap::new();
+        let dynamic = Dynamic {
+            own: &none,
+            cluster: &none,
+        };
         let conflict = |own| {
-            let (config, _) = lenient(
-                settings,
-                Dynamic {
-                    own: &none,
-                    cluster: &none,
-                },
-                own,
-            );
+            let (config, _) = lenient(settings, dynamic, own);
             check_topic(settings, &config).err()
         };
 
@@ -105,17 +103,13 @@ fn lenient(
         }
     }
 
-    (
-        TopicConfig {
-            deletes_nothing,
-            ..Lookup {
-                settings,
-                own: values,
-            }
-            .build()
-        },
-        problems,
-    )
+    let mut config = Lookup {
+        settings,
+        own: values,
+    }
+    .build();
+    config.deletes_nothing = deletes_nothing;
+    (config, problems)
 }
 
 fn value(key: &'static Key, text: &str) -> Result<Value, InvalidConfig> {

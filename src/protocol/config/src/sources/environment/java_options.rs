@@ -42,11 +42,9 @@ pub(crate) fn apply(
 
         for (name, value) in properties(&options) {
             let is_used = keys::security_key(name).is_some_and(|key| network.uses(key.name()));
-            if is_used
-                && name != JAAS_FILE
-                && !value.is_empty()
-                && layers.value(name) != Some(value)
-            {
+            let is_lost =
+                name != JAAS_FILE && !value.is_empty() && layers.value(name) != Some(value);
+            if is_used && is_lost {
                 let sentence = format!(
                     "-D{name} has no effect; set `{name}` in the file or in its own variable"
                 );
@@ -76,7 +74,7 @@ fn apply_tls(options: &str, variable: &str, layers: &mut Layers) -> Result<(), C
         || layers
             .all()
             .any(|setting| setting.key.ends_with("ssl.truststore.certificates"));
-    if let Some(path) = property(options, "javax.net.ssl.trustStore").filter(|_| !has_trust_store) {
+    if !has_trust_store && let Some(path) = property(options, "javax.net.ssl.trustStore") {
         layers.set_default("ssl.truststore.location", path, variable);
         if let Some(password) = property(options, "javax.net.ssl.trustStorePassword") {
             layers.set_default("ssl.truststore.password", password, variable);

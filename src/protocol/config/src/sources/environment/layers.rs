@@ -53,11 +53,11 @@ impl Layers {
 
     /// Overrides the file's `key`, unless a variable with the key's own name does.
     pub(crate) fn set_over_file(&mut self, key: &str, value: &str, variable: &str) {
-        if !self
+        let has_own_variable = self
             .variables
             .iter()
-            .any(|setting| setting.key == key && !setting.value.trim().is_empty())
-        {
+            .any(|setting| setting.key == key && !setting.value.trim().is_empty());
+        if !has_own_variable {
             self.set_over_variables(key, value, variable);
         }
     }

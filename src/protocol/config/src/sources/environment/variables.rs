@@ -50,9 +50,11 @@ impl<'s> Variables<'s> {
         let of_file = format!("{name}_FILE");
         self.read.extend([name.to_owned(), of_file.clone()]);
 
-        let Some(path) = self.text(&of_file).filter(|_| name.starts_with("KAFKA_")) else {
-            return Ok(self.text(name).map(str::to_owned));
+        let path = match self.text(&of_file) {
+            Some(path) if name.starts_with("KAFKA_") => path,
+            _ => return Ok(self.text(name).map(str::to_owned)),
         };
+
         // The path is not shown, since the password itself may have been put there.
         match self.file(path) {
             Ok(Some(text)) if !text.trim().is_empty() => Ok(Some(text.trim().to_owned())),
@@ -119,10 +121,9 @@ impl<'s> Variables<'s> {
                 .is_some_and(|set| set == value || of_file.is_some());
             let asks_for_nothing = meant == CLIENT_AUTH && is_off(value);
             if network.uses(meant) && !is_met && !asks_for_nothing {
-                return Err(refuse(
-                    name,
-                    &format!("this variable sets no key; did you mean one for `{meant}`?"),
-                ));
+                let sentence =
+                    format!("this variable sets no key; did you mean one for `{meant}`?");
+                return Err(refuse(name, &sentence));
             }
         }
 
@@ -131,25 +132,22 @@ impl<'s> Variables<'s> {
 
     /// Fails if `name` is `KAFKA_CFG_X`, and `KAFKA_X` gives the same security key another value.
     fn check_twin(&self, name: &str, key: &str, network: &Network) -> Result<(), ConfigError> {
-        let Some(twin) = name
-            .strip_prefix("KAFKA_CFG_")
-            .map(|rest| format!("KAFKA_{rest}"))
-        else {
+        let Some(rest) = name.strip_prefix("KAFKA_CFG_") else {
             return Ok(());
         };
         let Some(used) = keys::security_key(key).filter(|key| network.uses(key.name())) else {
             return Ok(());
         };
-        let Some((own, other)) = self.text(name).zip(self.text(&twin)) else {
+
+        let twin = format!("KAFKA_{rest}");
+        let (Some(own), Some(other)) = (self.text(name), self.text(&twin)) else {
             return Ok(());
         };
 
         let is_image_default = own == IMAGE_MECHANISMS;
         if !is_image_default && requests(used, own) != requests(used, other) {
-            return Err(refuse(
-                name,
-                &format!("{twin} gives `{key}` another value; remove one of them"),
-            ));
+            let sentence = format!("{twin} gives `{key}` another value; remove one of them");
+            return Err(refuse(name, &sentence));
         }
         Ok(())
     }

@@ -25,15 +25,10 @@ pub(crate) fn apply(
     layers: &mut Layers,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<ScramUser>, ConfigError> {
-    let is_of_image = |key: &&str| {
-        let variable = layers
-            .get(key)
-            .and_then(|setting| setting.origin.variable());
-        variable.is_some_and(|name| name.starts_with("KAFKA_CFG_"))
-    };
     let sets_listeners = ["listeners", "listener.security.protocol.map"]
         .iter()
-        .any(is_of_image);
+        .filter_map(|key| layers.get(key)?.origin.variable())
+        .any(|variable| variable.starts_with("KAFKA_CFG_"));
 
     let mounted = variables.read("KAFKA_MOUNTED_CONF_DIR")?;
     let uses_image = sets_listeners || mounted.is_some();
@@ -105,10 +100,8 @@ impl Image<'_, '_> {
             let written = written.strip_suffix(".file").unwrap_or(&written);
             let is_near = suggest::nearest(written, [key].into_iter()).is_some();
             if is_near && !value.trim().is_empty() && !self.variables.was_read(name) {
-                return Err(refuse(
-                    name,
-                    &format!("it has no effect; did you mean {variable}?"),
-                ));
+                let sentence = format!("it has no effect; did you mean {variable}?");
+                return Err(refuse(name, &sentence));
             }
         }
 

@@ -99,7 +99,9 @@ impl Image<'_, '_> {
 
         // An entry would hide the logins in the JAAS file.
         let jaas_file = self.jaas_file_with_logins();
-        if let Some(path) = jaas_file.as_ref().filter(|_| is_asked_for(self.variables)) {
+        if let Some(path) = &jaas_file
+            && is_asked_for(self.variables)
+        {
             warnings.push(format!(
                 "the logins for PLAIN and between nodes come from the JAAS file {path}, not from Bitnami's variables"
             ));
@@ -107,10 +109,11 @@ impl Image<'_, '_> {
 
         let mut scram_users = BTreeMap::new();
         let mut left_at_default = BTreeSet::new();
-        for (listener, _) in network
-            .protocols()
-            .filter(|(_, protocol)| protocol.uses_sasl())
-        {
+        for (listener, protocol) in network.protocols() {
+            if !protocol.uses_sasl() {
+                continue;
+            }
+
             let logins = self.logins(listener, allows_default)?;
             let Some(first) = logins.admitted.values().next() else {
                 continue;
@@ -128,17 +131,20 @@ impl Image<'_, '_> {
                         prefix(listener),
                         mechanism.to_ascii_lowercase()
                     );
-                    self.layers
-                        .set_default(&key, &jaas_entry(mechanism, &logins), origin);
+                    let entry = jaas_entry(mechanism, &logins);
+                    self.layers.set_default(&key, &entry, origin);
                 }
 
-                let users = logins.admitted.values();
-                let with_default = users.clone().filter(|user| user.has_default_password());
-                left_at_default.extend(with_default.map(|user| (user.variable, user.name.clone())));
+                for user in logins.admitted.values() {
+                    if user.has_default_password() {
+                        left_at_default.insert((user.variable, user.name.clone()));
+                    }
+                    if mechanism == "PLAIN" {
+                        continue;
+                    }
 
-                // SCRAM users are the same on all listeners, so the logins of nodes must not be
-                // overwritten.
-                for user in users.filter(|_| mechanism != "PLAIN") {
+                    // SCRAM users are the same on all listeners, so the logins of nodes must not be
+                    // overwritten.
                     let is_own = logins.own.as_ref().is_some_and(|own| own.name == user.name);
                     let key = (mechanism, user.name.clone());
                     if is_own || !scram_users.contains_key(&key) {
@@ -182,12 +188,11 @@ impl Image<'_, '_> {
             .layers
             .value("process.roles")
             .is_none_or(|roles| roles.contains("controller"));
-        let has_peers = !is_controller
-            || self
-                .network
-                .controller_names
-                .iter()
-                .any(|name| self.network.listens_at(name));
+        let controller_names = &self.network.controller_names;
+        let has_controller_listener = controller_names
+            .iter()
+            .any(|name| self.network.listens_at(name));
+        let has_peers = !is_controller || has_controller_listener;
 
         let mut listeners = self
             .network
@@ -218,17 +223,15 @@ impl Image<'_, '_> {
         }
         self.layers.set_default(ENABLED, IMAGE_MECHANISMS, DEFAULT);
 
-        let Some(only) = self
-            .layers
-            .value("sasl.mechanism.controller.protocol")
-            .map(str::to_owned)
-        else {
+        let controller_mechanism = self.layers.value("sasl.mechanism.controller.protocol");
+        let Some(controller_mechanism) = controller_mechanism.map(str::to_owned) else {
             return Ok(());
         };
         for (listener, protocol) in self.network.protocols() {
             if protocol.uses_sasl() && self.is_of_controllers(listener) {
+                let key = format!("{}{ENABLED}", prefix(listener));
                 self.layers
-                    .set_default(&format!("{}{ENABLED}", prefix(listener)), &only, DEFAULT);
+                    .set_default(&key, &controller_mechanism, DEFAULT);
             }
         }
         Ok(())
@@ -274,9 +277,8 @@ impl Image<'_, '_> {
         if let Some(own) = &mut own {
             // Clients and brokers have the same default name. The default password must not replace
             // a chosen one.
-            if let Some(client) = admitted
-                .get(&own.name)
-                .filter(|_| own.has_default_password())
+            if own.has_default_password()
+                && let Some(client) = admitted.get(&own.name)
             {
                 *own = client.clone();
             }
@@ -388,22 +390,20 @@ fn jaas_entry(mechanism: &str, logins: &Logins) -> String {
             quoted(&own.password)
         );
     }
-    for user in logins.admitted.values().filter(|_| is_plain) {
-        entry += &format!(
-            " {}={}",
-            quoted(&format!("user_{}", user.name)),
-            quoted(&user.password)
-        );
+    if is_plain {
+        for user in logins.admitted.values() {
+            let option = format!("user_{}", user.name);
+            entry += &format!(" {}={}", quoted(&option), quoted(&user.password));
+        }
     }
     entry + ";"
 }
 
 /// `text` as one word of JAAS, whatever characters it has.
 fn quoted(text: &str) -> String {
-    format!(
-        "\"{}\"",
-        text.replace('\\', "\\\\")
-            .replace('"', "\\\"")
-            .replace('\n', "\\n")
-    )
+    let escaped = text
+        .replace('\\', "\\\\")
+        .replace('"', "\\\"")
+        .replace('\n', "\\n");
+    format!("\"{escaped}\"")
 }

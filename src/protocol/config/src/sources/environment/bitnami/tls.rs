@@ -21,10 +21,10 @@ impl Image<'_, '_> {
     /// such listener.
     pub(super) fn set_client_auth_of_listeners(&mut self) {
         for (name, value) in self.variables.all().clone() {
-            let listener = name
-                .strip_prefix("KAFKA_TLS_")
-                .and_then(|rest| rest.strip_suffix("_CLIENT_AUTH"));
-            if let Some(listener) = listener.filter(|_| !value.trim().is_empty()) {
+            if let Some(rest) = name.strip_prefix("KAFKA_TLS_")
+                && let Some(listener) = rest.strip_suffix("_CLIENT_AUTH")
+                && !value.trim().is_empty()
+            {
                 let key = format!(
                     "listener.name.{}.ssl.client.auth",
                     listener.to_ascii_lowercase()
@@ -53,12 +53,11 @@ impl Image<'_, '_> {
             None => {}
         }
 
-        let is_pem = match self
+        let store_type = self
             .variables
             .read(TYPE)?
-            .map(|kind| kind.to_ascii_uppercase())
-            .as_deref()
-        {
+            .map(|name| name.to_ascii_uppercase());
+        let is_pem = match store_type.as_deref() {
             None | Some("JKS") => false,
             Some("PEM") => true,
             Some(_) => return Err(refuse(TYPE, "it must be JKS or PEM")),
@@ -87,15 +86,12 @@ impl Image<'_, '_> {
 
     fn has_key_store(&self, listener: &str) -> bool {
         let own = format!("listener.name.{}.", listener.to_ascii_lowercase());
-        let is_set = |key: &&str| {
-            self.layers
-                .value(key)
-                .or(self.layers.value(&format!("{own}{key}")))
-                .is_some()
-        };
         ["ssl.keystore.location", "ssl.keystore.key"]
             .iter()
-            .any(is_set)
+            .any(|key| {
+                self.layers.value(key).is_some()
+                    || self.layers.value(&format!("{own}{key}")).is_some()
+            })
     }
 
     fn set_key_store(&mut self, is_pem: bool) -> Result<(), ConfigError> {
