@@ -40,8 +40,9 @@
 
 #[cfg(not(madsim))]
 compile_error!(
-    "the simulator needs `--cfg madsim`. .cargo/config.toml sets it; a RUSTFLAGS variable, or running cargo \
-     from outside the repository, hides that file. Unset RUSTFLAGS, or add `--cfg madsim` to it."
+    "the simulator needs `--cfg madsim`. .cargo/config.toml sets it; a RUSTFLAGS variable, or \
+     running cargo from outside the repository, hides that file. Unset RUSTFLAGS, or add `--cfg \
+     madsim` to it."
 );
 
 mod clock;

@@ -423,7 +423,7 @@ mod tests {
     fn the_first_wake_up_is_remembered_until_it_is_taken() {
         let node: Arc<str> = "n".into();
         let mut trace = Trace::new(true);
-        let caller = WakeSource::before(Waker::noop());
+        let caller = WakeSource::new(Waker::noop());
         let waker = Waker::from(caller.clone());
         waker.wake_by_ref();
         assert_eq!(caller.take(), None, "a timer is not an event");

@@ -67,8 +67,8 @@ impl<'r> RealPath<'r> {
         // A link in a denied directory is denied too. Those in `/proc` lead to every open file of
         // the node.
         let Resolved { path, links } = resolved;
-        let mut places = links.iter().chain([&path]);
-        if places.any(|place| is_within(place, &rules.denied)) {
+        let is_denied = |place: &PathBuf| is_within(place, &rules.denied);
+        if links.iter().any(is_denied) || is_denied(&path) {
             return Err(PathError::Forbidden(ForbiddenPath::Denied));
         }
 

@@ -90,12 +90,18 @@ fn create_and_lock(path: &str) -> io::Result<DirectoryLock> {
     lock::lock(directory).map_err(|error| {
         let kind = error.kind();
         let text = match kind {
-            io::ErrorKind::ResourceBusy => format!(
-                "the log directory {path} is in use ({error}): stop the other process, or use another directory"
-            ),
-            io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => format!(
-                "the log directory {path} is not writable ({error}): give this user the right to write there"
-            ),
+            io::ErrorKind::ResourceBusy => {
+                format!(
+                    "the log directory {path} is in use ({error}): stop the other process, or use \
+                     another directory"
+                )
+            }
+            io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
+                format!(
+                    "the log directory {path} is not writable ({error}): give this user the right \
+                     to write there"
+                )
+            }
             _ => format!("cannot lock the log directory {path}: {error}"),
         };
         io::Error::new(kind, text)

@@ -222,7 +222,8 @@ mod tests {
 
     #[test]
     fn the_dirty_bytes_are_read_from_meminfo() {
-        let shown = "MemTotal:       24684084 kB\nDirty:            191132 kB\nWriteback:             0 kB\n";
+        let shown = "MemTotal:       24684084 kB\nDirty:            191132 \
+                     kB\nWriteback:             0 kB\n";
         assert_eq!(dirty_in(shown), Some(191_132 * 1024));
         assert_eq!(dirty_in("Dirty: many\n"), None);
         assert_eq!(dirty_in(""), None);

@@ -76,10 +76,16 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
 
         #[test]
-        fn every_way_to_save_a_text_gives_the_same_lines(text in "[aé😀 \n]{0,8}", end in "\n|\r\n|\r") {
+        fn every_way_to_save_a_text_gives_the_same_lines(
+            text in "[aé😀 \n]{0,8}",
+            end in "\n|\r\n|\r",
+        ) {
             let saved = format!("\u{feff}{}", text.replace('\n', &end));
             let little = Vec::from_iter(saved.encode_utf16().flat_map(u16::to_le_bytes));
             let big = Vec::from_iter(saved.encode_utf16().flat_map(u16::to_be_bytes));

@@ -25,7 +25,8 @@ pub enum InvalidTopicName {
     TooLong(usize),
     /// The name contains a character that is not allowed.
     #[error(
-        "topic name {0:?} is illegal, it contains a character other than ASCII alphanumerics, '.', '_' and '-'"
+        "topic name {0:?} is illegal, it contains a character other than ASCII alphanumerics, '.', \
+         '_' and '-'"
     )]
     Character(String),
 }

@@ -149,24 +149,24 @@ impl Network {
 
             if !is_only_voter {
                 let reason = format!(
-                    "{listener} is not an address that other nodes can connect to: set advertised.listeners to the name under \
-                     which they reach this one"
+                    "{listener} is not an address that other nodes can connect to: set \
+                     advertised.listeners to the name under which they reach this one"
                 );
                 return Err(settings.refuse("listeners", reason));
             }
 
             if is_broker {
                 warnings.push(format!(
-                    "clients of {listener} are told to connect to `localhost`: set advertised.listeners to the name \
-                     under which they reach this node"
+                    "clients of {listener} are told to connect to `localhost`: set \
+                     advertised.listeners to the name under which they reach this node"
                 ));
             }
 
             listener.endpoint.host = "localhost".to_owned();
             if !is_broker && !is_local {
                 warnings.push(format!(
-                    "other nodes are told to reach this controller at {listener}: set advertised.listeners to the name \
-                     under which they do"
+                    "other nodes are told to reach this controller at {listener}: set \
+                     advertised.listeners to the name under which they do"
                 ));
             }
         }

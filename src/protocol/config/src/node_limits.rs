@@ -321,8 +321,8 @@ fn connections(settings: &Settings) -> Result<(), Conflict> {
     let idle = long(settings, IDLE);
     if idle >= 0 && delay >= idle {
         let sentence = format!(
-            "{DELAY}={delay} should always be less than {IDLE}={idle} to prevent failed authentication responses from \
-             timing out"
+            "{DELAY}={delay} should always be less than {IDLE}={idle} to prevent failed \
+             authentication responses from timing out"
         );
         return Err(Conflict::new(&[IDLE, DELAY], sentence));
     }
@@ -460,7 +460,8 @@ mod tests {
         );
         assert_eq!(
             message(&[("group.share.min.session.timeout.ms", "45001")]),
-            "--set: group.share.session.timeout.ms must be greater than or equal to group.share.min.session.timeout.ms"
+            "--set: group.share.session.timeout.ms must be greater than or equal to \
+             group.share.min.session.timeout.ms"
         );
         assert_eq!(
             message(&[("max.connections.per.ip.overrides", "a b:5")]),

@@ -190,8 +190,8 @@ pub fn validate_topic_config(name: &str, value: &str) -> Result<(), InvalidConfi
     let value = Value::parse(key, value)?;
     if name == "remote.storage.enable" && value == Value::Boolean(true) {
         return Err(InvalidConfig::Conflict(
-            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote \
-             log storage."
+            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured \
+             with remote log storage."
                 .to_owned(),
         ));
     }
@@ -522,16 +522,18 @@ mod tests {
         );
         assert_eq!(
             refused("preallocate", "yes"),
-            "Invalid value yes for configuration preallocate: Expected value to be either true or false"
+            "Invalid value yes for configuration preallocate: Expected value to be either true or \
+             false"
         );
         assert_eq!(
             refused("compression.type", "brotli"),
-            "Invalid value brotli for configuration compression.type: String must be one of: uncompressed, \
-             zstd, lz4, snappy, gzip, producer"
+            "Invalid value brotli for configuration compression.type: String must be one of: \
+             uncompressed, zstd, lz4, snappy, gzip, producer"
         );
         assert_eq!(
             refused("cleanup.policy", "delete,shred"),
-            "Invalid value shred for configuration cleanup.policy: String must be one of: compact, delete"
+            "Invalid value shred for configuration cleanup.policy: String must be one of: compact, \
+             delete"
         );
         assert!(refused("remote.storage.enable", "true").contains("Tiered Storage"));
         assert!(refused("leader.replication.throttled.replicas", "1:x").contains("[partitionId]"));

@@ -36,7 +36,8 @@ pub(crate) fn ignore(key: &str, origin: &Origin) -> Result<String, ConfigError> 
     }
     if let Some((node, _)) = topic_key(key).and_then(|key| key.broker_synonyms().first()) {
         return Ok(format!(
-            "{origin}: `{key}` is a topic key and is ignored; `{node}` sets the default of all topics"
+            "{origin}: `{key}` is a topic key and is ignored; `{node}` sets the default of all \
+             topics"
         ));
     }
 

@@ -145,10 +145,8 @@ fn two_listeners_share_a_port_only_with_an_ipv4_and_an_ipv6_address() {
 
 #[test]
 fn listeners_can_have_their_own_connection_limits() {
-    let limits = "max.connections=100\nmax.connection.creation.rate=7\nmax.connections.per.ip=9\n\
-                  max.connections.per.ip.overrides=10.0.0.1:3, ::1:4,build-host:5\n\
-                  listener.name.client.max.connections=20\nlistener.name.client.max.connection.creation.rate=2\n\
-                  listener.name.other.max.connections=5\n";
+    let limits = "max.connections=100\nmax.connection.creation.rate=7\nmax.connections.per.ip=9\nmax.connections.per.ip.overrides=10.0.0.1:3, \
+                  ::1:4,build-host:5\nlistener.name.client.max.connections=20\nlistener.name.client.max.connection.creation.rate=2\nlistener.name.other.max.connections=5\n";
 
     let (config, warnings) =
         read(&format!("listeners=CLIENT://:1,PLAINTEXT://:2\n{limits}")).unwrap();

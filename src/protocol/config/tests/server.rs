@@ -120,10 +120,10 @@ fn kafkas_combined_server_properties_are_accepted() {
     assert_eq!(
         warnings,
         [
-            "server.properties line 16: `num.recovery.threads.per.data.dir` is accepted and has no effect in \
-             Milena yet",
-            "server.properties line 18: `share.coordinator.state.topic.replication.factor` is accepted and \
-             has no effect in Milena yet",
+            "server.properties line 16: `num.recovery.threads.per.data.dir` is accepted and has no \
+             effect in Milena yet",
+            "server.properties line 18: `share.coordinator.state.topic.replication.factor` is \
+             accepted and has no effect in Milena yet",
         ]
     );
 }
@@ -217,9 +217,8 @@ fn misspelt_keys_are_refused_with_line_and_suggestion() {
 #[test]
 fn unknown_keys_are_ignored_with_warnings() {
     let (config, warnings) = load(
-        "zookeeper.connect=localhost:2181\nlistener.name.plaintext.ssl.keystore.location=/x\n\
-         inter.broker.protocol.version=3.9\nprincipal.builder.class=a.b.C\nnum.partitions=1\nnum.partitions=2\n\
-         jmx.port=9101\njmx.port=9102\nretention.ms=1\n  1,1           Top\n",
+        "zookeeper.connect=localhost:2181\nlistener.name.plaintext.ssl.keystore.location=/x\ninter.broker.protocol.version=3.9\nprincipal.builder.class=a.b.C\nnum.partitions=1\nnum.partitions=2\njmx.port=9101\njmx.port=9102\nretention.ms=1\n  \
+         1,1           Top\n",
     );
     assert_eq!(warnings.len(), 8, "{warnings:#?}");
     assert!(
@@ -306,10 +305,10 @@ fn keys_of_a_mechanism_override_those_of_its_listener_and_of_the_node() {
         (Some("/own"), ClientAuth::None)
     );
 
-    let facts = listener.sasl.iter().map(|one| {
+    let facts = listener.sasl.iter().map(|sasl| {
         (
-            one.max_reauth.unwrap().as_millis(),
-            one.values.get("sasl.jaas.config").map(String::as_str),
+            sasl.max_reauth.unwrap().as_millis(),
+            sasl.values.get("sasl.jaas.config").map(String::as_str),
         )
     });
     assert_eq!(
@@ -450,8 +449,8 @@ fn the_variables_of_kafkas_images_name_stores_passwords_and_the_jaas_file() {
 #[test]
 fn duplicate_list_items_are_ignored() {
     let (config, warnings) = load(
-        "log.dirs=/a, /b,/a\ncontroller.listener.names=CONTROLLER,CONTROLLER\nprocess.roles=broker,controller,broker\n\
-         listeners=PLAINTEXT://127.0.0.1:9092,PLAINTEXT://127.0.0.1:9092\n",
+        "log.dirs=/a, \
+         /b,/a\ncontroller.listener.names=CONTROLLER,CONTROLLER\nprocess.roles=broker,controller,broker\nlisteners=PLAINTEXT://127.0.0.1:9092,PLAINTEXT://127.0.0.1:9092\n",
     );
     assert_eq!(config.log_dirs, ["/a", "/b"]);
     assert_eq!(config.controller_listener_names, ["CONTROLLER"]);
@@ -612,18 +611,18 @@ fn invalid_values_are_refused_with_key_value_and_reason() {
     for (text, sentence) in [
         (
             "num.partitions=zero",
-            "server.properties line 1: Invalid value zero for configuration num.partitions: Not a number of \
-             type INT",
+            "server.properties line 1: Invalid value zero for configuration num.partitions: Not a \
+             number of type INT",
         ),
         (
             "log.segment.bytes=100",
-            "server.properties line 1: Invalid value 100 for configuration log.segment.bytes: Value must be \
-             at least 1048576",
+            "server.properties line 1: Invalid value 100 for configuration log.segment.bytes: \
+             Value must be at least 1048576",
         ),
         (
             "controller.quorum.voters=2@a:1,3@b:1",
-            "server.properties line 1: Invalid value 2@a:1,3@b:1 for configuration controller.quorum.voters: \
-             this controller, node 1, is not among the voters",
+            "server.properties line 1: Invalid value 2@a:1,3@b:1 for configuration \
+             controller.quorum.voters: this controller, node 1, is not among the voters",
         ),
     ] {
         assert_eq!(refused(text), sentence);

@@ -94,7 +94,8 @@ fn variables_that_ask_for_nothing_change_nothing() {
 
     for without_tls in [
         BITNAMIS_DEFAULTS,
-        "KAFKA_SSL_CLIENT_AUTH= KAFKA_SSL_TRUST_STORE_LOCATION=/t KAFKA_SSL_KEY_CREDENTIALS=missing",
+        "KAFKA_SSL_CLIENT_AUTH= KAFKA_SSL_TRUST_STORE_LOCATION=/t \
+         KAFKA_SSL_KEY_CREDENTIALS=missing",
         "KAFKA_SSL_CLIENT_AUTH=false KAFKA_CLIENT_PASSWORDS_FILE=/missing KAFKA_TLS_TYPE=other",
     ] {
         assert_eq!(

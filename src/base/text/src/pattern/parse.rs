@@ -148,7 +148,7 @@ impl Parser<'_> {
             return Ok(body);
         };
 
-        // RE2 allows `a**` and `a+*`, which both mean `a*`.
+        // Java refuses `a**` and `a+*`. Here both mean `a*`.
         while min <= 1 && max.is_none() && self.eat("*") {
             min = 0;
         }

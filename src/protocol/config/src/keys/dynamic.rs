@@ -9,10 +9,31 @@ const UNLIMITED: &str = "9223372036854775807";
 
 /// The keys with type, default and check, in order of names.
 pub(super) static KEYS: &[Key] = &[
-    key("follower.replication.throttled.rate", Kind::Long, Text(UNLIMITED), AtLeast(0))
-        .supported("The most bytes per second that this broker fetches for the replicas in follower.replication.throttled.replicas while they are not in sync."),
-    key("leader.replication.throttled.rate", Kind::Long, Text(UNLIMITED), AtLeast(0))
-        .supported("The most bytes per second that this broker sends to followers that are not in sync, for the replicas in leader.replication.throttled.replicas."),
-    key("replica.alter.log.dirs.io.max.bytes.per.second", Kind::Long, Text(UNLIMITED), AtLeast(0))
-        .supported("The most bytes per second that this broker copies between its log directories."),
+    key(
+        "follower.replication.throttled.rate",
+        Kind::Long,
+        Text(UNLIMITED),
+        AtLeast(0),
+    )
+    .supported(
+        "The most bytes per second that this broker fetches for the replicas in \
+         follower.replication.throttled.replicas while they are not in sync.",
+    ),
+    key(
+        "leader.replication.throttled.rate",
+        Kind::Long,
+        Text(UNLIMITED),
+        AtLeast(0),
+    )
+    .supported(
+        "The most bytes per second that this broker sends to followers that are not in sync, for \
+         the replicas in leader.replication.throttled.replicas.",
+    ),
+    key(
+        "replica.alter.log.dirs.io.max.bytes.per.second",
+        Kind::Long,
+        Text(UNLIMITED),
+        AtLeast(0),
+    )
+    .supported("The most bytes per second that this broker copies between its log directories."),
 ];

@@ -6,62 +6,207 @@ use crate::key::{Key, Kind, key};
 
 /// The keys with type, default and check, in order of names.
 pub(super) static KEYS: &[Key] = &[
-    key("errors.deadletterqueue.auto.create.topics.enable", Kind::Boolean, Text("false"), Any),
-    key("errors.deadletterqueue.topic.name.prefix", Kind::Text, Text("dlq."), Any),
-    key("group.consumer.assignment.interval.ms", Kind::Int, Text("1000"), AtLeast(0))
-        .supported("The shortest time between two target assignments of a consumer group, in milliseconds."),
-    key("group.consumer.assignor.offload.enable", Kind::Boolean, Text("true"), Any).internal(),
-    key("group.consumer.assignors", Kind::List, Text("uniform,range"), SomeItems)
-        .supported("The assignors that members of consumer groups can choose: uniform, range. The first is the default. Other classes are ignored."),
-    key("group.consumer.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1))
-        .supported("How often the members of a consumer group send heartbeats, in milliseconds."),
-    key("group.consumer.max.assignment.interval.ms", Kind::Int, Text("15000"), AtLeast(0))
-        .supported("The highest consumer.assignment.interval.ms that a group can have."),
-    key("group.consumer.max.heartbeat.interval.ms", Kind::Int, Text("15000"), AtLeast(1))
-        .supported("The highest consumer.heartbeat.interval.ms that a group can have."),
-    key("group.consumer.max.session.timeout.ms", Kind::Int, Text("60000"), AtLeast(1))
-        .supported("The highest consumer.session.timeout.ms that a group can have."),
-    key("group.consumer.max.size", Kind::Int, Text("2147483647"), AtLeast(1))
-        .supported("The most members of a consumer group."),
+    key(
+        "errors.deadletterqueue.auto.create.topics.enable",
+        Kind::Boolean,
+        Text("false"),
+        Any,
+    ),
+    key(
+        "errors.deadletterqueue.topic.name.prefix",
+        Kind::Text,
+        Text("dlq."),
+        Any,
+    ),
+    key(
+        "group.consumer.assignment.interval.ms",
+        Kind::Int,
+        Text("1000"),
+        AtLeast(0),
+    )
+    .supported(
+        "The shortest time between two target assignments of a consumer group, in milliseconds.",
+    ),
+    key(
+        "group.consumer.assignor.offload.enable",
+        Kind::Boolean,
+        Text("true"),
+        Any,
+    )
+    .internal(),
+    key(
+        "group.consumer.assignors",
+        Kind::List,
+        Text("uniform,range"),
+        SomeItems,
+    )
+    .supported(
+        "The assignors that members of consumer groups can choose: uniform, range. The first is \
+         the default. Other classes are ignored.",
+    ),
+    key(
+        "group.consumer.heartbeat.interval.ms",
+        Kind::Int,
+        Text("5000"),
+        AtLeast(1),
+    )
+    .supported("How often the members of a consumer group send heartbeats, in milliseconds."),
+    key(
+        "group.consumer.max.assignment.interval.ms",
+        Kind::Int,
+        Text("15000"),
+        AtLeast(0),
+    )
+    .supported("The highest consumer.assignment.interval.ms that a group can have."),
+    key(
+        "group.consumer.max.heartbeat.interval.ms",
+        Kind::Int,
+        Text("15000"),
+        AtLeast(1),
+    )
+    .supported("The highest consumer.heartbeat.interval.ms that a group can have."),
+    key(
+        "group.consumer.max.session.timeout.ms",
+        Kind::Int,
+        Text("60000"),
+        AtLeast(1),
+    )
+    .supported("The highest consumer.session.timeout.ms that a group can have."),
+    key(
+        "group.consumer.max.size",
+        Kind::Int,
+        Text("2147483647"),
+        AtLeast(1),
+    )
+    .supported("The most members of a consumer group."),
     key(
         "group.consumer.migration.policy",
         Kind::Text,
         Text("bidirectional"),
         OneOfAnyCase(&["DISABLED", "DOWNGRADE", "UPGRADE", "BIDIRECTIONAL"]),
     )
-        .supported("Whether a group with members can change from the classic protocol to the consumer protocol (upgrade), back (downgrade), both (bidirectional) or not at all (disabled)."),
-    key("group.consumer.min.assignment.interval.ms", Kind::Int, Text("0"), AtLeast(0))
-        .supported("The lowest consumer.assignment.interval.ms that a group can have."),
-    key("group.consumer.min.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1))
-        .supported("The lowest consumer.heartbeat.interval.ms that a group can have."),
-    key("group.consumer.min.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
-        .supported("The lowest consumer.session.timeout.ms that a group can have."),
-    key("group.consumer.regex.refresh.interval.ms", Kind::Int, Text("600000"), AtLeast(10_000)).internal(),
-    key("group.consumer.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
-        .supported("A member of a consumer group is removed after this many milliseconds without a heartbeat."),
-    key("group.coordinator.append.linger.ms", Kind::Int, Text("-1"), AtLeast(-1)),
-    key("group.coordinator.background.threads", Kind::Int, Text("2"), AtLeast(1)),
-    key("group.coordinator.cached.buffer.max.bytes", Kind::Int, Text("1048588"), AtLeast(524_288)),
+    .supported(
+        "Whether a group with members can change from the classic protocol to the consumer \
+         protocol (upgrade), back (downgrade), both (bidirectional) or not at all (disabled).",
+    ),
+    key(
+        "group.consumer.min.assignment.interval.ms",
+        Kind::Int,
+        Text("0"),
+        AtLeast(0),
+    )
+    .supported("The lowest consumer.assignment.interval.ms that a group can have."),
+    key(
+        "group.consumer.min.heartbeat.interval.ms",
+        Kind::Int,
+        Text("5000"),
+        AtLeast(1),
+    )
+    .supported("The lowest consumer.heartbeat.interval.ms that a group can have."),
+    key(
+        "group.consumer.min.session.timeout.ms",
+        Kind::Int,
+        Text("45000"),
+        AtLeast(1),
+    )
+    .supported("The lowest consumer.session.timeout.ms that a group can have."),
+    key(
+        "group.consumer.regex.refresh.interval.ms",
+        Kind::Int,
+        Text("600000"),
+        AtLeast(10_000),
+    )
+    .internal(),
+    key(
+        "group.consumer.session.timeout.ms",
+        Kind::Int,
+        Text("45000"),
+        AtLeast(1),
+    )
+    .supported(
+        "A member of a consumer group is removed after this many milliseconds without a heartbeat.",
+    ),
+    key(
+        "group.coordinator.append.linger.ms",
+        Kind::Int,
+        Text("-1"),
+        AtLeast(-1),
+    ),
+    key(
+        "group.coordinator.background.threads",
+        Kind::Int,
+        Text("2"),
+        AtLeast(1),
+    ),
+    key(
+        "group.coordinator.cached.buffer.max.bytes",
+        Kind::Int,
+        Text("1048588"),
+        AtLeast(524_288),
+    ),
     key(
         "group.coordinator.rebalance.protocols",
         Kind::List,
         Text("classic,consumer,streams"),
         SomeOf(&["consumer", "classic", "share", "streams"]),
     )
-        .supported("The group protocols that this broker serves."),
-    key("group.coordinator.threads", Kind::Int, Text("4"), AtLeast(1)),
-    key("group.initial.rebalance.delay.ms", Kind::Int, Text("3000"), Any)
-        .supported("How long a group that was empty waits for further members before it assigns partitions, in milliseconds."),
-    key("group.max.session.timeout.ms", Kind::Int, Text("1800000"), Any)
-        .supported("The longest session timeout that a member of a classic group can choose, in milliseconds."),
+    .supported("The group protocols that this broker serves."),
+    key(
+        "group.coordinator.threads",
+        Kind::Int,
+        Text("4"),
+        AtLeast(1),
+    ),
+    key(
+        "group.initial.rebalance.delay.ms",
+        Kind::Int,
+        Text("3000"),
+        Any,
+    )
+    .supported(
+        "How long a group that was empty waits for further members before it assigns partitions, \
+         in milliseconds.",
+    ),
+    key(
+        "group.max.session.timeout.ms",
+        Kind::Int,
+        Text("1800000"),
+        Any,
+    )
+    .supported(
+        "The longest session timeout that a member of a classic group can choose, in milliseconds.",
+    ),
     key("group.max.size", Kind::Int, Text("2147483647"), AtLeast(1))
         .supported("The most members of a classic group."),
-    key("group.min.session.timeout.ms", Kind::Int, Text("6000"), Any)
-        .supported("The shortest session timeout that a member of a classic group can choose, in milliseconds."),
-    key("group.share.assignment.interval.ms", Kind::Int, Text("1000"), AtLeast(0)),
-    key("group.share.assignor.offload.enable", Kind::Boolean, Text("true"), Any).internal(),
-    key("group.share.assignors", Kind::List, Text("simple"), SomeItems),
-    key("group.share.delivery.count.limit", Kind::Int, Text("5"), Between(2, 10)),
+    key("group.min.session.timeout.ms", Kind::Int, Text("6000"), Any).supported(
+        "The shortest session timeout that a member of a classic group can choose, in \
+         milliseconds.",
+    ),
+    key(
+        "group.share.assignment.interval.ms",
+        Kind::Int,
+        Text("1000"),
+        AtLeast(0),
+    ),
+    key(
+        "group.share.assignor.offload.enable",
+        Kind::Boolean,
+        Text("true"),
+        Any,
+    )
+    .internal(),
+    key(
+        "group.share.assignors",
+        Kind::List,
+        Text("simple"),
+        SomeItems,
+    ),
+    key(
+        "group.share.delivery.count.limit",
+        Kind::Int,
+        Text("5"),
+        Between(2, 10),
+    ),
     key(
         "group.share.dlq.manager.class.name",
         Kind::Text,
@@ -69,23 +214,109 @@ pub(super) static KEYS: &[Key] = &[
         Any,
     )
     .internal(),
-    key("group.share.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1)),
-    key("group.share.initialize.retry.interval.ms", Kind::Int, Text("30000"), AtLeast(1)).internal(),
-    key("group.share.max.assignment.interval.ms", Kind::Int, Text("15000"), AtLeast(0)),
-    key("group.share.max.delivery.count.limit", Kind::Int, Text("10"), Between(5, 25)),
-    key("group.share.max.heartbeat.interval.ms", Kind::Int, Text("15000"), AtLeast(1)),
-    key("group.share.max.partition.max.record.locks", Kind::Int, Text("4000"), Between(2000, 10_000)),
-    key("group.share.max.record.lock.duration.ms", Kind::Int, Text("60000"), Between(30_000, 3_600_000)),
-    key("group.share.max.session.timeout.ms", Kind::Int, Text("60000"), AtLeast(1)),
-    key("group.share.max.share.sessions", Kind::Int, Text("2000"), AtLeast(1)),
-    key("group.share.max.size", Kind::Int, Text("200"), Between(1, 1000)),
-    key("group.share.min.assignment.interval.ms", Kind::Int, Text("0"), AtLeast(0)),
-    key("group.share.min.delivery.count.limit", Kind::Int, Text("2"), Between(2, 5)),
-    key("group.share.min.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1)),
-    key("group.share.min.partition.max.record.locks", Kind::Int, Text("100"), Between(100, 2000)),
-    key("group.share.min.record.lock.duration.ms", Kind::Int, Text("15000"), Between(1000, 30_000)),
-    key("group.share.min.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1)),
-    key("group.share.partition.max.record.locks", Kind::Int, Text("2000"), Between(100, 10_000)),
+    key(
+        "group.share.heartbeat.interval.ms",
+        Kind::Int,
+        Text("5000"),
+        AtLeast(1),
+    ),
+    key(
+        "group.share.initialize.retry.interval.ms",
+        Kind::Int,
+        Text("30000"),
+        AtLeast(1),
+    )
+    .internal(),
+    key(
+        "group.share.max.assignment.interval.ms",
+        Kind::Int,
+        Text("15000"),
+        AtLeast(0),
+    ),
+    key(
+        "group.share.max.delivery.count.limit",
+        Kind::Int,
+        Text("10"),
+        Between(5, 25),
+    ),
+    key(
+        "group.share.max.heartbeat.interval.ms",
+        Kind::Int,
+        Text("15000"),
+        AtLeast(1),
+    ),
+    key(
+        "group.share.max.partition.max.record.locks",
+        Kind::Int,
+        Text("4000"),
+        Between(2000, 10_000),
+    ),
+    key(
+        "group.share.max.record.lock.duration.ms",
+        Kind::Int,
+        Text("60000"),
+        Between(30_000, 3_600_000),
+    ),
+    key(
+        "group.share.max.session.timeout.ms",
+        Kind::Int,
+        Text("60000"),
+        AtLeast(1),
+    ),
+    key(
+        "group.share.max.share.sessions",
+        Kind::Int,
+        Text("2000"),
+        AtLeast(1),
+    ),
+    key(
+        "group.share.max.size",
+        Kind::Int,
+        Text("200"),
+        Between(1, 1000),
+    ),
+    key(
+        "group.share.min.assignment.interval.ms",
+        Kind::Int,
+        Text("0"),
+        AtLeast(0),
+    ),
+    key(
+        "group.share.min.delivery.count.limit",
+        Kind::Int,
+        Text("2"),
+        Between(2, 5),
+    ),
+    key(
+        "group.share.min.heartbeat.interval.ms",
+        Kind::Int,
+        Text("5000"),
+        AtLeast(1),
+    ),
+    key(
+        "group.share.min.partition.max.record.locks",
+        Kind::Int,
+        Text("100"),
+        Between(100, 2000),
+    ),
+    key(
+        "group.share.min.record.lock.duration.ms",
+        Kind::Int,
+        Text("15000"),
+        Between(1000, 30_000),
+    ),
+    key(
+        "group.share.min.session.timeout.ms",
+        Kind::Int,
+        Text("45000"),
+        AtLeast(1),
+    ),
+    key(
+        "group.share.partition.max.record.locks",
+        Kind::Int,
+        Text("2000"),
+        Between(100, 10_000),
+    ),
     key(
         "group.share.persister.class.name",
         Kind::Text,
@@ -93,77 +324,340 @@ pub(super) static KEYS: &[Key] = &[
         Any,
     )
     .internal(),
-    key("group.share.record.lock.duration.ms", Kind::Int, Text("30000"), Between(1000, 3_600_000)),
-    key("group.share.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1)),
-    key("group.streams.acceptable.recovery.lag", Kind::Long, Text("10000"), AtLeast(0)).internal()
-        .supported("The lag, in records, up to which members of a streams group count their state as current."),
-    key("group.streams.assignment.interval.ms", Kind::Int, Text("1000"), AtLeast(0))
-        .supported("The shortest time between two target assignments of a streams group, in milliseconds."),
-    key("group.streams.assignor.offload.enable", Kind::Boolean, Text("true"), Any).internal(),
-    key("group.streams.assignors", Kind::List, Text("sticky"), SomeItems),
-    key("group.streams.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1))
-        .supported("How often the members of a streams group send heartbeats, in milliseconds."),
-    key("group.streams.initial.rebalance.delay.ms", Kind::Int, Text("3000"), AtLeast(0))
-        .supported("How long a streams group that was empty waits for further members before it assigns tasks, in milliseconds."),
-    key("group.streams.max.assignment.interval.ms", Kind::Int, Text("15000"), AtLeast(0))
-        .supported("The highest streams.assignment.interval.ms that a group can have."),
-    key("group.streams.max.heartbeat.interval.ms", Kind::Int, Text("15000"), AtLeast(1))
-        .supported("The highest streams.heartbeat.interval.ms that a group can have."),
-    key("group.streams.max.session.timeout.ms", Kind::Int, Text("60000"), AtLeast(1))
-        .supported("The highest streams.session.timeout.ms that a group can have."),
-    key("group.streams.max.size", Kind::Int, Text("2147483647"), AtLeast(1))
-        .supported("The most members of a streams group."),
-    key("group.streams.max.standby.replicas", Kind::Int, Text("2"), AtLeast(0))
-        .supported("The highest streams.num.standby.replicas that a group can have."),
-    key("group.streams.max.warmup.replicas", Kind::Int, Text("20"), AtLeast(0)).internal(),
-    key("group.streams.min.assignment.interval.ms", Kind::Int, Text("0"), AtLeast(0))
-        .supported("The lowest streams.assignment.interval.ms that a group can have."),
-    key("group.streams.min.heartbeat.interval.ms", Kind::Int, Text("5000"), AtLeast(1))
-        .supported("The lowest streams.heartbeat.interval.ms that a group can have."),
-    key("group.streams.min.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
-        .supported("The lowest streams.session.timeout.ms that a group can have."),
-    key("group.streams.min.task.offset.interval.ms", Kind::Int, Text("15000"), AtLeast(1)).internal()
-        .supported("The lowest streams.task.offset.interval.ms that a group can have."),
-    key("group.streams.num.standby.replicas", Kind::Int, Text("0"), AtLeast(0))
-        .supported("The number of standby replicas of each stateful task of a streams group."),
-    key("group.streams.num.warmup.replicas", Kind::Int, Text("2"), AtLeast(0)).internal(),
-    key("group.streams.rack.aware.assignment.tags", Kind::List, Text(""), Items),
-    key("group.streams.session.timeout.ms", Kind::Int, Text("45000"), AtLeast(1))
-        .supported("A member of a streams group is removed after this many milliseconds without a heartbeat."),
-    key("group.streams.task.offset.interval.ms", Kind::Int, Text("60000"), AtLeast(1)).internal()
-        .supported("How often the members of a streams group report the offsets of their tasks, in milliseconds."),
-    key("group.streams.topology.description.plugin.class", Kind::Class, Null, Any),
+    key(
+        "group.share.record.lock.duration.ms",
+        Kind::Int,
+        Text("30000"),
+        Between(1000, 3_600_000),
+    ),
+    key(
+        "group.share.session.timeout.ms",
+        Kind::Int,
+        Text("45000"),
+        AtLeast(1),
+    ),
+    key(
+        "group.streams.acceptable.recovery.lag",
+        Kind::Long,
+        Text("10000"),
+        AtLeast(0),
+    )
+    .internal()
+    .supported(
+        "The lag, in records, up to which members of a streams group count their state as current.",
+    ),
+    key(
+        "group.streams.assignment.interval.ms",
+        Kind::Int,
+        Text("1000"),
+        AtLeast(0),
+    )
+    .supported(
+        "The shortest time between two target assignments of a streams group, in milliseconds.",
+    ),
+    key(
+        "group.streams.assignor.offload.enable",
+        Kind::Boolean,
+        Text("true"),
+        Any,
+    )
+    .internal(),
+    key(
+        "group.streams.assignors",
+        Kind::List,
+        Text("sticky"),
+        SomeItems,
+    ),
+    key(
+        "group.streams.heartbeat.interval.ms",
+        Kind::Int,
+        Text("5000"),
+        AtLeast(1),
+    )
+    .supported("How often the members of a streams group send heartbeats, in milliseconds."),
+    key(
+        "group.streams.initial.rebalance.delay.ms",
+        Kind::Int,
+        Text("3000"),
+        AtLeast(0),
+    )
+    .supported(
+        "How long a streams group that was empty waits for further members before it assigns \
+         tasks, in milliseconds.",
+    ),
+    key(
+        "group.streams.max.assignment.interval.ms",
+        Kind::Int,
+        Text("15000"),
+        AtLeast(0),
+    )
+    .supported("The highest streams.assignment.interval.ms that a group can have."),
+    key(
+        "group.streams.max.heartbeat.interval.ms",
+        Kind::Int,
+        Text("15000"),
+        AtLeast(1),
+    )
+    .supported("The highest streams.heartbeat.interval.ms that a group can have."),
+    key(
+        "group.streams.max.session.timeout.ms",
+        Kind::Int,
+        Text("60000"),
+        AtLeast(1),
+    )
+    .supported("The highest streams.session.timeout.ms that a group can have."),
+    key(
+        "group.streams.max.size",
+        Kind::Int,
+        Text("2147483647"),
+        AtLeast(1),
+    )
+    .supported("The most members of a streams group."),
+    key(
+        "group.streams.max.standby.replicas",
+        Kind::Int,
+        Text("2"),
+        AtLeast(0),
+    )
+    .supported("The highest streams.num.standby.replicas that a group can have."),
+    key(
+        "group.streams.max.warmup.replicas",
+        Kind::Int,
+        Text("20"),
+        AtLeast(0),
+    )
+    .internal(),
+    key(
+        "group.streams.min.assignment.interval.ms",
+        Kind::Int,
+        Text("0"),
+        AtLeast(0),
+    )
+    .supported("The lowest streams.assignment.interval.ms that a group can have."),
+    key(
+        "group.streams.min.heartbeat.interval.ms",
+        Kind::Int,
+        Text("5000"),
+        AtLeast(1),
+    )
+    .supported("The lowest streams.heartbeat.interval.ms that a group can have."),
+    key(
+        "group.streams.min.session.timeout.ms",
+        Kind::Int,
+        Text("45000"),
+        AtLeast(1),
+    )
+    .supported("The lowest streams.session.timeout.ms that a group can have."),
+    key(
+        "group.streams.min.task.offset.interval.ms",
+        Kind::Int,
+        Text("15000"),
+        AtLeast(1),
+    )
+    .internal()
+    .supported("The lowest streams.task.offset.interval.ms that a group can have."),
+    key(
+        "group.streams.num.standby.replicas",
+        Kind::Int,
+        Text("0"),
+        AtLeast(0),
+    )
+    .supported("The number of standby replicas of each stateful task of a streams group."),
+    key(
+        "group.streams.num.warmup.replicas",
+        Kind::Int,
+        Text("2"),
+        AtLeast(0),
+    )
+    .internal(),
+    key(
+        "group.streams.rack.aware.assignment.tags",
+        Kind::List,
+        Text(""),
+        Items,
+    ),
+    key(
+        "group.streams.session.timeout.ms",
+        Kind::Int,
+        Text("45000"),
+        AtLeast(1),
+    )
+    .supported(
+        "A member of a streams group is removed after this many milliseconds without a heartbeat.",
+    ),
+    key(
+        "group.streams.task.offset.interval.ms",
+        Kind::Int,
+        Text("60000"),
+        AtLeast(1),
+    )
+    .internal()
+    .supported(
+        "How often the members of a streams group report the offsets of their tasks, in \
+         milliseconds.",
+    ),
+    key(
+        "group.streams.topology.description.plugin.class",
+        Kind::Class,
+        Null,
+        Any,
+    ),
     key("offset.metadata.max.bytes", Kind::Int, Text("4096"), Any)
         .supported("The longest text that a client can store with a committed offset, in bytes."),
-    key("offsets.commit.timeout.ms", Kind::Int, Text("5000"), AtLeast(1))
-        .supported("How long a request to a group coordinator waits until the replicas have its records, in milliseconds."),
-    key("offsets.load.buffer.size", Kind::Int, Text("5242880"), AtLeast(1))
-        .supported("The number of bytes that a group coordinator reads at once when it loads its groups."),
-    key("offsets.retention.check.interval.ms", Kind::Long, Text("600000"), AtLeast(1))
-        .supported("How often a group coordinator looks for offsets that are older than offsets.retention.minutes, in milliseconds."),
-    key("offsets.retention.minutes", Kind::Int, Text("10080"), AtLeast(1))
-        .supported("How long committed offsets are kept after their group has lost its last member, in minutes."),
-    key("offsets.topic.compression.codec", Kind::Int, Text("0"), Any)
-        .supported("The compression of the topic __consumer_offsets: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
-    key("offsets.topic.num.partitions", Kind::Int, Text("50"), AtLeast(1))
-        .supported("The number of partitions of the topic __consumer_offsets when it is created."),
-    key("offsets.topic.replication.factor", Kind::Short, Text("3"), AtLeast(1))
-        .supported("The number of replicas of the topic __consumer_offsets when it is created. Without so many brokers it is not created, and groups do not work. The default is 1 on a node that no other node can join, because it has no listener for controllers."),
-    key("offsets.topic.segment.bytes", Kind::Int, Text("104857600"), AtLeast(1))
-        .supported("The largest size of a segment file of the topic __consumer_offsets, in bytes, when it is created."),
-    key("share.coordinator.append.linger.ms", Kind::Int, Text("-1"), AtLeast(-1)),
-    key("share.coordinator.cached.buffer.max.bytes", Kind::Int, Text("1048588"), AtLeast(524_288)),
-    key("share.coordinator.cold.partition.snapshot.interval.ms", Kind::Int, Text("300000"), AtLeast(1))
-        .internal(),
-    key("share.coordinator.load.buffer.size", Kind::Int, Text("5242880"), AtLeast(1)),
-    key("share.coordinator.snapshot.update.records.per.snapshot", Kind::Int, Text("500"), Between(0, 500)),
-    key("share.coordinator.state.topic.compression.codec", Kind::Int, Text("0"), Any),
-    key("share.coordinator.state.topic.min.isr", Kind::Short, Text("2"), AtLeast(1)),
-    key("share.coordinator.state.topic.num.partitions", Kind::Int, Text("50"), AtLeast(1)),
-    key("share.coordinator.state.topic.prune.interval.ms", Kind::Int, Text("300000"), AtLeast(1)).internal(),
-    key("share.coordinator.state.topic.replication.factor", Kind::Short, Text("3"), AtLeast(1)),
-    key("share.coordinator.state.topic.segment.bytes", Kind::Int, Text("104857600"), AtLeast(1)),
-    key("share.coordinator.threads", Kind::Int, Text("1"), AtLeast(1)),
-    key("share.coordinator.write.timeout.ms", Kind::Int, Text("5000"), AtLeast(1)),
-    key("share.fetch.purgatory.purge.interval.requests", Kind::Int, Text("1000"), Any),
+    key(
+        "offsets.commit.timeout.ms",
+        Kind::Int,
+        Text("5000"),
+        AtLeast(1),
+    )
+    .supported(
+        "How long a request to a group coordinator waits until the replicas have its records, in \
+         milliseconds.",
+    ),
+    key(
+        "offsets.load.buffer.size",
+        Kind::Int,
+        Text("5242880"),
+        AtLeast(1),
+    )
+    .supported(
+        "The number of bytes that a group coordinator reads at once when it loads its groups.",
+    ),
+    key(
+        "offsets.retention.check.interval.ms",
+        Kind::Long,
+        Text("600000"),
+        AtLeast(1),
+    )
+    .supported(
+        "How often a group coordinator looks for offsets that are older than \
+         offsets.retention.minutes, in milliseconds.",
+    ),
+    key(
+        "offsets.retention.minutes",
+        Kind::Int,
+        Text("10080"),
+        AtLeast(1),
+    )
+    .supported(
+        "How long committed offsets are kept after their group has lost its last member, in \
+         minutes.",
+    ),
+    key("offsets.topic.compression.codec", Kind::Int, Text("0"), Any).supported(
+        "The compression of the topic __consumer_offsets: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.",
+    ),
+    key(
+        "offsets.topic.num.partitions",
+        Kind::Int,
+        Text("50"),
+        AtLeast(1),
+    )
+    .supported("The number of partitions of the topic __consumer_offsets when it is created."),
+    key(
+        "offsets.topic.replication.factor",
+        Kind::Short,
+        Text("3"),
+        AtLeast(1),
+    )
+    .supported(
+        "The number of replicas of the topic __consumer_offsets when it is created. Without so \
+         many brokers it is not created, and groups do not work. The default is 1 on a node that \
+         no other node can join, because it has no listener for controllers.",
+    ),
+    key(
+        "offsets.topic.segment.bytes",
+        Kind::Int,
+        Text("104857600"),
+        AtLeast(1),
+    )
+    .supported(
+        "The largest size of a segment file of the topic __consumer_offsets, in bytes, when it is \
+         created.",
+    ),
+    key(
+        "share.coordinator.append.linger.ms",
+        Kind::Int,
+        Text("-1"),
+        AtLeast(-1),
+    ),
+    key(
+        "share.coordinator.cached.buffer.max.bytes",
+        Kind::Int,
+        Text("1048588"),
+        AtLeast(524_288),
+    ),
+    key(
+        "share.coordinator.cold.partition.snapshot.interval.ms",
+        Kind::Int,
+        Text("300000"),
+        AtLeast(1),
+    )
+    .internal(),
+    key(
+        "share.coordinator.load.buffer.size",
+        Kind::Int,
+        Text("5242880"),
+        AtLeast(1),
+    ),
+    key(
+        "share.coordinator.snapshot.update.records.per.snapshot",
+        Kind::Int,
+        Text("500"),
+        Between(0, 500),
+    ),
+    key(
+        "share.coordinator.state.topic.compression.codec",
+        Kind::Int,
+        Text("0"),
+        Any,
+    ),
+    key(
+        "share.coordinator.state.topic.min.isr",
+        Kind::Short,
+        Text("2"),
+        AtLeast(1),
+    ),
+    key(
+        "share.coordinator.state.topic.num.partitions",
+        Kind::Int,
+        Text("50"),
+        AtLeast(1),
+    ),
+    key(
+        "share.coordinator.state.topic.prune.interval.ms",
+        Kind::Int,
+        Text("300000"),
+        AtLeast(1),
+    )
+    .internal(),
+    key(
+        "share.coordinator.state.topic.replication.factor",
+        Kind::Short,
+        Text("3"),
+        AtLeast(1),
+    ),
+    key(
+        "share.coordinator.state.topic.segment.bytes",
+        Kind::Int,
+        Text("104857600"),
+        AtLeast(1),
+    ),
+    key(
+        "share.coordinator.threads",
+        Kind::Int,
+        Text("1"),
+        AtLeast(1),
+    ),
+    key(
+        "share.coordinator.write.timeout.ms",
+        Kind::Int,
+        Text("5000"),
+        AtLeast(1),
+    ),
+    key(
+        "share.fetch.purgatory.purge.interval.requests",
+        Kind::Int,
+        Text("1000"),
+        Any,
+    ),
 ];

@@ -7,41 +7,234 @@ use crate::key::{Key, Kind, key};
 
 /// The keys with type, default and check, in order of names.
 pub(super) static KEYS: &[Key] = &[
-    key("allow.everyone.if.no.acl.found", Kind::Boolean, Text("false"), Any).internal().supported("Whether everyone may use a resource that has no ACL."),
-    key("http.listeners", Kind::List, Text(""), Items).supported("The HTTP services to start, each with its address, such as registry://127.0.0.1:8081, connect://127.0.0.1:8083 or sql://127.0.0.1:8088."),
-    key("java.security.auth.login.config", Kind::Text, Null, Any).internal().supported("A JAAS file whose KafkaServer section configures the mechanisms without sasl.jaas.config. The option of this name in KAFKA_OPTS sets it too."),
-    key("milena.allow.open.listeners", Kind::Boolean, Text("true"), Any).supported("Whether the node starts, with a warning, if other machines can reach a listener that does not authenticate its clients."),
-    key("milena.audit.log", Kind::Text, Null, Any).supported("The file to which denied and administrative actions are appended. If not set, they are in the node's log."),
-    key("milena.connect.allowed.paths", Kind::List, Null, Items).supported("The directories and files that connectors may read and write. If not set: none on a secured node without an authorizer, otherwise all. The node's own configuration, keys and data are never among them."),
-    key("milena.connect.config", Kind::Text, Null, Any).supported("The properties file of the Connect worker that http.listeners starts, with the keys of connect-distributed.properties."),
-    key("milena.http.allowed.hosts", Kind::List, Text(""), Items).supported("The host names besides localhost under which an HTTP listener on a loopback address answers if it has no authentication. * allows every name."),
-    key("milena.http.allowed.origins", Kind::List, Text(""), Items).supported("The origins of web pages that may make changes over HTTP, such as https://kafka.example.com."),
-    key("milena.http.authentication", Kind::Text, Text("auto"), OneOf(&["auto", "kafka", "none"])).supported("Whether HTTP requests log in as Kafka users and obey their ACLs. With auto they do if the cluster needs a login or has an authorizer."),
-    key("milena.http.login.cache.ms", Kind::Int, Text("30000"), AtLeast(0)).supported("How long a checked password or token of an HTTP user is remembered, in milliseconds."),
-    key("milena.http.max.connections", Kind::Int, Text("4096"), AtLeast(1)).supported("The most open connections of an HTTP listener."),
-    key("milena.http.max.request.bytes", Kind::Int, Text("4194304"), AtLeast(1)).supported("The largest body of an HTTP request."),
-    key("milena.http.max.requests", Kind::Int, Text("128"), AtLeast(1)).supported("The most requests that an HTTP listener handles at once, and the most large bodies that it holds. Others wait."),
-    key("milena.http.sasl.mechanisms", Kind::List, Text(""), Items).supported("The mechanisms with which passwords of HTTP users are tried, in order. If empty, those of the listener."),
-    key("milena.http.ssl.cipher.suites", Kind::List, Text(""), Items).supported("As ssl.cipher.suites, for HTTP services."),
-    key("milena.http.ssl.client.auth", Kind::Text, Text("none"), OneOf(&["required", "requested", "none"])).supported("As ssl.client.auth, for HTTP services."),
-    key("milena.http.ssl.enabled.protocols", Kind::List, Text("TLSv1.2,TLSv1.3"), Items).supported("As ssl.enabled.protocols, for HTTP services."),
-    key("milena.http.ssl.key.password", Kind::Password, Null, Any).supported("As ssl.key.password, for HTTP services."),
-    key("milena.http.ssl.keystore.certificate.chain", Kind::Password, Null, Any).supported("As ssl.keystore.certificate.chain, for HTTP services."),
-    key("milena.http.ssl.keystore.key", Kind::Password, Null, Any).supported("As ssl.keystore.key, for HTTP services."),
-    key("milena.http.ssl.keystore.location", Kind::Text, Null, Any).supported("As ssl.keystore.location, for HTTP services. With a key store they serve https."),
-    key("milena.http.ssl.keystore.password", Kind::Password, Null, Any).supported("As ssl.keystore.password, for HTTP services."),
-    key("milena.http.ssl.keystore.type", Kind::Text, Null, Any).supported("As ssl.keystore.type, for HTTP services."),
-    key("milena.http.ssl.truststore.certificates", Kind::Password, Null, Any).supported("As ssl.truststore.certificates, for HTTP services."),
-    key("milena.http.ssl.truststore.location", Kind::Text, Null, Any).supported("As ssl.truststore.location, for HTTP services."),
-    key("milena.http.ssl.truststore.password", Kind::Password, Null, Any).supported("As ssl.truststore.password, for HTTP services."),
-    key("milena.http.ssl.truststore.type", Kind::Text, Null, Any).supported("As ssl.truststore.type, for HTTP services."),
-    key("milena.http.timeout.ms", Kind::Int, Text("30000"), AtLeast(1)).supported("The longest wait for each step of an HTTP request: its head, its body, its turn and its answer."),
-    key("milena.http.users", Kind::Password, Null, Any).supported("The users of HTTP services as name:password, separated by commas. If set, every request needs basic authentication."),
-    key("milena.log.scrub.interval.ms", Kind::Long, Text("604800000"), AtLeast(-1)).supported("The time between the starts of two scrubs, in milliseconds, at least 100. A scrub reads every closed segment and checks its checksums, headers and index entries. Damaged records are logged and no longer served. -1 disables scrubbing."),
-    key("milena.log.scrub.io.max.bytes.per.second", Kind::Long, Text("10485760"), AtLeast(1)).supported("The most bytes per second that scrubbing reads from all log directories together."),
-    key("milena.registry.compatibility.level", Kind::Text, Text("BACKWARD"), OneOfAnyCase(&["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"])).supported("The compatibility level of the Schema Registry until one is set through its API."),
-    key("milena.registry.replication.factor", Kind::Short, Null, Between(1, 32767)).supported("The replication factor with which the Schema Registry creates its topics. The default is the offsets.topic.replication.factor of the brokers."),
-    key("milena.registry.topic", Kind::Text, Text("_schemas"), NonEmpty).supported("The topic in which the Schema Registry stores schemas, and from which brokers validate schema ids."),
-    key("milena.sql.config", Kind::Text, Null, Any).supported("The properties file of the SQL server that http.listeners starts, with the keys of ksql-server.properties."),
-    key("super.users", Kind::Text, Null, Any).internal().supported("The principals that may do everything, separated by semicolons, such as User:admin;User:CN=broker."),
+    key(
+        "allow.everyone.if.no.acl.found",
+        Kind::Boolean,
+        Text("false"),
+        Any,
+    )
+    .internal()
+    .supported("Whether everyone may use a resource that has no ACL."),
+    key("http.listeners", Kind::List, Text(""), Items).supported(
+        "The HTTP services to start, each with its address, such as registry://127.0.0.1:8081, \
+         connect://127.0.0.1:8083 or sql://127.0.0.1:8088.",
+    ),
+    key("java.security.auth.login.config", Kind::Text, Null, Any)
+        .internal()
+        .supported(
+            "A JAAS file whose KafkaServer section configures the mechanisms without \
+             sasl.jaas.config. The option of this name in KAFKA_OPTS sets it too.",
+        ),
+    key(
+        "milena.allow.open.listeners",
+        Kind::Boolean,
+        Text("true"),
+        Any,
+    )
+    .supported(
+        "Whether the node starts, with a warning, if other machines can reach a listener that does \
+         not authenticate its clients.",
+    ),
+    key("milena.audit.log", Kind::Text, Null, Any).supported(
+        "The file to which denied and administrative actions are appended. If not set, they are in \
+         the node's log.",
+    ),
+    key("milena.connect.allowed.paths", Kind::List, Null, Items).supported(
+        "The directories and files that connectors may read and write. If not set: none on a \
+         secured node without an authorizer, otherwise all. The node's own configuration, keys and \
+         data are never among them.",
+    ),
+    key("milena.connect.config", Kind::Text, Null, Any).supported(
+        "The properties file of the Connect worker that http.listeners starts, with the keys of \
+         connect-distributed.properties.",
+    ),
+    key("milena.http.allowed.hosts", Kind::List, Text(""), Items).supported(
+        "The host names besides localhost under which an HTTP listener on a loopback address \
+         answers if it has no authentication. * allows every name.",
+    ),
+    key("milena.http.allowed.origins", Kind::List, Text(""), Items).supported(
+        "The origins of web pages that may make changes over HTTP, such as \
+         https://kafka.example.com.",
+    ),
+    key(
+        "milena.http.authentication",
+        Kind::Text,
+        Text("auto"),
+        OneOf(&["auto", "kafka", "none"]),
+    )
+    .supported(
+        "Whether HTTP requests log in as Kafka users and obey their ACLs. With auto they do if the \
+         cluster needs a login or has an authorizer.",
+    ),
+    key(
+        "milena.http.login.cache.ms",
+        Kind::Int,
+        Text("30000"),
+        AtLeast(0),
+    )
+    .supported(
+        "How long a checked password or token of an HTTP user is remembered, in milliseconds.",
+    ),
+    key(
+        "milena.http.max.connections",
+        Kind::Int,
+        Text("4096"),
+        AtLeast(1),
+    )
+    .supported("The most open connections of an HTTP listener."),
+    key(
+        "milena.http.max.request.bytes",
+        Kind::Int,
+        Text("4194304"),
+        AtLeast(1),
+    )
+    .supported("The largest body of an HTTP request."),
+    key(
+        "milena.http.max.requests",
+        Kind::Int,
+        Text("128"),
+        AtLeast(1),
+    )
+    .supported(
+        "The most requests that an HTTP listener handles at once, and the most large bodies that \
+         it holds. Others wait.",
+    ),
+    key("milena.http.sasl.mechanisms", Kind::List, Text(""), Items).supported(
+        "The mechanisms with which passwords of HTTP users are tried, in order. If empty, those of \
+         the listener.",
+    ),
+    key("milena.http.ssl.cipher.suites", Kind::List, Text(""), Items)
+        .supported("As ssl.cipher.suites, for HTTP services."),
+    key(
+        "milena.http.ssl.client.auth",
+        Kind::Text,
+        Text("none"),
+        OneOf(&["required", "requested", "none"]),
+    )
+    .supported("As ssl.client.auth, for HTTP services."),
+    key(
+        "milena.http.ssl.enabled.protocols",
+        Kind::List,
+        Text("TLSv1.2,TLSv1.3"),
+        Items,
+    )
+    .supported("As ssl.enabled.protocols, for HTTP services."),
+    key("milena.http.ssl.key.password", Kind::Password, Null, Any)
+        .supported("As ssl.key.password, for HTTP services."),
+    key(
+        "milena.http.ssl.keystore.certificate.chain",
+        Kind::Password,
+        Null,
+        Any,
+    )
+    .supported("As ssl.keystore.certificate.chain, for HTTP services."),
+    key("milena.http.ssl.keystore.key", Kind::Password, Null, Any)
+        .supported("As ssl.keystore.key, for HTTP services."),
+    key("milena.http.ssl.keystore.location", Kind::Text, Null, Any).supported(
+        "As ssl.keystore.location, for HTTP services. With a key store they serve https.",
+    ),
+    key(
+        "milena.http.ssl.keystore.password",
+        Kind::Password,
+        Null,
+        Any,
+    )
+    .supported("As ssl.keystore.password, for HTTP services."),
+    key("milena.http.ssl.keystore.type", Kind::Text, Null, Any)
+        .supported("As ssl.keystore.type, for HTTP services."),
+    key(
+        "milena.http.ssl.truststore.certificates",
+        Kind::Password,
+        Null,
+        Any,
+    )
+    .supported("As ssl.truststore.certificates, for HTTP services."),
+    key("milena.http.ssl.truststore.location", Kind::Text, Null, Any)
+        .supported("As ssl.truststore.location, for HTTP services."),
+    key(
+        "milena.http.ssl.truststore.password",
+        Kind::Password,
+        Null,
+        Any,
+    )
+    .supported("As ssl.truststore.password, for HTTP services."),
+    key("milena.http.ssl.truststore.type", Kind::Text, Null, Any)
+        .supported("As ssl.truststore.type, for HTTP services."),
+    key(
+        "milena.http.timeout.ms",
+        Kind::Int,
+        Text("30000"),
+        AtLeast(1),
+    )
+    .supported(
+        "The longest wait for each step of an HTTP request: its head, its body, its turn and its \
+         answer.",
+    ),
+    key("milena.http.users", Kind::Password, Null, Any).supported(
+        "The users of HTTP services as name:password, separated by commas. If set, every request \
+         needs basic authentication.",
+    ),
+    key(
+        "milena.log.scrub.interval.ms",
+        Kind::Long,
+        Text("604800000"),
+        AtLeast(-1),
+    )
+    .supported(
+        "The time between the starts of two scrubs, in milliseconds, at least 100. A scrub reads \
+         every closed segment and checks its checksums, headers and index entries. Damaged records \
+         are logged and no longer served. -1 disables scrubbing.",
+    ),
+    key(
+        "milena.log.scrub.io.max.bytes.per.second",
+        Kind::Long,
+        Text("10485760"),
+        AtLeast(1),
+    )
+    .supported("The most bytes per second that scrubbing reads from all log directories together."),
+    key(
+        "milena.registry.compatibility.level",
+        Kind::Text,
+        Text("BACKWARD"),
+        OneOfAnyCase(&[
+            "NONE",
+            "BACKWARD",
+            "BACKWARD_TRANSITIVE",
+            "FORWARD",
+            "FORWARD_TRANSITIVE",
+            "FULL",
+            "FULL_TRANSITIVE",
+        ]),
+    )
+    .supported("The compatibility level of the Schema Registry until one is set through its API."),
+    key(
+        "milena.registry.replication.factor",
+        Kind::Short,
+        Null,
+        Between(1, 32767),
+    )
+    .supported(
+        "The replication factor with which the Schema Registry creates its topics. The default is \
+         the offsets.topic.replication.factor of the brokers.",
+    ),
+    key(
+        "milena.registry.topic",
+        Kind::Text,
+        Text("_schemas"),
+        NonEmpty,
+    )
+    .supported(
+        "The topic in which the Schema Registry stores schemas, and from which brokers validate \
+         schema ids.",
+    ),
+    key("milena.sql.config", Kind::Text, Null, Any).supported(
+        "The properties file of the SQL server that http.listeners starts, with the keys of \
+         ksql-server.properties.",
+    ),
+    key("super.users", Kind::Text, Null, Any)
+        .internal()
+        .supported(
+            "The principals that may do everything, separated by semicolons, such as \
+             User:admin;User:CN=broker.",
+        ),
 ];

@@ -4,6 +4,10 @@ use crate::key::Check::{Any, AtLeast, BetweenReal, NonEmpty};
 use crate::key::Default::{Null, Text};
 use crate::key::{Key, Kind, key};
 
+/// Kafka's default for where the metadata of remote segments is kept.
+const TOPIC_BASED_MANAGER: &str =
+    "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager";
+
 /// The keys with type, default and check, in order of names.
 pub(super) static KEYS: &[Key] = &[
     key(
@@ -133,9 +137,7 @@ pub(super) static KEYS: &[Key] = &[
     key(
         "remote.log.metadata.manager.class.name",
         Kind::Text,
-        Text(
-            "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
-        ),
+        Text(TOPIC_BASED_MANAGER),
         NonEmpty,
     ),
     key(

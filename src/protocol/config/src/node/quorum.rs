@@ -170,7 +170,8 @@ fn check_voters(
     }
     if !roles.controller && is_voter {
         let reason = format!(
-            "this node, {node_id}, is not a controller by its process.roles, so it cannot be a voter"
+            "this node, {node_id}, is not a controller by its process.roles, so it cannot be a \
+             voter"
         );
         return Err(settings.refuse(VOTERS, reason));
     }

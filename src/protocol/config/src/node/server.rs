@@ -297,7 +297,8 @@ impl ServerConfig {
         if self.broker_session_timeout <= self.broker_heartbeat_interval {
             return Err(self.settings.refuse(
                 "broker.session.timeout.ms",
-                "Value must be larger than broker.heartbeat.interval.ms, or brokers would always be fenced",
+                "Value must be larger than broker.heartbeat.interval.ms, or brokers would always \
+                 be fenced",
             ));
         }
         Ok(())
@@ -319,7 +320,8 @@ fn check_early_start(settings: &Settings, network: &Network) -> Result<(), Confi
     for name in settings.value(KEY).list() {
         if !network.controller_names.contains(name) && !network.listens_at(name) {
             let sentence = format!(
-                "{KEY} contains listener {name}, but this is not contained in listeners or controller.listener.names"
+                "{KEY} contains listener {name}, but this is not contained in listeners or \
+                 controller.listener.names"
             );
             return Err(ConfigError::Invalid {
                 origin: settings.origin(KEY),

@@ -62,7 +62,8 @@ impl OfListener<'_> {
         let tls = self.tls()?;
         if tls.as_ref().is_some_and(|tls| !tls.has_key()) {
             return Err(ConfigError::Contradiction(format!(
-                "listener {} uses {} and needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS file",
+                "listener {} uses {} and needs a certificate: set ssl.keystore.location to a PEM, \
+                 PKCS12 or JKS file",
                 self.name,
                 self.protocol.name()
             )));
@@ -121,8 +122,8 @@ impl OfListener<'_> {
         let names = source.list(MECHANISMS)?;
         if names.is_empty() || source.find(MECHANISMS).is_none() {
             return Err(ConfigError::Contradiction(format!(
-                "listener {} uses {}: set {MECHANISMS} to some of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and \
-                 OAUTHBEARER (Kafka's default, GSSAPI, is not supported)",
+                "listener {} uses {}: set {MECHANISMS} to some of PLAIN, SCRAM-SHA-256, \
+                 SCRAM-SHA-512 and OAUTHBEARER (Kafka's default, GSSAPI, is not supported)",
                 self.name,
                 self.protocol.name()
             )));

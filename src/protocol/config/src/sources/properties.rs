@@ -210,8 +210,9 @@ mod tests {
 
     #[test]
     fn files_are_parsed_as_in_java() {
-        let text = "# comment \\\n! another\n\n  a=1\nb : 2\nc 3\nd\ne=\n f\\ g\\=h = i\\tj\\\\\n\
-                    long = one,\\\n    two,\\\r\n\tthree\nu=\\u00e4\\uD83D\\uDE00\\z\r\nlast==x:y z  ";
+        let text = "# comment \\\n! another\n\n  a=1\nb : 2\nc 3\nd\ne=\n f\\ g\\=h = \
+                    i\\tj\\\\\nlong = one,\\\n    \
+                    two,\\\r\n\tthree\nu=\\u00e4\\uD83D\\uDE00\\z\r\nlast==x:y z  ";
         assert_eq!(
             pairs(text),
             [

@@ -146,7 +146,8 @@ fn kind(settings: &[Setting], name: &str) -> Result<Kind, ConfigError> {
         Some("DirectoryConfigProvider") => Ok(Kind::Directory(paths()?)),
         _ => Err(refuse(
             class,
-            "Milena supports only Kafka's EnvVarConfigProvider, FileConfigProvider and DirectoryConfigProvider",
+            "Milena supports only Kafka's EnvVarConfigProvider, FileConfigProvider and \
+             DirectoryConfigProvider",
         )),
     }
 }

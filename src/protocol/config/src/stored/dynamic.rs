@@ -114,8 +114,8 @@ impl Settings {
                 }
                 None if broker_key(name).is_some_and(is_dynamic) => {
                     return Err(InvalidConfig::Conflict(format!(
-                        "These security configs can be dynamically updated only per-listener using the listener \
-                         prefix: [{name}]"
+                        "These security configs can be dynamically updated only per-listener using \
+                         the listener prefix: [{name}]"
                     )));
                 }
                 None => others.push(name),
@@ -238,11 +238,13 @@ mod tests {
 
         assert_eq!(
             refused(&[("leader.replication.throttled.rate", "abc")]),
-            "Invalid value abc for configuration leader.replication.throttled.rate: Not a number of type LONG"
+            "Invalid value abc for configuration leader.replication.throttled.rate: Not a number \
+             of type LONG"
         );
         assert_eq!(
             refused(&[("leader.replication.throttled.rate", "-1")]),
-            "Invalid value -1 for configuration leader.replication.throttled.rate: Value must be at least 0"
+            "Invalid value -1 for configuration leader.replication.throttled.rate: Value must be \
+             at least 0"
         );
 
         let lags = [

@@ -71,6 +71,7 @@ impl EnvironmentSettings {
             let mut value = value.clone();
             let is_blank = value.trim().is_empty();
 
+            // `…_FILENAME` and `…_CREDENTIALS` name files in the images' directory for secrets.
             let store = key
                 .strip_suffix(".filename")
                 .filter(|store| STORES.contains(store));
@@ -96,10 +97,10 @@ impl EnvironmentSettings {
                 value,
                 origin: Origin::Environment(name.as_str().into()),
             };
-            if !found
+            let keeps_earlier = found
                 .get(&key)
-                .is_some_and(|earlier| erases_protection(&setting, earlier))
-            {
+                .is_some_and(|earlier| erases_protection(&setting, earlier));
+            if !keeps_earlier {
                 found.insert(key, setting);
             }
         }
@@ -155,54 +156,52 @@ impl EnvironmentSettings {
     /// If neither the environment nor `others` set `listeners`, listens on all interfaces at the
     /// advertised ports, as the images do.
     pub(crate) fn listen_as_advertised(&mut self, others: &[Setting]) {
-        let sets = |key: &str| {
-            self.settings
-                .iter()
-                .chain(others)
-                .any(|setting| setting.key == key)
-        };
-        let advertised = self
+        let mut all = self.settings.iter().chain(others);
+        if all.any(|setting| setting.key == LISTENERS) {
+            return;
+        }
+        let Some(advertised) = self
             .settings
             .iter()
-            .find(|setting| setting.key == ADVERTISED);
-        let Some(advertised) = advertised.filter(|_| !sets(LISTENERS)) else {
+            .find(|setting| setting.key == ADVERTISED)
+        else {
             return;
         };
 
-        let everywhere =
-            |listener: &str| match (listener.split_once("://"), listener.rsplit_once(':')) {
-                (Some((name, _)), Some((_, port))) => format!("{}://:{port}", name.trim()),
-                _ => listener.to_owned(),
-            };
-        let value = advertised
-            .value
-            .split(',')
-            .map(everywhere)
-            .collect::<Vec<_>>()
-            .join(",");
-        let origin = advertised.origin.clone();
+        let listeners: Vec<String> = advertised.value.split(',').map(on_all_interfaces).collect();
         self.settings.push(Setting {
             key: LISTENERS.to_owned(),
-            value,
-            origin,
+            value: listeners.join(","),
+            origin: advertised.origin.clone(),
         });
+    }
+}
+
+/// `NAME://host:port` without its host. Other text stays as it is.
+fn on_all_interfaces(listener: &str) -> String {
+    match (listener.split_once("://"), listener.rsplit_once(':')) {
+        (Some((name, _)), Some((_, port))) => format!("{}://:{port}", name.trim()),
+        _ => listener.to_owned(),
     }
 }
 
 /// The key that the variable `name` stands for, whether it exists or not. `None`: the variable is
 /// not a setting.
 fn key_of(name: &str) -> Option<String> {
+    if NOT_KEYS.contains(&name) {
+        return None;
+    }
     let rest = name
         .strip_prefix("KAFKA_")
-        .filter(|rest| !rest.is_empty() && !NOT_KEYS.contains(&name))?;
+        .filter(|rest| !rest.is_empty())?;
     let rest = rest.strip_prefix("CFG_").unwrap_or(rest).to_lowercase();
 
     // as in the images: `_` is a dot, `__` an underscore, `___` a dash
-    Some(
-        rest.replace('_', ".")
-            .replace("...", "-")
-            .replace("..", "_"),
-    )
+    let key = rest
+        .replace('_', ".")
+        .replace("...", "-")
+        .replace("..", "_");
+    Some(key)
 }
 
 /// Whether `value`, valid or not, asks for no client certificates.
@@ -233,9 +232,9 @@ fn key_with_real_listener(name: &str, network: &Network) -> Option<String> {
     let mut scopes = Vec::new();
     for (listener, _) in network.protocols() {
         scopes.push(listener.to_ascii_lowercase());
-        scopes.extend(
-            MECHANISMS.map(|mechanism| format!("{listener}.{mechanism}").to_ascii_lowercase()),
-        );
+        for mechanism in MECHANISMS {
+            scopes.push(format!("{listener}.{mechanism}").to_ascii_lowercase());
+        }
     }
     scopes.retain(|real| letters(real) == letters(scope));
 
@@ -260,18 +259,22 @@ pub struct ConfiguredDirectories {
 pub fn directories_of(settings: &[Setting]) -> ConfiguredDirectories {
     let last = |key: &str| settings.iter().rev().find(|setting| setting.key == key);
     let logs = last("log.dirs").or_else(|| last("log.dir"));
-    let default = || {
-        broker_key("log.dir")
+    let value = match logs {
+        Some(setting) => setting.value.as_str(),
+        None => broker_key("log.dir")
             .and_then(|key| key.default().text())
-            .unwrap_or_default()
+            .unwrap_or_default(),
     };
-    let value = logs.map_or_else(default, |setting| setting.value.as_str());
     let mut all: Vec<String> = value
         .split(',')
         .map(|path| path.trim().to_owned())
         .collect();
+
     let own = last("metadata.log.dir").filter(|setting| !setting.value.trim().is_empty());
-    let metadata = own.map_or_else(|| all[0].clone(), |setting| setting.value.trim().to_owned());
+    let metadata = match own {
+        Some(setting) => setting.value.trim().to_owned(),
+        None => all[0].clone(),
+    };
     if !all.contains(&metadata) {
         all.push(metadata.clone());
     }

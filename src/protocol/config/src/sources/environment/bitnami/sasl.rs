@@ -103,7 +103,8 @@ impl Image<'_, '_> {
             && is_asked_for(self.variables)
         {
             warnings.push(format!(
-                "the logins for PLAIN and between nodes come from the JAAS file {path}, not from Bitnami's variables"
+                "the logins for PLAIN and between nodes come from the JAAS file {path}, not from \
+                 Bitnami's variables"
             ));
         }
 
@@ -156,7 +157,8 @@ impl Image<'_, '_> {
 
         for (variable, name) in left_at_default {
             warnings.push(format!(
-                "anybody can log in as `{name}` with the default password of Bitnami's image: set {variable}"
+                "anybody can log in as `{name}` with the default password of Bitnami's image: set \
+                 {variable}"
             ));
         }
 
@@ -298,7 +300,8 @@ impl Image<'_, '_> {
         let passwords = items(&passwords);
         if names.len() != passwords.len() || names.is_empty() {
             let sentence = format!(
-                "it must have one password for each user in {}; commas, semicolons and blanks separate them",
+                "it must have one password for each user in {}; commas, semicolons and blanks \
+                 separate them",
                 role.users
             );
             return Err(refuse(role.passwords, &sentence));
