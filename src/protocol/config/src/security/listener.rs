@@ -1,6 +1,8 @@
 //! The security settings of one listener: its own keys, `listener.name.NAME.KEY`, override those of
 //! the node.
 
+use std::collections::BTreeMap;
+
 use super::source::{Refusal, Source};
 use super::{ClientAuth, ClientSecuritySettings, SaslSettings, TlsSettings, sasl};
 use crate::{ConfigError, InvalidConfig, SecurityProtocol, Settings, broker_keys};
@@ -49,7 +51,9 @@ impl OfListener<'_> {
     /// The settings for accepting connections.
     pub(super) fn server(self) -> Result<ListenerSecuritySettings, ConfigError> {
         if self.protocol != SecurityProtocol::Plaintext {
-            Source::Node(self.settings, &[self.prefix()]).class(
+            let prefixes = [self.prefix()];
+            let source = Source::Node(self.settings, &prefixes);
+            source.class(
                 "principal.builder.class",
                 Some("DefaultKafkaPrincipalBuilder"),
             )?;
@@ -58,21 +62,19 @@ impl OfListener<'_> {
         let tls = self.tls()?;
         if tls.as_ref().is_some_and(|tls| !tls.has_key()) {
             return Err(ConfigError::Contradiction(format!(
-                "listener {} uses {} and needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS file",
+                "listener {} uses {} and needs a certificate: set ssl.keystore.location to a PEM, \
+                 PKCS12 or JKS file",
                 self.name,
                 self.protocol.name()
             )));
         }
 
-        let mechanisms = if self.protocol.uses_sasl() {
-            self.mechanisms()?
-        } else {
-            Vec::new()
-        };
-        let sasl = mechanisms
-            .into_iter()
-            .map(|mechanism| self.sasl(mechanism))
-            .collect::<Result<_, _>>()?;
+        let mut sasl = Vec::new();
+        if self.protocol.uses_sasl() {
+            for mechanism in self.mechanisms()? {
+                sasl.push(self.sasl(mechanism)?);
+            }
+        }
         Ok(ListenerSecuritySettings { tls, sasl })
     }
 
@@ -120,16 +122,19 @@ impl OfListener<'_> {
         let names = source.list(MECHANISMS)?;
         if names.is_empty() || source.find(MECHANISMS).is_none() {
             return Err(ConfigError::Contradiction(format!(
-                "listener {} uses {}: set {MECHANISMS} to some of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and \
-                 OAUTHBEARER (Kafka's default, GSSAPI, is not supported)",
+                "listener {} uses {}: set {MECHANISMS} to some of PLAIN, SCRAM-SHA-256, \
+                 SCRAM-SHA-512 and OAUTHBEARER (Kafka's default, GSSAPI, is not supported)",
                 self.name,
                 self.protocol.name()
             )));
         }
 
-        let parse =
-            |name: &String| sasl::mechanism(name).map_err(|why| source.refuse(MECHANISMS, why));
-        Ok(names.iter().map(parse).collect::<Result<_, _>>()?)
+        let mut mechanisms = Vec::new();
+        for name in &names {
+            let mechanism = sasl::mechanism(name).map_err(|why| source.refuse(MECHANISMS, why))?;
+            mechanisms.push(mechanism);
+        }
+        Ok(mechanisms)
     }
 
     fn sasl(self, mechanism: &str) -> Result<SaslSettings, Refusal> {
@@ -138,20 +143,25 @@ impl OfListener<'_> {
             self.prefix(),
         ];
         let source = Source::Node(self.settings, &prefixes);
-        let find = |name: &str| match name {
-            // as in Kafka, a JAAS entry counts only under the prefix of its mechanism
-            "sasl.jaas.config" => Source::Node(self.settings, &prefixes[..1]).find_prefixed(name),
-            _ => source.find(name),
-        };
 
-        let names = broker_keys()
-            .map(|key| key.name())
-            .filter(|name| name.starts_with("sasl."));
+        let mut values = BTreeMap::new();
+        for key in broker_keys().filter(|key| key.name().starts_with("sasl.")) {
+            let name = key.name();
+            let found = match name {
+                // as in Kafka, a JAAS entry counts only under the prefix of its mechanism
+                "sasl.jaas.config" => {
+                    Source::Node(self.settings, &prefixes[..1]).find_prefixed(name)
+                }
+                _ => source.find(name),
+            };
+            if let Some((text, _)) = found {
+                values.insert(name.to_owned(), text.to_owned());
+            }
+        }
+
         Ok(SaslSettings {
             mechanism: mechanism.to_owned(),
-            values: names
-                .filter_map(|name| Some((name.to_owned(), find(name)?.0.to_owned())))
-                .collect(),
+            values,
             max_reauth: source.millis("connections.max.reauth.ms")?,
         })
     }
@@ -165,12 +175,11 @@ impl Settings {
         name: &str,
         protocol: SecurityProtocol,
     ) -> Result<Option<TlsSettings>, InvalidConfig> {
-        OfListener {
+        let listener = OfListener {
             settings: self,
             name,
             protocol,
-        }
-        .tls()
-        .map_err(|refusal| refusal.invalid)
+        };
+        listener.tls().map_err(|refusal| refusal.invalid)
     }
 }
