@@ -128,28 +128,18 @@ impl<K, V> StreamRecord<K, V> {
 
 impl<K: Data, V: Data> StreamRecord<K, V> {
     pub(crate) fn from_message(message: Message) -> Self {
-        let Message {
-            key,
-            value,
-            timestamp,
-            headers,
-            ..
-        } = message;
-
         StreamRecord {
-            key: key.typed(),
-            value: value.typed(),
-            timestamp,
-            headers,
+            key: message.key.typed(),
+            value: message.value.typed(),
+            timestamp: message.timestamp,
+            headers: message.headers,
         }
     }
 
     pub(crate) fn into_message(self) -> Message {
-        let key = Datum::nullable(self.key);
-        let value = Datum::nullable(self.value);
         Message {
-            key,
-            value,
+            key: Datum::nullable(self.key),
+            value: Datum::nullable(self.value),
             timestamp: self.timestamp,
             headers: self.headers,
             ..Message::default()

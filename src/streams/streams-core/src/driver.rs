@@ -71,8 +71,9 @@ pub struct TestDriver {
     earlier: Counters,
 }
 
-/// The stores of the driver are in memory, so only a processor can make a task wait.
-fn now<T, E: Into<DriverError>>(
+/// Runs a future that must not wait. The stores of the driver are in memory, so only a processor
+/// can make a task wait.
+fn run_now<T, E: Into<DriverError>>(
     future: impl Future<Output = Result<T, E>>,
 ) -> Result<T, DriverError> {
     match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
@@ -83,25 +84,35 @@ fn now<T, E: Into<DriverError>>(
     }
 }
 
-fn check<K: Data, V: Data>(
+/// Checks that the topology reads or writes (`verb`) the topic, with keys `K` and values `V`.
+fn check_codecs<K: Data, V: Data>(
     topic: &str,
     codecs: Option<[&Codec; 2]>,
     verb: &str,
 ) -> Result<[Codec; 2], DriverError> {
-    match codecs {
-        Some(codecs)
-            if codecs.map(|codec| codec.type_id) == [TypeId::of::<K>(), TypeId::of::<V>()] =>
-        {
-            Ok(codecs.map(Codec::clone))
-        }
-        Some([keys, values]) => Err(DriverError::Usage(format!(
+    let Some([keys, values]) = codecs else {
+        return Err(DriverError::Usage(format!(
+            "the topology does not {verb} the topic {topic}"
+        )));
+    };
+    if keys.type_id != TypeId::of::<K>() || values.type_id != TypeId::of::<V>() {
+        return Err(DriverError::Usage(format!(
             "the topic {topic} has keys of type {} and values of type {}",
             keys.type_name, values.type_name
-        ))),
-        None => Err(DriverError::Usage(format!(
-            "the topology does not {verb} the topic {topic}"
-        ))),
+        )));
     }
+
+    Ok([keys.clone(), values.clone()])
+}
+
+fn encode<T: Data>(codec: &Codec, topic: &str, data: Option<&T>) -> Result<Option<Bytes>, Fault> {
+    let Some(data) = data else {
+        return Ok(None);
+    };
+
+    let mut bytes = Vec::new();
+    codec.encode(topic, data as &dyn Any, &mut bytes)?;
+    Ok(Some(bytes.into()))
 }
 
 impl TestDriver {
@@ -144,23 +155,17 @@ impl TestDriver {
         stores.extend(self.globals.clone());
         let mut open =
             |spec: &StoreSpec| Box::new(stores.remove(&spec.name).unwrap_or_default()) as _;
-        let mut task = Task::new(
-            &self.topology,
-            id,
-            0,
-            &mut open,
-            TaskOptions {
-                progress,
-                ..self.options.clone()
-            },
-        );
+        let options = TaskOptions {
+            progress,
+            ..self.options.clone()
+        };
+        let mut task = Task::new(&self.topology, id, 0, &mut open, options);
 
-        let logged = task
-            .context
-            .stores
-            .iter_mut()
-            .filter(|state| state.spec.changelog.is_some());
-        logged.for_each(|state| state.log = Some(Vec::new()));
+        for state in &mut task.context.stores {
+            if state.spec.changelog.is_some() {
+                state.log = Some(Vec::new());
+            }
+        }
         task
     }
 
@@ -181,26 +186,14 @@ impl TestDriver {
         topic: &str,
         record: StreamRecord<K, V>,
     ) -> Result<(), DriverError> {
-        let [keys, values] = check::<K, V>(topic, self.source_codecs(topic), "read")?;
-        let encode = |codec: Codec, datum: Option<&dyn Any>| -> Result<_, Fault> {
-            let mut out = Vec::new();
-            Ok(datum
-                .map(|datum| codec.encode(topic, datum, &mut out))
-                .transpose()?
-                .map(|()| Bytes::from(out)))
+        let [keys, values] = check_codecs::<K, V>(topic, self.source_codecs(topic), "read")?;
+        let raw = StreamRecord {
+            key: encode(&keys, topic, record.key.as_ref())?,
+            value: encode(&values, topic, record.value.as_ref())?,
+            timestamp: record.timestamp,
+            headers: record.headers,
         };
-
-        let key = encode(keys, record.key.as_ref().map(|key| key as _))?;
-        let value = encode(values, record.value.as_ref().map(|value| value as _))?;
-        self.send_raw(
-            topic,
-            StreamRecord {
-                key,
-                value,
-                timestamp: record.timestamp,
-                headers: record.headers,
-            },
-        )
+        self.send_raw(topic, raw)
     }
 
     /// Sends any bytes.
@@ -209,12 +202,15 @@ impl TestDriver {
         topic: &str,
         record: StreamRecord<Bytes, Bytes>,
     ) -> Result<(), DriverError> {
-        let name = TopicName::new(topic)
-            .ok()
-            .filter(|_| self.source_codecs(topic).is_some());
-        let name = name.ok_or_else(|| {
-            DriverError::Usage(format!("the topology does not read the topic {topic}"))
-        })?;
+        let is_read = self.source_codecs(topic).is_some();
+        let name = match TopicName::new(topic) {
+            Ok(name) if is_read => name,
+            _ => {
+                let message = format!("the topology does not read the topic {topic}");
+                return Err(DriverError::Usage(message));
+            }
+        };
+
         self.append(
             name,
             record.key,
@@ -227,25 +223,34 @@ impl TestDriver {
     }
 
     fn source_codecs(&self, topic: &str) -> Option<[&Codec; 2]> {
-        let global = self
-            .topology
-            .global_stores()
-            .iter()
-            .find(|spec| spec.topic == topic);
+        for spec in self.topology.global_stores() {
+            if spec.topic == topic {
+                return Some([&spec.keys, &spec.values]);
+            }
+        }
 
-        global.map(|spec| [&spec.keys, &spec.values]).or_else(|| {
-            self.topology
-                .operators
-                .iter()
-                .find_map(|operator| match operator {
-                    Operator::Source(it) if it.topic.as_str() == topic => {
-                        Some([&it.keys, it.values.codec()])
-                    }
-                    _ => None,
-                })
-        })
+        for operator in self.topology.operators.iter() {
+            if let Operator::Source(source) = operator
+                && source.topic.as_str() == topic
+            {
+                return Some([&source.keys, source.values.codec()]);
+            }
+        }
+        None
     }
 
+    fn sink_codecs(&self, topic: &str) -> Option<[&Codec; 2]> {
+        for operator in self.topology.operators.iter() {
+            if let Operator::Sink(sink) = operator
+                && sink.topic.as_str() == topic
+            {
+                return Some([&sink.keys, sink.values.codec()]);
+            }
+        }
+        None
+    }
+
+    /// Appends a record to a topic, and hands it to the tasks and global stores that read it.
     fn append(
         &mut self,
         topic: TopicName,
@@ -254,14 +259,9 @@ impl TestDriver {
         timestamp: i64,
         headers: Vec<Header>,
     ) -> Result<(), DriverError> {
-        let offset = Offset(
-            self.topics
-                .get(&topic)
-                .map_or(0, |log| log.records.len() as i64),
-        );
-
+        let log_end = self.topics.get(&topic).map_or(0, |log| log.records.len());
         let record = Record {
-            offset,
+            offset: Offset(log_end as i64),
             timestamp: Timestamp(timestamp),
             key,
             value,
@@ -270,26 +270,27 @@ impl TestDriver {
 
         for (id, part) in self.topology.subtopologies().iter().enumerate() {
             if let Some(source) = part.sources.iter().position(|source| source.topic == topic) {
+                let input = self.tasks[id].parse(source, record.clone());
                 self.queues
                     .entry((id, source))
                     .or_default()
-                    .push_back(self.tasks[id].parse(source, record.clone()));
+                    .push_back(input);
             }
         }
 
-        for spec in self
-            .topology
-            .global_stores()
-            .iter()
-            .filter(|spec| spec.topic == topic.as_str())
-        {
+        for spec in self.topology.global_stores() {
+            if spec.topic != topic.as_str() {
+                continue;
+            }
+
+            // The driver and each task have their own copy of a global store.
             spec.restore(&record, self.globals.entry(spec.name.clone()).or_default())?;
-            let states = self
-                .tasks
-                .iter_mut()
-                .flat_map(|task| &mut task.context.stores);
-            for state in states.filter(|state| state.spec.global && state.spec.name == spec.name) {
-                spec.restore(&record, &mut *state.raw)?;
+            for task in &mut self.tasks {
+                for state in &mut task.context.stores {
+                    if state.spec.global && state.spec.name == spec.name {
+                        spec.restore(&record, &mut *state.raw)?;
+                    }
+                }
             }
         }
 
@@ -318,26 +319,24 @@ impl TestDriver {
                 break;
             }
 
-            result = now(self.tasks[id].resume());
+            result = run_now(self.tasks[id].resume());
         }
 
-        for at in 0..self.tasks[id].context.stores.len() {
-            let state = &mut self.tasks[id].context.stores[at];
-            let Some((log, changelog)) = state.log.as_mut().zip(state.spec.changelog.as_ref())
-            else {
+        for store in 0..self.tasks[id].context.stores.len() {
+            let state = &mut self.tasks[id].context.stores[store];
+            let (Some(log), Some(changelog)) = (&mut state.log, &state.spec.changelog) else {
                 continue;
             };
 
-            let records = std::mem::take(log);
             let topic = changelog.topic.clone();
-
-            for it in records {
+            for change in std::mem::take(log) {
+                let timestamp = change.timestamp.unwrap_or(0);
                 self.append(
                     topic.clone(),
-                    Some(it.key),
-                    it.value,
-                    it.timestamp.unwrap_or(0),
-                    it.headers,
+                    Some(change.key),
+                    change.value,
+                    timestamp,
+                    change.headers,
                 )?;
             }
         }
@@ -345,30 +344,30 @@ impl TestDriver {
         result
     }
 
-    /// Processes the records that wait, the oldest of the first of each topic first.
+    /// Processes the records that wait, until none is left.
     fn settle(&mut self) -> Result<(), DriverError> {
-        loop {
-            let heads = self
-                .queues
-                .iter_mut()
-                .filter(|(_, queue)| !queue.is_empty());
-            let oldest = heads.min_by_key(|(_, queue)| queue.front().map(Input::timestamp));
-            let Some((id, input)) =
-                oldest.and_then(|((id, _), queue)| Some((*id, queue.pop_front()?)))
-            else {
-                return Ok(());
-            };
-
-            let result = now(self.tasks[id].process(input, self.options.wall_clock));
+        while let Some((id, input)) = self.take_oldest_input() {
+            let result = run_now(self.tasks[id].process(input, self.options.wall_clock));
             self.collect(id, result)?;
         }
+        Ok(())
+    }
+
+    /// The oldest record at the head of a queue, and its subtopology.
+    fn take_oldest_input(&mut self) -> Option<(usize, Input)> {
+        let ((id, _source), queue) = self
+            .queues
+            .iter_mut()
+            .filter(|(_, queue)| !queue.is_empty())
+            .min_by_key(|(_, queue)| queue.front().map(Input::timestamp))?;
+        Some((*id, queue.pop_front()?))
     }
 
     /// Moves the wall clock, and runs the punctuations that are due.
     pub fn advance_wall_clock(&mut self, by: Duration) -> Result<(), DriverError> {
         self.options.wall_clock = self.options.wall_clock.saturating_add(millis(by));
         for id in 0..self.tasks.len() {
-            let result = now(self.tasks[id].punctuate(self.options.wall_clock));
+            let result = run_now(self.tasks[id].punctuate(self.options.wall_clock));
             self.collect(id, result)?;
         }
         self.settle()
@@ -377,7 +376,7 @@ impl TestDriver {
     /// Flushes the caches until they are empty. Without a cache it does nothing.
     pub fn flush(&mut self) -> Result<(), DriverError> {
         while let Some(id) = self.tasks.iter().position(|task| task.cache_bytes() > 0) {
-            let result = now(self.tasks[id].flush());
+            let result = run_now(self.tasks[id].flush());
             self.collect(id, result)?;
             self.settle()?;
         }
@@ -393,21 +392,18 @@ impl TestDriver {
         for id in 0..self.tasks.len() {
             let mut stores = BTreeMap::<String, MemoryStore>::new();
             for spec in &self.topology.subtopologies()[id].stores {
-                let log = spec
-                    .changelog
-                    .as_ref()
-                    .and_then(|changelog| self.topics.get(&changelog.topic));
                 let store = stores.entry(spec.name.clone()).or_default();
-                log.iter()
-                    .flat_map(|log| &log.records)
-                    .try_for_each(|record| spec.restore(record, store))?;
+                if let Some(changelog) = &spec.changelog
+                    && let Some(log) = self.topics.get(&changelog.topic)
+                {
+                    for record in &log.records {
+                        spec.restore(record, store)?;
+                    }
+                }
             }
 
-            self.tasks[id] = self.task(
-                id,
-                Progress::decode(&self.tasks[id].progress().encode()),
-                stores,
-            );
+            let progress = Progress::decode(&self.tasks[id].progress().encode());
+            self.tasks[id] = self.task(id, progress, stores);
         }
 
         Ok(())
@@ -418,31 +414,18 @@ impl TestDriver {
         &mut self,
         topic: &str,
     ) -> Result<Vec<StreamRecord<K, V>>, DriverError> {
-        let codecs = self
-            .topology
-            .operators
-            .iter()
-            .find_map(|operator| match operator {
-                Operator::Sink(sink) if sink.topic.as_str() == topic => {
-                    Some([&sink.keys, sink.values.codec()])
-                }
-                _ => None,
-            });
+        let [keys, values] = check_codecs::<K, V>(topic, self.sink_codecs(topic), "write")?;
 
-        let [keys, values] = check::<K, V>(topic, codecs, "write")?;
-        let parse = |record: StreamRecord<Bytes, Bytes>| {
-            let key = keys.parse(topic, "key", record.key.as_deref())?.typed();
-            let value = values
-                .parse(topic, "value", record.value.as_deref())?
-                .typed();
-            Ok(StreamRecord {
-                key,
-                value,
-                timestamp: record.timestamp,
-                headers: record.headers,
-            })
-        };
-        self.read_raw(topic).into_iter().map(parse).collect()
+        let mut records = Vec::new();
+        for raw in self.read_raw(topic) {
+            records.push(StreamRecord {
+                key: keys.parse(topic, "key", raw.key.as_deref())?.typed(),
+                value: values.parse(topic, "value", raw.value.as_deref())?.typed(),
+                timestamp: raw.timestamp,
+                headers: raw.headers,
+            });
+        }
+        Ok(records)
     }
 
     /// The records of any topic since the last call: also of repartition, changelog and dead-letter
@@ -452,20 +435,17 @@ impl TestDriver {
             return Vec::new();
         };
 
-        let unread = &log.records[std::mem::replace(&mut log.read, log.records.len())..];
-        let raw = |Record {
-                       key,
-                       value,
-                       timestamp,
-                       headers,
-                       ..
-                   }| StreamRecord {
-            key,
-            value,
-            timestamp: timestamp.0,
-            headers,
-        };
-        unread.iter().cloned().map(raw).collect()
+        let mut unread = Vec::new();
+        for record in &log.records[log.read..] {
+            unread.push(StreamRecord {
+                key: record.key.clone(),
+                value: record.value.clone(),
+                timestamp: record.timestamp.0,
+                headers: record.headers.clone(),
+            });
+        }
+        log.read = log.records.len();
+        unread
     }
 
     /// The topics that have records.
@@ -475,28 +455,29 @@ impl TestDriver {
 
     /// The bytes of a store, for a view. Updates in the cache are not in it.
     pub fn store(&self, name: &str) -> Result<&dyn Store, DriverError> {
-        let owns = |id: &usize| {
-            self.topology.subtopologies()[*id]
-                .stores
-                .iter()
-                .any(|spec| spec.name == name)
-        };
-        let mut states = (0..self.tasks.len())
-            .filter(owns)
-            .flat_map(|id| &self.tasks[id].context.stores);
-        let own = states
-            .find(|state| state.spec.used && state.spec.name == name)
-            .map(|state| &*state.raw);
-        let store = own.or_else(|| Some(self.globals.get(name)?));
-        store.ok_or_else(|| DriverError::Usage(format!("the topology has no store {name}")))
+        for (task, subtopology) in self.tasks.iter().zip(self.topology.subtopologies()) {
+            if !subtopology.stores.iter().any(|spec| spec.name == name) {
+                continue;
+            }
+            for state in &task.context.stores {
+                if state.spec.used && state.spec.name == name {
+                    return Ok(&*state.raw);
+                }
+            }
+        }
+
+        match self.globals.get(name) {
+            Some(global) => Ok(global),
+            None => Err(DriverError::Usage(format!(
+                "the topology has no store {name}"
+            ))),
+        }
     }
 
     /// The value of `key` in a table or a key-value store.
     pub fn get<K: Data, V: Data>(&self, store: &str, key: &K) -> Result<Option<V>, DriverError> {
-        now(self
-            .topology
-            .key_value_view(store)?
-            .get(self.store(store)?, key))
+        let view = self.topology.key_value_view(store)?;
+        run_now(view.get(self.store(store)?, key))
     }
 
     /// The windows of `key` in a window store, oldest first.
@@ -505,10 +486,8 @@ impl TestDriver {
         store: &str,
         key: &K,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, DriverError> {
-        now(self
-            .topology
-            .window_view(store)?
-            .fetch(self.store(store)?, key, 0, i64::MAX))
+        let view = self.topology.window_view(store)?;
+        run_now(view.fetch(self.store(store)?, key, 0, i64::MAX))
     }
 
     /// The sessions of `key` in a session store, oldest first.
@@ -517,16 +496,16 @@ impl TestDriver {
         store: &str,
         key: &K,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, DriverError> {
-        now(self
-            .topology
-            .session_view(store)?
-            .fetch(self.store(store)?, key, 0, i64::MAX))
+        let view = self.topology.session_view(store)?;
+        run_now(view.fetch(self.store(store)?, key, 0, i64::MAX))
     }
 
     /// The sum of the counters of all tasks.
     pub fn counters(&self) -> Counters {
         let mut sum = self.earlier;
-        self.tasks.iter().for_each(|task| sum += *task.counters());
+        for task in &self.tasks {
+            sum += *task.counters();
+        }
         sum
     }
 

@@ -46,14 +46,13 @@ impl<'a> Fields<'a> {
 
     pub fn headers(&mut self) -> Option<Vec<Header>> {
         let count = self.int()?;
-        let header = |_| {
+        let mut headers = Vec::new();
+        for _ in 0..count {
             let key = Bytes::copy_from_slice(self.sized()?);
-            Some(Header {
-                key,
-                value: self.nullable()?.map(Bytes::copy_from_slice),
-            })
-        };
-        (0..count).map(header).collect()
+            let value = self.nullable()?.map(Bytes::copy_from_slice);
+            headers.push(Header { key, value });
+        }
+        Some(headers)
     }
 }
 

@@ -21,6 +21,7 @@ mod task;
 mod topology;
 mod window;
 
+pub use bytes::Bytes;
 pub use context::{Clock, Counters, ErrorPolicy, OnError, Output, Timer};
 pub use data::{Data, StreamRecord};
 pub use driver::{DriverError, TestDriver};
@@ -30,7 +31,8 @@ pub use dsl::{
 };
 pub use error::{BoxError, ErrorKind, Origin, QueryError, StoreError, TaskError, TopologyError};
 pub use limits::{LimitsByTopic, TopicLimits};
-pub use milena_batch::Header;
+pub use milena_batch::{Compression, Header, Record};
+pub use milena_types::TopicName;
 pub use plan::{Repartition, Source, Subtopology};
 pub use processor::{
     GlobalTable, KeyValueStore, Processor, ProcessorContext, Schedule, SessionStore, StoreHandle,

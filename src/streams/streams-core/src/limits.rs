@@ -84,14 +84,16 @@ impl TopicLimits {
         let nearest = self.nearest_timestamp(timestamp, now);
         if timestamp > nearest {
             return Err(format!(
-                "its timestamp {timestamp} is more than {} ms in the future (message.timestamp.after.max.ms)",
+                "its timestamp {timestamp} is more than {} ms in the future \
+                 (message.timestamp.after.max.ms)",
                 self.timestamp_after_max_ms
             ));
         }
 
         if timestamp < nearest {
             return Err(format!(
-                "its timestamp {timestamp} is more than {} ms in the past (message.timestamp.before.max.ms)",
+                "its timestamp {timestamp} is more than {} ms in the past \
+                 (message.timestamp.before.max.ms)",
                 self.timestamp_before_max_ms
             ));
         }
@@ -122,6 +124,7 @@ impl TopicLimits {
         if HEADER_LEN + size <= self.max_message_bytes / 2 {
             return Ok(());
         }
+
         let mut batch = BatchBuilder::new(self.compression);
         batch.append(Timestamp(0), key, value, headers);
         let size = batch.build(Offset::ZERO).len();

@@ -63,10 +63,8 @@ impl<T: Data> Serde<T> {
 
     /// Parses a key or value of `topic`.
     pub fn deserialize(&self, topic: &str, bytes: &[u8]) -> Result<T, BoxError> {
-        self.codec
-            .decode(topic, bytes)?
-            .typed()
-            .ok_or_else(|| WRONG_TYPE.into())
+        let datum = self.codec.decode(topic, bytes)?;
+        datum.typed().ok_or_else(|| WRONG_TYPE.into())
     }
 }
 
@@ -141,8 +139,8 @@ struct Typed<F, T>(F, PhantomData<fn(T) -> T>);
 
 impl<T: Data, F: Format<T>> Erased for Typed<F, T> {
     fn encode(&self, topic: &str, value: &dyn Any, out: &mut Vec<u8>) -> Result<(), BoxError> {
-        self.0
-            .serialize(topic, value.downcast_ref().ok_or(WRONG_TYPE)?, out)
+        let value = value.downcast_ref().ok_or(WRONG_TYPE)?;
+        self.0.serialize(topic, value, out)
     }
 
     fn decode(&self, topic: &str, bytes: &[u8]) -> Result<Datum, BoxError> {
@@ -184,10 +182,10 @@ impl Codec {
             };
         };
 
-        let window_bytes = key.window_bytes + if size.is_some() { 8 } else { 16 };
+        let serde = Serde::<Windowed<K>>::new(WindowedFormat { key: format, size });
         Codec {
-            window_bytes,
-            ..Serde::<Windowed<K>>::new(WindowedFormat { key: format, size }).codec
+            window_bytes: key.window_bytes + window_bytes(size),
+            ..serde.codec
         }
     }
 
@@ -202,15 +200,16 @@ impl Codec {
     }
 
     pub fn encode(&self, topic: &str, value: &dyn Any, out: &mut Vec<u8>) -> Result<(), Fault> {
-        self.format()
-            .and_then(|format| format.encode(topic, value, out))
-            .map_err(|error| {
-                let name = self.type_name;
-                Fault::new(
-                    ErrorKind::Serialization,
-                    format_args!("cannot serialise {name} for {topic}: {error}"),
-                )
-            })
+        let encoded = self
+            .format()
+            .and_then(|format| format.encode(topic, value, out));
+        encoded.map_err(|error| {
+            let name = self.type_name;
+            Fault::new(
+                ErrorKind::Serialization,
+                format_args!("cannot serialise {name} for {topic}: {error}"),
+            )
+        })
     }
 
     /// `None` for null.
@@ -269,11 +268,11 @@ impl Format<String> for Kafka {
     }
 
     fn deserialize(&self, _: &str, bytes: &[u8]) -> Result<String, BoxError> {
-        // the strict check is faster than the lossy one
-        Ok(str::from_utf8(bytes).map_or_else(
-            |_| String::from_utf8_lossy(bytes).into_owned(),
-            str::to_owned,
-        ))
+        // The strict check is faster than the lossy one.
+        match str::from_utf8(bytes) {
+            Ok(text) => Ok(text.to_owned()),
+            Err(_) => Ok(String::from_utf8_lossy(bytes).into_owned()),
+        }
     }
 }
 
@@ -320,6 +319,11 @@ number_format!(i64, "a long");
 number_format!(i32, "an integer");
 number_format!(f64, "a double");
 
+/// A key ends with the start of its window, or with the end and the start of its session.
+fn window_bytes(size: Option<i64>) -> usize {
+    if size.is_some() { 8 } else { 16 }
+}
+
 struct WindowedFormat {
     key: Arc<dyn Erased>,
     /// `None` for sessions.
@@ -328,25 +332,19 @@ struct WindowedFormat {
 
 impl WindowedFormat {
     fn split<'a>(&self, bytes: &'a [u8]) -> Option<(&'a [u8], Window)> {
-        let (key, window) =
-            bytes.split_at(
-                bytes
-                    .len()
-                    .checked_sub(if self.size.is_some() { 8 } else { 16 })?,
-            );
+        let key_len = bytes.len().checked_sub(window_bytes(self.size))?;
+        let (key, suffix) = bytes.split_at(key_len);
 
-        let mut window = Fields(window);
-        let first = window.long()?;
-        Some(match self.size {
-            Some(size) => (key, Window::sized(first, size)),
-            None => (
-                key,
-                Window {
-                    start: window.long()?,
-                    end: first,
-                },
-            ),
-        })
+        let mut fields = Fields(suffix);
+        let window = match self.size {
+            Some(size) => Window::sized(fields.long()?, size),
+            None => {
+                let end = fields.long()?;
+                let start = fields.long()?;
+                Window { start, end }
+            }
+        };
+        Some((key, window))
     }
 }
 

@@ -54,22 +54,15 @@ impl Topology {
     /// The operators, topics and stores as text for people.
     pub fn describe(&self) -> String {
         let mut text = String::new();
-        let names = |nodes: &[usize]| {
-            Vec::from_iter(nodes.iter().map(|at| &*self.plan.nodes[*at].name)).join(", ")
-        };
+        let nodes = &self.plan.nodes;
 
         for (id, part) in self.subtopologies().iter().enumerate() {
             _ = writeln!(text, "Sub-topology: {id}");
-            for &at in &part.nodes {
-                let node = &self.plan.nodes[at];
-                let stores = node
-                    .stores
-                    .iter()
-                    .map(|at| &self.plan.stores[*at])
-                    .filter(|store| store.used);
-
-                let stores = Vec::from_iter(stores.map(|store| &*store.name)).join(", ");
-                _ = match &self.operators[at] {
+            for &index in &part.nodes {
+                let node = &nodes[index];
+                let stores = node.stores.iter().map(|store| &self.plan.stores[*store]);
+                let stores = used_names(stores);
+                _ = match &self.operators[index] {
                     Operator::Source(source) => {
                         writeln!(text, "  Source: {} (topic: {})", node.name, source.topic)
                     }
@@ -80,7 +73,8 @@ impl Topology {
                 };
 
                 if !node.children.is_empty() {
-                    _ = writeln!(text, "    --> {}", names(&node.children));
+                    let children = node.children.iter().map(|child| &*nodes[*child].name);
+                    _ = writeln!(text, "    --> {}", Vec::from_iter(children).join(", "));
                 }
             }
         }
@@ -97,13 +91,15 @@ impl Topology {
     }
 
     fn store(&self, name: &str) -> Result<&Arc<StoreSpec>, QueryError> {
-        let stores = || self.plan.stores.iter().filter(|store| store.used);
-        stores().find(|store| store.name == name).ok_or_else(|| {
-            let names = Vec::from_iter(stores().map(|store| &*store.name)).join(", ");
-            QueryError(format!(
-                "the topology has no store {name}; its stores are [{names}]"
-            ))
-        })
+        let stores = &self.plan.stores;
+        if let Some(store) = stores.iter().find(|store| store.used && store.name == name) {
+            return Ok(store);
+        }
+
+        let names = used_names(stores.iter());
+        Err(QueryError(format!(
+            "the topology has no store {name}; its stores are [{names}]"
+        )))
     }
 
     /// A view of a table, a global table or a key-value store. Fails if it has other types.
@@ -129,4 +125,10 @@ impl Topology {
     ) -> Result<SessionView<K, V>, QueryError> {
         SessionView::new(self.store(store)?)
     }
+}
+
+/// The names of those stores that are used, separated by commas.
+fn used_names<'a>(stores: impl Iterator<Item = &'a Arc<StoreSpec>>) -> String {
+    let names = stores.filter(|store| store.used).map(|store| &*store.name);
+    Vec::from_iter(names).join(", ")
 }

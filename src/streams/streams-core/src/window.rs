@@ -95,7 +95,8 @@ impl TimeWindows {
 
     /// The windows that contain `timestamp`, oldest first.
     pub(crate) fn containing(self, timestamp: i64) -> impl Iterator<Item = Window> + Send {
-        let first = (timestamp - (self.size - self.advance)).max(0) / self.advance * self.advance;
+        let earliest = (timestamp - (self.size - self.advance)).max(0);
+        let first = earliest / self.advance * self.advance;
         std::iter::successors(Some(first), move |start| start.checked_add(self.advance))
             .take_while(move |start| *start <= timestamp)
             .map(move |start| Window::sized(start, self.size))
@@ -267,6 +268,7 @@ impl WindowRule {
         span.saturating_add(self.grace().unwrap_or(0))
     }
 
+    /// What is wrong with these windows, if anything.
     pub(crate) fn mistake(self) -> Option<String> {
         match self {
             WindowRule::Time(TimeWindows { size, advance, .. }) => {
@@ -279,7 +281,8 @@ impl WindowRule {
                 } else if size / advance > WINDOWS_PER_RECORD_MAX {
                     let count = size / advance;
                     Some(format!(
-                        "a record would fall in {count} windows; the limit is {WINDOWS_PER_RECORD_MAX}"
+                        "a record would fall in {count} windows; \
+                         the limit is {WINDOWS_PER_RECORD_MAX}"
                     ))
                 } else {
                     None

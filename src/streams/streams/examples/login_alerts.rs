@@ -46,16 +46,12 @@ fn main() -> std::process::ExitCode {
         .to_stream()
         .filter_values(|failures| *failures >= 3)
         .flat_map(|user, failures| {
-            let alert = |(user, failures): (milena_streams::Windowed<String>, i64)| {
-                (
-                    Some(user.key),
-                    Some(Alert {
-                        from: user.window.start,
-                        failures,
-                    }),
-                )
+            let user = user?;
+            let alert = Alert {
+                from: user.window.start,
+                failures: failures?,
             };
-            user.zip(failures).map(alert)
+            Some((Some(user.key), Some(alert)))
         })
         .to("alerts");
 

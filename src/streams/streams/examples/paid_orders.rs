@@ -5,8 +5,9 @@
 //! ```text
 //! for topic in orders payments order-status; do milena topic create $topic --partitions 3; done
 //! cargo run -p milena-streams --example paid_orders -- localhost:9092
+//! record="o-1 {\"at\": $(date +%s)000, \"cents\": 950}"
 //! for topic in orders payments; do
-//!   echo "o-1 {\"at\": $(date +%s)000, \"cents\": 950}" | milena produce $topic --key-separator ' '
+//!   echo "$record" | milena produce $topic --key-separator ' '
 //! done
 //! ```
 
@@ -31,6 +32,7 @@ fn main() -> std::process::ExitCode {
         let amounts = builder.stream(topic, Serde::string(), Serde::<Amount>::json());
         amounts.timestamps(|_, amount, sent| amount.map_or(sent, |amount| amount.at))
     };
+
     let within = JoinWindows::of(Duration::from_secs(3600))
         .grace(Duration::from_secs(60))
         .named("paid");
@@ -39,8 +41,10 @@ fn main() -> std::process::ExitCode {
         Some(payment) => format!("{} cents short", order.cents - payment.cents),
         None => "unpaid".to_owned(),
     };
+
     read("orders")
         .left_join(&read("payments"), within, status)
         .to("order-status");
+
     common::main(&builder)
 }

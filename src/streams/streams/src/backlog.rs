@@ -22,18 +22,11 @@ const POLL_MAX: Duration = Duration::from_millis(100);
 ///
 /// It waits for as long as no instance runs. The wait can be cancelled.
 pub async fn until_caught_up(client: &Client, topology: &Topology) -> Result<(), ClientError> {
-    let mut walk = Walk {
-        topology,
-        visited: BTreeSet::new(),
-        order: Vec::new(),
-    };
-
-    for source in topology
-        .subtopologies()
-        .iter()
-        .flat_map(|part| &part.sources)
-    {
-        walk.visit(source);
+    let mut walk = Walk::new(topology);
+    for part in topology.subtopologies() {
+        for source in &part.sources {
+            walk.visit(source);
+        }
     }
 
     until_processed(client, topology.application_id(), &walk.order).await
@@ -42,15 +35,12 @@ pub async fn until_caught_up(client: &Client, topology: &Topology) -> Result<(),
 /// The sources whose records lead to the repartition topic `topic`, upstream first. In a
 /// foreign-key join, records go round in a circle, so the topic itself can be among them.
 pub(crate) fn upstream_of<'a>(topology: &'a Topology, topic: &TopicName) -> Vec<&'a Source> {
-    let mut walk = Walk {
-        topology,
-        visited: BTreeSet::new(),
-        order: Vec::new(),
-    };
+    let mut walk = Walk::new(topology);
     walk.visit_writers_of(topic);
     walk.order
 }
 
+/// A depth-first search that lists each source after those that lead to it.
 struct Walk<'a> {
     topology: &'a Topology,
     visited: BTreeSet<&'a TopicName>,
@@ -58,6 +48,14 @@ struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
+    fn new(topology: &'a Topology) -> Walk<'a> {
+        Walk {
+            topology,
+            visited: BTreeSet::new(),
+            order: Vec::new(),
+        }
+    }
+
     fn visit(&mut self, source: &'a Source) {
         if self.visited.insert(&source.topic) {
             self.visit_writers_of(&source.topic);
@@ -68,7 +66,9 @@ impl<'a> Walk<'a> {
     fn visit_writers_of(&mut self, topic: &TopicName) {
         for part in self.topology.subtopologies() {
             if part.repartition_sinks.contains(topic) {
-                part.sources.iter().for_each(|source| self.visit(source));
+                for source in &part.sources {
+                    self.visit(source);
+                }
             }
         }
     }
@@ -85,10 +85,8 @@ pub(crate) async fn until_processed(
         let ends = ends_of(client, source).await?;
         let mut polls = 0;
         while !has_committed(client, group, &ends).await? {
-            client
-                .runtime()
-                .sleep(exponential_backoff(POLL_MIN, POLL_MAX, polls))
-                .await;
+            let pause = exponential_backoff(POLL_MIN, POLL_MAX, polls);
+            client.runtime().sleep(pause).await;
             polls = polls.saturating_add(1);
         }
     }
@@ -101,19 +99,19 @@ async fn has_committed(
     group: &str,
     ends: &BTreeMap<TopicPartition, Offset>,
 ) -> Result<bool, ClientError> {
-    let committed = match client
-        .committed_offsets(&[group])
-        .await?
-        .remove(group)
-        .transpose()
-    {
+    let mut by_group = client.committed_offsets(&[group]).await?;
+    let committed = match by_group.remove(group).transpose() {
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
         answer => answer?,
     };
     let committed = committed.unwrap_or_default();
-    Ok(ends
-        .iter()
-        .all(|(at, end)| committed.get(at).map_or(Offset::ZERO, |found| found.offset) >= *end))
+
+    Ok(ends.iter().all(|(partition, end)| {
+        let offset = committed
+            .get(partition)
+            .map_or(Offset::ZERO, |committed| committed.offset);
+        offset >= *end
+    }))
 }
 
 /// The end of each partition.
@@ -122,11 +120,9 @@ pub(crate) async fn ends_of(
     source: &Source,
 ) -> Result<BTreeMap<TopicPartition, Offset>, ClientError> {
     let is_repartition = source.repartition.is_some();
-    let cluster = match client
-        .describe_topics(std::slice::from_ref(&source.topic))
-        .await
-    {
-        // the group has not created it yet
+    let topics = std::slice::from_ref(&source.topic);
+    let cluster = match client.describe_topics(topics).await {
+        // The group has not created it yet.
         Err(error)
             if is_repartition && error.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
         {
@@ -134,17 +130,15 @@ pub(crate) async fn ends_of(
         }
         described => described?,
     };
+
     let mut partitions = BTreeSet::new();
-    for partition in cluster
-        .topics
-        .get(&source.topic)
-        .into_iter()
-        .flat_map(|info| info.partitions.keys())
-    {
-        partitions.insert(TopicPartition {
-            topic: source.topic.clone(),
-            partition: *partition,
-        });
+    if let Some(info) = cluster.topics.get(&source.topic) {
+        for partition in info.partitions.keys() {
+            partitions.insert(TopicPartition {
+                topic: source.topic.clone(),
+                partition: *partition,
+            });
+        }
     }
 
     // In a repartition topic, committed output can lie behind the open transaction of another
@@ -155,12 +149,13 @@ pub(crate) async fn ends_of(
     } else {
         Isolation::ReadCommitted
     };
-    let mut ends = BTreeMap::new();
-    for (at, end) in client
+    let listed = client
         .partition_offsets(&partitions, OffsetSpec::Latest, isolation)
-        .await?
-    {
-        ends.insert(at, end?.offset);
+        .await?;
+
+    let mut ends = BTreeMap::new();
+    for (partition, end) in listed {
+        ends.insert(partition, end?.offset);
     }
     Ok(ends)
 }

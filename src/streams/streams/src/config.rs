@@ -151,18 +151,15 @@ impl StreamsConfig {
             "memory.max.bytes" => self.memory_bytes = text.number()?,
             "statestore.cache.max.bytes" => self.cache_bytes = text.number()?,
             "num.standby.replicas" => self.standby_replicas = Some(text.number()?),
-            "replication.factor" => {
-                self.replication_factor = (text.value != "-1").then(|| text.number()).transpose()?
-            }
-            "max.task.idle.ms" => {
-                self.max_task_idle = (text.value != "-1").then(|| text.millis()).transpose()?
-            }
+            "replication.factor" if text.value == "-1" => self.replication_factor = None,
+            "replication.factor" => self.replication_factor = Some(text.number()?),
+            "max.task.idle.ms" if text.value == "-1" => self.max_task_idle = None,
+            "max.task.idle.ms" => self.max_task_idle = Some(text.millis()?),
             "auto.offset.reset" => {
-                use OffsetReset as Reset;
                 self.offset_reset = text.one_of(&[
-                    ("earliest", Reset::Earliest),
-                    ("latest", Reset::Latest),
-                    ("none", Reset::None),
+                    ("earliest", OffsetReset::Earliest),
+                    ("latest", OffsetReset::Latest),
+                    ("none", OffsetReset::None),
                 ])?;
             }
             "application.server" => {
@@ -172,9 +169,9 @@ impl StreamsConfig {
             "processing.exception.handler" => self.on_processing_error = handler()?,
             "production.exception.handler" => self.on_production_error = handler()?,
             "errors.dead.letter.queue.topic.name" => {
-                self.dead_letter_topic = Some(
-                    TopicName::new(text.value).map_err(|_| text.invalid("the name of a topic"))?,
-                );
+                let topic =
+                    TopicName::new(text.value).map_err(|_| text.invalid("the name of a topic"))?;
+                self.dead_letter_topic = Some(topic);
             }
             "transaction.timeout.ms" => self.transaction_timeout = text.millis()?,
             "max.poll.interval.ms" => self.max_poll_interval = text.millis()?,
@@ -182,14 +179,12 @@ impl StreamsConfig {
             "state.cleanup.delay.ms" => self.cleanup_delay = text.millis()?,
             "state.save.interval.ms" => self.save_interval = text.millis()?,
             "compression.type" => {
-                use Compression::{Gzip, Lz4, Snappy, Zstd};
-
                 self.compression = text.one_of(&[
                     ("none", Compression::None),
-                    ("gzip", Gzip),
-                    ("snappy", Snappy),
-                    ("lz4", Lz4),
-                    ("zstd", Zstd),
+                    ("gzip", Compression::Gzip),
+                    ("snappy", Compression::Snappy),
+                    ("lz4", Compression::Lz4),
+                    ("zstd", Compression::Zstd),
                 ])?;
             }
             "max.request.size" => self.max_request_bytes = text.number()?,
@@ -205,52 +200,39 @@ impl StreamsConfig {
     }
 
     pub(crate) fn check(&self) -> Result<(), StreamsError> {
-        let is_exact = self.guarantee == Guarantee::ExactlyOnce;
-        let rules = [
-            (
-                (1..=THREADS_MAX).contains(&self.threads),
-                "num.stream.threads must be between 1 and 1024",
-            ),
-            (
-                self.memory_bytes / self.threads.max(1) >= MEMORY_PER_THREAD_MIN,
-                "memory.max.bytes must be at least 16384 for each thread",
-            ),
-            (
-                !self.state_dir.is_empty(),
-                "state.dir must name a directory",
-            ),
-            (
-                self.replication_factor.is_none_or(|count| count > 0),
-                "replication.factor must be positive, or -1",
-            ),
-            (
-                !is_exact || self.commit_after() < self.transaction_timeout,
-                "commit.interval.ms must be below transaction.timeout.ms",
-            ),
-            (
-                !self.max_poll_interval.is_zero(),
-                "max.poll.interval.ms must be positive",
-            ),
-            (
-                !self.purge_interval.is_zero(),
-                "repartition.purge.interval.ms must be positive",
-            ),
-            (
-                !self.save_interval.is_zero(),
-                "state.save.interval.ms must be positive",
-            ),
-            (
-                (1 << 10..=256 << 20).contains(&self.max_request_bytes),
-                "max.request.size must be between 1 KiB and 256 MiB",
-            ),
-        ];
+        let invalid = |rule: &str| Err(StreamsError::Config(rule.to_owned()));
 
-        rules
-            .iter()
-            .find(|(holds, _)| !holds)
-            .map_or(Ok(()), |(_, rule)| {
-                Err(StreamsError::Config((*rule).to_owned()))
-            })
+        if !(1..=THREADS_MAX).contains(&self.threads) {
+            return invalid("num.stream.threads must be between 1 and 1024");
+        }
+        if self.memory_bytes / self.threads < MEMORY_PER_THREAD_MIN {
+            return invalid("memory.max.bytes must be at least 16384 for each thread");
+        }
+        if self.state_dir.is_empty() {
+            return invalid("state.dir must name a directory");
+        }
+        if self.replication_factor.is_some_and(|count| count <= 0) {
+            return invalid("replication.factor must be positive, or -1");
+        }
+        if self.guarantee == Guarantee::ExactlyOnce
+            && self.commit_after() >= self.transaction_timeout
+        {
+            return invalid("commit.interval.ms must be below transaction.timeout.ms");
+        }
+        if self.max_poll_interval.is_zero() {
+            return invalid("max.poll.interval.ms must be positive");
+        }
+        if self.purge_interval.is_zero() {
+            return invalid("repartition.purge.interval.ms must be positive");
+        }
+        if self.save_interval.is_zero() {
+            return invalid("state.save.interval.ms must be positive");
+        }
+        if !(1 << 10..=256 << 20).contains(&self.max_request_bytes) {
+            return invalid("max.request.size must be between 1 KiB and 256 MiB");
+        }
+
+        Ok(())
     }
 
     pub(crate) fn commit_after(&self) -> Duration {
@@ -287,8 +269,8 @@ impl StreamsConfig {
     }
 
     pub(crate) fn producer(&self) -> ProducerConfig {
-        // the producer counts the encoded size, and a short record takes several times that in
-        // memory
+        // The producer counts the encoded size, and a short record takes several times that in
+        // memory.
         let buffer_bytes = self.budget().outputs / 4;
         ProducerConfig {
             buffer_bytes,
@@ -318,6 +300,7 @@ pub(crate) struct Budget {
     pub(crate) outputs: usize,
 }
 
+/// A setting as it was given.
 struct Text<'a> {
     key: &'a str,
     value: &'a str,
@@ -342,13 +325,12 @@ impl Text<'_> {
     }
 
     fn one_of<T: Clone>(&self, choices: &[(&str, T)]) -> Result<T, StreamsError> {
-        let found = choices
-            .iter()
-            .find(|(name, _)| *name == self.value)
-            .map(|(_, choice)| choice.clone());
-        found.ok_or_else(|| {
-            self.invalid(&Vec::from_iter(choices.iter().map(|(name, _)| *name)).join(" or "))
-        })
+        if let Some((_, choice)) = choices.iter().find(|(name, _)| *name == self.value) {
+            return Ok(choice.clone());
+        }
+
+        let names = Vec::from_iter(choices.iter().map(|(name, _)| *name));
+        Err(self.invalid(&names.join(" or ")))
     }
 }
 

@@ -52,10 +52,12 @@ impl Control {
         self.changed.raise();
     }
 
+    /// The first failure of the instance, if it has one.
     pub(crate) fn outcome(&self) -> Result<(), StreamsError> {
-        self.status
-            .with_now(|(_, failure)| failure.clone())
-            .map_or(Ok(()), Err)
+        match self.status.with_now(|(_, failure)| failure.clone()) {
+            Some(error) => Err(error),
+            None => Ok(()),
+        }
     }
 
     pub(crate) async fn until_stopping(&self) {

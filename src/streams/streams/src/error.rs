@@ -44,22 +44,23 @@ pub enum StreamsError {
 impl StreamsError {
     /// No handler can skip this, because the number of records is unknown.
     pub(crate) fn unreadable(
-        at: &TopicPartition,
+        input: &TopicPartition,
         offset: Offset,
         error: impl Display,
     ) -> StreamsError {
-        let TopicPartition { topic, partition } = at;
+        let TopicPartition { topic, partition } = input;
         StreamsError::Record(format!(
             "topic {topic}, partition {partition} cannot be read from offset {offset}: {error}"
         ))
     }
 }
 
-/// An error of work that is not committed yet.
+/// An error of work that is not committed yet, and so can be done again unless the error is fatal.
 #[derive(Debug)]
-pub(crate) enum Setback {
+pub(crate) enum RetriableError {
     /// The work is dropped and done again.
     Retry(String),
+    /// Another attempt would fail too, so the instance stops.
     Fatal(StreamsError),
 }
 
@@ -68,42 +69,42 @@ pub(crate) fn is_temporary(error: &ClientError) -> bool {
     error.is_retriable() || matches!(error, ClientError::TimedOut { .. })
 }
 
-impl From<StreamsError> for Setback {
-    fn from(error: StreamsError) -> Setback {
-        Setback::Fatal(error)
+impl From<StreamsError> for RetriableError {
+    fn from(error: StreamsError) -> RetriableError {
+        RetriableError::Fatal(error)
     }
 }
 
-impl From<ClientError> for Setback {
-    fn from(error: ClientError) -> Setback {
+impl From<ClientError> for RetriableError {
+    fn from(error: ClientError) -> RetriableError {
         use ErrorCode::{GroupIdNotFound, IllegalGeneration, StaleMemberEpoch, UnknownMemberId};
 
-        let has_moved = matches!(
+        let has_lost_tasks = matches!(
             error.code(),
             Some(GroupIdNotFound | IllegalGeneration | StaleMemberEpoch | UnknownMemberId)
         );
 
-        if has_moved || is_temporary(&error) {
-            Setback::Retry(error.to_string())
+        if has_lost_tasks || is_temporary(&error) {
+            RetriableError::Retry(error.to_string())
         } else {
-            Setback::Fatal(error.into())
+            RetriableError::Fatal(error.into())
         }
     }
 }
 
-impl From<TransactionError> for Setback {
-    fn from(error: TransactionError) -> Setback {
+impl From<TransactionError> for RetriableError {
+    fn from(error: TransactionError) -> RetriableError {
         match error {
-            error if error.is_retriable() => Setback::Retry(error.to_string()),
-            TransactionError::Fenced { .. } => Setback::Retry(error.to_string()),
+            error if error.is_retriable() => RetriableError::Retry(error.to_string()),
+            TransactionError::Fenced { .. } => RetriableError::Retry(error.to_string()),
             TransactionError::Client(error) => error.into(),
-            error => Setback::Fatal(error.into()),
+            error => RetriableError::Fatal(error.into()),
         }
     }
 }
 
-impl From<ProduceError> for Setback {
-    fn from(error: ProduceError) -> Setback {
+impl From<ProduceError> for RetriableError {
+    fn from(error: ProduceError) -> RetriableError {
         TransactionError::from(error).into()
     }
 }

@@ -10,6 +10,7 @@ use milena_client::{
     Client, ClientError, FetchOptions, FetchedBatches, Isolation, Offset, OffsetSpec,
     TopicPartition,
 };
+use milena_probe::reachable;
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Shared};
 use milena_types::{ErrorCode, Instant, NodeId};
@@ -47,11 +48,13 @@ struct Slots {
     is_closed: bool,
 }
 
+/// The state of one `Feed`.
 struct Slot {
-    at: TopicPartition,
+    partition: TopicPartition,
     offset: Offset,
     /// The end of the partition in the last response.
     end: Option<Offset>,
+    /// The result that the reader has not taken yet.
     ready: Option<Result<FetchedBatches, ClientError>>,
     is_in_flight: bool,
     /// Since when the partition seems to end before `offset`.
@@ -69,25 +72,28 @@ struct Fetch {
 }
 
 impl Slots {
-    /// The next fetch from the leader of the slots `led`, if any of them needs one.
+    /// The next fetch for the slots `led`, which have the same leader, if any of them needs one.
     fn plan(&mut self, mut led: Vec<u64>, budget: usize, now: Instant) -> Option<Fetch> {
-        // a reader has one result, the next one waits, and a third is being copied from a response
+        // A reader has one result, the next one waits, and a third is being copied from a response.
         let max_bytes =
             (budget / 3 / self.by_id.len().max(1)).clamp(PARTITION_BYTES_MIN, PARTITION_BYTES_MAX);
 
-        // only the first partition with records gets a batch that is larger than that
+        // Only the first partition with records gets a batch that is larger than that. So the one
+        // that has waited longest comes first.
         led.sort_by_key(|id| self.by_id.get(id).map(|slot| slot.served));
+
         let mut ids = Vec::new();
         let mut wanted = Vec::new();
         let mut max_wait = WAIT_MAX;
-        let mut asked = BTreeSet::new();
+        let mut included = BTreeSet::new();
         for id in led {
             let Some(slot) = self.by_id.get_mut(&id) else {
                 continue;
             };
-            if slot.ready.is_some() || slot.is_in_flight || !asked.insert(slot.at.clone()) {
-                // it has to wait for this request, and will probably be wanted soon if it was
-                // served just now
+            if slot.ready.is_some() || slot.is_in_flight || !included.insert(slot.partition.clone())
+            {
+                // This slot has to wait for the request, and will probably be wanted soon if it was
+                // served just now.
                 max_wait = max_wait.min(now.since(slot.served).max(WAIT_MIN));
                 continue;
             }
@@ -98,18 +104,20 @@ impl Slots {
 
             slot.is_in_flight = true;
             ids.push(id);
-            wanted.push((slot.at.clone(), slot.offset));
+            wanted.push((slot.partition.clone(), slot.offset));
         }
 
-        let max_bytes = max_bytes as i32;
-        let isolation = Isolation::ReadCommitted;
+        if ids.is_empty() {
+            return None;
+        }
+
         let options = FetchOptions {
             max_wait,
             min_bytes: 1,
-            max_bytes,
-            isolation,
+            max_bytes: max_bytes as i32,
+            isolation: Isolation::ReadCommitted,
         };
-        (!ids.is_empty()).then_some(Fetch {
+        Some(Fetch {
             ids,
             wanted,
             options,
@@ -122,14 +130,16 @@ impl Slot {
     /// is told.
     fn may_wait(&mut self, now: Instant) -> bool {
         if self.short_since.is_none() {
+            reachable!("streams: a partition ends before the offset of its reader");
             tracing::warn!(
                 "{} ends before offset {}; its leader may have changed",
-                self.at,
+                self.partition,
                 self.offset
             );
         }
 
-        now.since(*self.short_since.get_or_insert(now)) < SHORT_LOG_MAX
+        let short_since = *self.short_since.get_or_insert(now);
+        now.since(short_since) < SHORT_LOG_MAX
     }
 
     /// Takes the result of a fetch. Returns false if it has to be repeated.
@@ -139,7 +149,7 @@ impl Slot {
         now: Instant,
     ) -> bool {
         self.is_in_flight = false;
-        let before = self.end;
+        let previous_end = self.end;
 
         match result {
             None => return false,
@@ -160,7 +170,7 @@ impl Slot {
             }
         }
 
-        if self.ready.is_some() || self.end != before {
+        if self.ready.is_some() || self.end != previous_end {
             self.reader.notify_one();
         }
 
@@ -171,9 +181,9 @@ impl Slot {
 impl Fetcher {
     /// `budget`: the memory for all its partitions.
     pub(crate) fn start(client: &Client, budget: usize) -> Fetcher {
-        let (client, runtime) = (client.with_own_connections(), client.runtime());
+        let runtime = client.runtime();
         let inner = Arc::new(Inner {
-            client,
+            client: client.with_own_connections(),
             budget,
             slots: runtime.shared(Slots::default()),
             changed: Notify::new(),
@@ -182,19 +192,22 @@ impl Fetcher {
         Fetcher(inner)
     }
 
-    /// Starts to read `at` from `offset`. `reader` is notified of news.
-    pub(crate) fn open(&self, at: TopicPartition, offset: Offset, reader: &Arc<Notify>) -> Feed {
-        let reader = reader.clone();
-        let served = self.0.client.runtime().clock.now();
+    /// Starts to read `partition` from `offset`. `reader` is notified of news.
+    pub(crate) fn open(
+        &self,
+        partition: TopicPartition,
+        offset: Offset,
+        reader: &Arc<Notify>,
+    ) -> Feed {
         let slot = Slot {
-            at,
+            partition,
             offset,
             end: None,
             ready: None,
             is_in_flight: false,
             short_since: None,
-            served,
-            reader,
+            served: self.0.client.runtime().clock.now(),
+            reader: reader.clone(),
         };
 
         let id = self.0.change(|slots| {
@@ -225,80 +238,79 @@ impl Inner {
     async fn run(self: Arc<Inner>) {
         let runtime = self.client.runtime();
         while !self.slots.with_now(|slots| slots.is_closed) {
-            let (ids, partitions): (Vec<u64>, Vec<TopicPartition>) = self.slots.with_now(|slots| {
-                slots
-                    .by_id
-                    .iter()
-                    .map(|(id, slot)| (*id, slot.at.clone()))
-                    .unzip()
+            let mut ids = Vec::new();
+            let mut partitions = Vec::new();
+            self.slots.with_now(|slots| {
+                for (id, slot) in &slots.by_id {
+                    ids.push(*id);
+                    partitions.push(slot.partition.clone());
+                }
             });
 
             let (leaders, is_stale) = self.client.leaders(&partitions).await;
             let mut by_leader: BTreeMap<NodeId, Vec<u64>> = BTreeMap::new();
-            for (id, leader) in ids
-                .into_iter()
-                .zip(&partitions)
-                .filter_map(|(id, at)| Some((id, leaders.get(at)?)))
-            {
-                by_leader.entry(*leader).or_default().push(id);
+            for (id, partition) in ids.into_iter().zip(&partitions) {
+                if let Some(leader) = leaders.get(partition) {
+                    by_leader.entry(*leader).or_default().push(id);
+                }
             }
 
             for (node, led) in by_leader {
                 let planned = self.slots.with_now(|slots| {
-                    let is_free = !slots.busy.contains(&Some(node));
-                    let fetch = is_free
-                        .then(|| slots.plan(led, self.budget, runtime.clock.now()))
-                        .flatten()?;
+                    if slots.busy.contains(&Some(node)) {
+                        return None;
+                    }
+                    let fetch = slots.plan(led, self.budget, runtime.clock.now())?;
                     slots.busy.insert(Some(node));
                     Some(fetch)
                 });
 
                 if let Some(fetch) = planned {
-                    runtime.spawn(
-                        Lane::Data,
-                        "streams-fetch-request",
-                        self.clone().fetch(node, fetch),
-                    );
+                    let request = self.clone().fetch(node, fetch);
+                    runtime.spawn(Lane::Data, "streams-fetch-request", request);
                 }
             }
 
             if is_stale && self.slots.with_now(|slots| slots.busy.insert(None)) {
-                runtime.spawn(
-                    Lane::Data,
-                    "streams-fetch-metadata",
-                    self.clone().refresh(partitions),
-                );
+                let refresh = self.clone().refresh(partitions);
+                runtime.spawn(Lane::Data, "streams-fetch-metadata", refresh);
             }
 
             self.changed.notified().await;
         }
     }
 
-    async fn fetch(
-        self: Arc<Inner>,
-        node: NodeId,
-        Fetch {
-            ids,
-            wanted,
-            options,
-        }: Fetch,
-    ) {
-        let mut response = self.client.fetch_batches(node, &wanted, &options).await;
+    async fn fetch(self: Arc<Inner>, node: NodeId, fetch: Fetch) {
+        let mut response = self
+            .client
+            .fetch_batches(node, &fetch.wanted, &fetch.options)
+            .await;
+
         let mut has_failed = false;
         let mut has_records = false;
-        for (id, (at, offset)) in ids.iter().zip(&wanted) {
-            let result = response
-                .as_mut()
-                .map_or_else(|error| Some(Err(error.clone())), |all| all.remove(at));
-            let is_out_of_range = matches!(&result, Some(Err(error)) if error.code() == Some(ErrorCode::OffsetOutOfRange));
-            let is_short = is_out_of_range && !self.was_deleted(at, *offset).await;
+        for (id, (partition, offset)) in fetch.ids.iter().zip(&fetch.wanted) {
+            let mut result = match &mut response {
+                Ok(results) => results.remove(partition),
+                Err(error) => Some(Err(error.clone())),
+            };
+
+            // An offset that is out of range and was not deleted lies beyond the end of the log.
+            let is_out_of_range = match &result {
+                Some(Err(error)) => error.code() == Some(ErrorCode::OffsetOutOfRange),
+                _ => false,
+            };
+            let is_short = is_out_of_range && !self.was_deleted(partition, *offset).await;
+
             let now = self.client.runtime().clock.now();
             self.slots.with_now(|slots| {
-                if let Some(slot) = slots.by_id.get_mut(id) {
-                    let result = result.filter(|_| !(is_short && slot.may_wait(now)));
-                    has_failed |= !slot.answered(result, now);
-                    has_records |= slot.ready.is_some();
+                let Some(slot) = slots.by_id.get_mut(id) else {
+                    return;
+                };
+                if is_short && slot.may_wait(now) {
+                    result = None;
                 }
+                has_failed |= !slot.answered(result, now);
+                has_records |= slot.ready.is_some();
             });
         }
 
@@ -311,22 +323,23 @@ impl Inner {
 
     /// Whether `offset` is known to be below the start of the partition. Also looks for a new
     /// leader.
-    async fn was_deleted(&self, at: &TopicPartition, offset: Offset) -> bool {
-        let start = async {
+    async fn was_deleted(&self, input: &TopicPartition, offset: Offset) -> bool {
+        let lookup = async {
             self.client
-                .refresh_metadata(std::slice::from_ref(at))
+                .refresh_metadata(std::slice::from_ref(input))
                 .await?;
-
             self.client
                 .list_offsets(
-                    &at.topic,
-                    at.partition,
+                    &input.topic,
+                    input.partition,
                     OffsetSpec::Earliest,
                     Isolation::ReadUncommitted,
                 )
                 .await
         };
-        matches!(self.client.runtime().timeout(LOOKUP_TIMEOUT, start).await, Ok(Ok(start)) if offset < start.offset)
+
+        let start = self.client.runtime().timeout(LOOKUP_TIMEOUT, lookup).await;
+        matches!(start, Ok(Ok(start)) if offset < start.offset)
     }
 
     async fn refresh(self: Arc<Inner>, partitions: Vec<TopicPartition>) {

@@ -11,7 +11,7 @@ use milena_streams_core::{LimitsByTopic, StoreSpec, Subtopology, TopicLimits, To
 
 use crate::config::Budget;
 use crate::control::Control;
-use crate::error::Setback;
+use crate::error::RetriableError;
 use crate::fetcher::Fetcher;
 use crate::metrics::Reports;
 use crate::state::State;
@@ -59,9 +59,9 @@ impl Drop for Job {
 
 /// The name of a store in the state directory and in metrics.
 pub(crate) fn store_name(task: Option<&TaskId>, spec: &StoreSpec) -> String {
-    match task.filter(|_| !spec.global) {
-        Some(task) => format!("{task}.{}", spec.name),
-        None => format!("global.{}", spec.name),
+    match task {
+        Some(task) if !spec.global => format!("{task}.{}", spec.name),
+        _ => format!("global.{}", spec.name),
     }
 }
 
@@ -80,28 +80,27 @@ impl Instance {
 
     /// The subtopology of a task, with its index.
     pub(crate) fn subtopology(&self, task: &TaskId) -> Result<(usize, &Subtopology), StreamsError> {
-        let found = task
-            .subtopology
-            .parse()
-            .ok()
-            .and_then(|at: usize| Some((at, self.topology.subtopologies().get(at)?)));
-        found.ok_or_else(|| {
-            StreamsError::Group(format!(
-                "the group has assigned task {task}, which is not in the topology"
-            ))
-        })
+        if let Ok(index) = task.subtopology.parse::<usize>()
+            && let Some(subtopology) = self.topology.subtopologies().get(index)
+        {
+            return Ok((index, subtopology));
+        }
+
+        Err(StreamsError::Group(format!(
+            "the group has assigned task {task}, which is not in the topology"
+        )))
     }
 
     /// Decides what follows an error of `what`: waits for the next attempt and returns true, or
     /// fails the instance.
-    pub(crate) async fn may_retry(&self, what: &str, setback: Setback) -> bool {
-        match setback {
-            Setback::Retry(reason) => {
+    pub(crate) async fn may_retry(&self, what: &str, failure: RetriableError) -> bool {
+        match failure {
+            RetriableError::Retry(reason) => {
                 tracing::warn!("{what} starts again: {reason}");
                 self.runtime.sleep(BACKOFF).await;
                 true
             }
-            Setback::Fatal(error) => {
+            RetriableError::Fatal(error) => {
                 self.control.fail(error);
                 false
             }
@@ -111,20 +110,14 @@ impl Instance {
     /// Asks a broker about `topics`, and remembers their numbers of partitions.
     pub(crate) async fn describe(&self, topics: &[TopicName]) -> Result<Cluster, ClientError> {
         let cluster = self.client.describe_topics(topics).await?;
-        let has_changed = self.partitions.with_now(|known| {
-            let counts = cluster
-                .topics
-                .iter()
-                .map(|(topic, info)| (topic, info.partitions.len() as i32));
 
-            counts
-                .filter(|(topic, count)| {
-                    known
-                        .insert((*topic).clone(), *count)
-                        .is_some_and(|old| old != *count)
-                })
-                .count()
-                > 0
+        let mut has_changed = false;
+        self.partitions.with_now(|known| {
+            for (topic, info) in &cluster.topics {
+                let count = info.partitions.len() as i32;
+                let previous = known.insert(topic.clone(), count);
+                has_changed |= previous.is_some_and(|previous| previous != count);
+            }
         });
         if has_changed {
             self.control.order(|orders| orders.topics_version += 1);
@@ -156,8 +149,9 @@ impl Instance {
     pub(crate) async fn purge(self: Arc<Instance>) {
         loop {
             self.runtime.sleep(self.config.purge_interval).await;
-            for (at, offset) in self.purgeable.with_now(take) {
-                if let Err(error) = self.client.delete_records(&[(at, offset)].into()).await {
+            for (partition, offset) in self.purgeable.with_now(take) {
+                let below = [(partition, offset)].into();
+                if let Err(error) = self.client.delete_records(&below).await {
                     tracing::warn!(
                         "processed records stay until the next commit and purge: {error}"
                     );

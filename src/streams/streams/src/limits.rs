@@ -7,6 +7,7 @@ use std::time::Duration;
 use milena_client::{
     ClientError, ConfigSetting, Configured, ProduceError, TopicName, TransactionError,
 };
+use milena_probe::reachable;
 use milena_streams_core::{LimitsByTopic, Subtopology, TopicLimits};
 use milena_types::ErrorCode;
 
@@ -20,11 +21,8 @@ const RELOAD_INTERVAL_AFTER_SKIP: Duration = Duration::from_secs(2);
 
 fn limits_of(settings: &[ConfigSetting]) -> TopicLimits {
     let text = |name: &str| {
-        settings
-            .iter()
-            .find(|setting| setting.name == name)?
-            .value
-            .as_deref()
+        let setting = settings.iter().find(|setting| setting.name == name)?;
+        setting.value.as_deref()
     };
     let bytes = |name: &str| {
         text(name)
@@ -68,25 +66,23 @@ impl Instance {
     }
 
     async fn read_limits(&self, topic: &TopicName) -> Result<(), ClientError> {
-        let mut limits = match self
+        let settings = self
             .client
             .settings(Configured::Topic(topic.as_str()))
-            .await
-        {
+            .await;
+        let mut limits = match settings {
             Ok(settings) => limits_of(&settings),
             Err(error) if error.is_denied() => {
+                reachable!("streams: the settings of an output topic may not be read");
                 if !self.limits().contains_key(topic) {
                     tracing::warn!("a record that {topic} refuses may stop the instance: {error}");
                 }
 
+                // Repartition topics are never compacted, and changelogs always have keys.
+                let parts = self.topology.subtopologies();
+                let is_sink = parts.iter().any(|part| part.sinks.contains(topic));
                 let mut assumed = self.limits.with_now(|known| known.assumed);
-
-                // repartition topics are never compacted, and changelogs always have keys
-                assumed.is_compacted &= self
-                    .topology
-                    .subtopologies()
-                    .iter()
-                    .any(|part| part.sinks.contains(topic));
+                assumed.is_compacted &= is_sink;
                 assumed
             }
             Err(error) => return Err(error),
@@ -132,14 +128,13 @@ impl Instance {
         error: &StreamsError,
         used: &LimitsByTopic,
     ) -> bool {
-        let StreamsError::Write(TransactionError::Produce(ProduceError::Refused {
-            code,
-            message,
-            ..
-        })) = error
-        else {
+        let StreamsError::Write(TransactionError::Produce(error)) = error else {
             return false;
         };
+        let ProduceError::Refused { code, message, .. } = error else {
+            return false;
+        };
+
         // A topic that validates schemas answers with INVALID_RECORD too, and it does accept null
         // keys.
         let blames_compaction = message

@@ -8,6 +8,7 @@ use milena_client::{
     Client, ClientError, GroupMetadata, StreamsAssignment, StreamsMember, StreamsMemberConfig,
     StreamsStatus, Tasks,
 };
+use milena_probe::reachable;
 use milena_runtime::sync::Notify;
 use milena_runtime::{Lane, Shared, Task};
 use milena_types::{ErrorCode, Instant};
@@ -31,7 +32,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What the thread and its heartbeats know of each other.
 #[derive(Default)]
-struct Standing {
+struct MemberState {
     /// `None` until the group has settled what this member does.
     assigned: Option<Tasks>,
     /// The thread has not seen the assignment yet.
@@ -49,7 +50,7 @@ struct Standing {
 
 /// The thread's side.
 pub(crate) struct Membership {
-    standing: Shared<Standing>,
+    state: Shared<MemberState>,
     changed: Arc<Notify>,
     task: Task,
 }
@@ -63,7 +64,7 @@ impl Membership {
         config: StreamsMemberConfig,
         thread: &Arc<Notify>,
     ) -> Membership {
-        let standing = instance.runtime.shared(Standing::default());
+        let state = instance.runtime.shared(MemberState::default());
         let changed = Arc::new(Notify::new());
         let heartbeats = Heartbeats {
             instance: instance.clone(),
@@ -71,7 +72,7 @@ impl Membership {
             member: StreamsMember::new(client, config.clone()),
             config,
             may_have_missed: false,
-            standing: standing.clone(),
+            state: state.clone(),
             changed: changed.clone(),
             thread: thread.clone(),
             last_change: instance.runtime.clock.now(),
@@ -81,38 +82,36 @@ impl Membership {
             .runtime
             .spawn(Lane::Control, "streams-heartbeat", heartbeats.run());
         Membership {
-            standing,
+            state,
             changed,
             task,
         }
     }
 
     pub(crate) fn has_news(&self) -> bool {
-        self.standing
-            .with_now(|standing| standing.is_new || standing.is_lost)
+        self.state.with_now(|state| state.is_new || state.is_lost)
     }
 
     /// The membership with which to commit.
     pub(crate) fn member(&self) -> Option<GroupMetadata> {
-        self.standing.with_now(|standing| standing.member.clone())
+        self.state.with_now(|state| state.member.clone())
     }
 
     pub(crate) fn set_busy(&self, since: Option<Instant>) {
-        self.standing
-            .with_now(|standing| standing.busy_since = since);
+        self.state.with_now(|state| state.busy_since = since);
     }
 
     /// The tasks to run from now on; `None` means none, until the group has settled. The thread has
     /// committed its work and must not continue any other task, because the group may give it away
     /// at once.
     pub(crate) fn accept(&self) -> Option<Tasks> {
-        let (assigned, has_changed) = self.standing.with_now(|standing| {
-            let running = standing.assigned.clone().unwrap_or_default();
-            let has_changed = standing.is_lost || running != standing.running;
-            standing.running = running;
-            standing.is_new = false;
-            standing.is_lost = false;
-            (standing.assigned.clone(), has_changed)
+        let (assigned, has_changed) = self.state.with_now(|state| {
+            let running = state.assigned.clone().unwrap_or_default();
+            let has_changed = state.is_lost || running != state.running;
+            state.running = running;
+            state.is_new = false;
+            state.is_lost = false;
+            (state.assigned.clone(), has_changed)
         });
         if has_changed {
             self.changed.notify_one();
@@ -122,8 +121,7 @@ impl Membership {
     }
 
     pub(crate) async fn leave(self) {
-        self.standing
-            .with_now(|standing| standing.is_leaving = true);
+        self.state.with_now(|state| state.is_leaving = true);
         self.changed.notify_one();
         self.task.join().await;
     }
@@ -136,7 +134,7 @@ struct Heartbeats {
     member: StreamsMember,
     /// An answer may have been lost. Apache Kafka sends each assignment only once.
     may_have_missed: bool,
-    standing: Shared<Standing>,
+    state: Shared<MemberState>,
     changed: Arc<Notify>,
     thread: Arc<Notify>,
     last_change: Instant,
@@ -146,9 +144,9 @@ struct Heartbeats {
 impl Heartbeats {
     async fn run(mut self) {
         let runtime = self.instance.runtime.clone();
-        while !self.standing.with_now(|standing| standing.is_leaving) {
+        while !self.state.with_now(|state| state.is_leaving) {
             let pause = self.beat().await;
-            // a change is reported before the pause is over
+            // A change is reported before the pause is over.
             _ = runtime.timeout(pause, self.changed.notified()).await;
         }
 
@@ -156,7 +154,7 @@ impl Heartbeats {
             return;
         }
 
-        // if the request is lost, the session ends later
+        // If the request is lost, the session ends later.
         if let Ok(Err(error)) = runtime.timeout(LEAVE_TIMEOUT, self.member.leave()).await {
             tracing::warn!("the group was not told that this member leaves: {error}");
         }
@@ -166,19 +164,19 @@ impl Heartbeats {
     async fn beat(&mut self) -> Duration {
         let now = self.instance.runtime.clock.now();
         let limit = self.instance.config.max_poll_interval;
-        let (running, is_silent) = self.standing.with_now(|standing| {
-            let is_stuck = standing
+        let (running, is_silent) = self.state.with_now(|state| {
+            let is_stuck = state
                 .busy_since
                 .is_some_and(|since| now.since(since) > limit);
-            (standing.running.clone(), standing.is_lost || is_stuck)
+            (state.running.clone(), state.is_lost || is_stuck)
         });
         if is_silent {
             return EAGER_INTERVAL;
         }
 
         let answer = self.member.heartbeat(&running).await;
-        self.may_have_missed |=
-            answer.is_err() || self.instance.runtime.clock.now().since(now) > REPEATED_AFTER;
+        let may_have_retried = || self.instance.runtime.clock.now().since(now) > REPEATED_AFTER;
+        self.may_have_missed |= answer.is_err() || may_have_retried();
 
         match answer {
             Ok(answer) => {
@@ -199,13 +197,12 @@ impl Heartbeats {
     /// Joins again if the coordinator has assigned other tasks than `known`.
     async fn check_assignment(&mut self, known: &Tasks) {
         let groups = [self.config.group.clone()];
-        let described = self
-            .instance
-            .runtime
-            .timeout(CHECK_TIMEOUT, self.client.describe_streams_groups(&groups))
-            .await;
-        let (Ok(Ok(mut described)), Some(member)) = (described, self.member.group_metadata())
+        let describe = self.client.describe_streams_groups(&groups);
+        let Ok(Ok(mut described)) = self.instance.runtime.timeout(CHECK_TIMEOUT, describe).await
         else {
+            return;
+        };
+        let Some(member) = self.member.group_metadata() else {
             return;
         };
         let Some(Ok(group)) = described.remove(&member.group) else {
@@ -213,11 +210,10 @@ impl Heartbeats {
         };
 
         self.may_have_missed = false;
-        if group
-            .members
-            .get(&member.member_id)
-            .is_some_and(|described| described.tasks != *known)
+        if let Some(described) = group.members.get(&member.member_id)
+            && described.tasks != *known
         {
+            reachable!("streams: a member has missed an assignment");
             tracing::warn!("an assignment was lost on its way, so the member joins again");
             self.member = StreamsMember::new(&self.client, self.config.clone());
             self.lose_tasks();
@@ -225,12 +221,15 @@ impl Heartbeats {
     }
 
     fn lose_tasks(&self) {
-        self.standing.with_now(|standing| {
-            (standing.assigned, standing.member, standing.is_lost) = (None, None, true)
+        self.state.with_now(|state| {
+            state.assigned = None;
+            state.member = None;
+            state.is_lost = true;
         });
         self.thread.notify_one();
     }
 
+    /// Hands the assignment to the thread. Returns the time until the next heartbeat.
     fn answered(&mut self, answer: StreamsAssignment) -> Duration {
         let now = self.instance.runtime.clock.now();
         if let Err(error) = self.check_statuses(&answer, now) {
@@ -240,15 +239,15 @@ impl Heartbeats {
         let is_settled = answer.statuses.is_empty() || answer.tasks != Tasks::default();
         let assigned = is_settled.then_some(answer.tasks);
         let member = self.member.group_metadata();
-        self.standing.with_now(|standing| {
-            if standing.member != member || !is_settled {
+        self.state.with_now(|state| {
+            if state.member != member || !is_settled {
                 self.last_change = now;
             }
 
-            standing.member = member;
-            if standing.assigned != assigned {
-                standing.assigned = assigned;
-                standing.is_new = true;
+            state.member = member;
+            if state.assigned != assigned {
+                state.assigned = assigned;
+                state.is_new = true;
                 self.last_change = now;
                 self.thread.notify_one();
             }
@@ -280,9 +279,9 @@ impl Heartbeats {
                         tracing::info!("the group waits for topics: {detail}");
                     }
 
-                    if now.since(*self.missing_since.insert(missing_since.unwrap_or(now)))
-                        > MISSING_TOPICS_MAX
-                    {
+                    let since = missing_since.unwrap_or(now);
+                    self.missing_since = Some(since);
+                    if now.since(since) > MISSING_TOPICS_MAX {
                         return Err(StreamsError::Topics(detail.clone()));
                     }
                 }
@@ -294,16 +293,17 @@ impl Heartbeats {
     }
 
     fn failed(&mut self, error: ClientError) {
-        let was_member = self.standing.with_now(|standing| standing.member.is_some());
+        let was_member = self.state.with_now(|state| state.member.is_some());
         let is_removed = was_member && self.member.group_metadata().is_none();
         if is_removed {
+            reachable!("streams: the group has removed a member");
             self.lose_tasks();
         }
 
-        if (is_removed && error.code() != Some(ErrorCode::FencedInstanceId))
-            || crate::error::is_temporary(&error)
-        {
-            return tracing::warn!("{error}");
+        let may_rejoin = is_removed && error.code() != Some(ErrorCode::FencedInstanceId);
+        if may_rejoin || crate::error::is_temporary(&error) {
+            tracing::warn!("{error}");
+            return;
         }
 
         let advice = match error.code() {

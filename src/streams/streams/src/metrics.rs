@@ -121,10 +121,9 @@ impl Reports {
         for thread in &self.threads {
             metrics.tasks.extend(thread.tasks.clone());
             metrics.records += thread.retired;
-            thread
-                .tasks
-                .values()
-                .for_each(|task| metrics.records += task.records);
+            for task in thread.tasks.values() {
+                metrics.records += task.records;
+            }
             metrics.commits += thread.commits;
             metrics.aborts += thread.aborts;
         }

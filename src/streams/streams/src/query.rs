@@ -101,37 +101,35 @@ impl Streams {
     pub fn store(&self, store: &str, partition: i32) -> Result<Option<StorePartition>, QueryError> {
         let (subtopology, spec) = self.find_store(store)?;
         let task = subtopology.map(|subtopology| task_id(subtopology, partition));
-        let local = self.instance.state.find(&store_name(task.as_ref(), spec));
-        Ok(local.and_then(|local| {
-            Some(StorePartition {
-                partition,
-                role: local.role()?,
-                view: View::committed(local),
-            })
+        let Some(local) = self.instance.state.find(&store_name(task.as_ref(), spec)) else {
+            return Ok(None);
+        };
+        let Some(role) = local.role() else {
+            return Ok(None);
+        };
+
+        Ok(Some(StorePartition {
+            partition,
+            role,
+            view: View::committed(local),
         }))
     }
 
     /// All partitions of `store` that this instance has.
     pub fn stores(&self, store: &str) -> Result<Vec<StorePartition>, QueryError> {
-        let partitions = match self
-            .find_store(store)?
-            .0
-            .map(|subtopology| subtopology.to_string())
-        {
-            Some(id) => self
-                .metrics()
-                .tasks
-                .keys()
-                .filter(|task| task.subtopology == id)
-                .map(|task| task.partition.get())
-                .collect(),
-            None => vec![0],
+        let (Some(subtopology), _) = self.find_store(store)? else {
+            // A global store has one partition.
+            return Ok(Vec::from_iter(self.store(store, 0)?));
         };
 
-        partitions
-            .into_iter()
-            .filter_map(|partition| self.store(store, partition).transpose())
-            .collect()
+        let subtopology = subtopology.to_string();
+        let mut partitions = Vec::new();
+        for task in self.metrics().tasks.keys() {
+            if task.subtopology == subtopology {
+                partitions.extend(self.store(store, task.partition.get())?);
+            }
+        }
+        Ok(partitions)
     }
 
     /// Asks the group's coordinator which instances have a partition of `store`. Each instance has
@@ -151,14 +149,13 @@ impl Streams {
 
         let task = task_id(subtopology, partition);
         let failed = |error: milena_client::ClientError| QueryError(error.to_string());
-        for group in self
+        let group_ids = [self.topology().application_id()];
+        let described = self
             .instance
             .client
-            .describe_streams_groups(&[self.topology().application_id()])
-            .await
-            .map_err(failed)?
-            .into_values()
-        {
+            .describe_streams_groups(&group_ids)
+            .await;
+        for group in described.map_err(failed)?.into_values() {
             for member in group.map_err(failed)?.members.into_values() {
                 if member.tasks.active.contains(&task) {
                     holders.active = member.endpoint;
@@ -173,17 +170,17 @@ impl Streams {
 
     /// The store with this name, and its subtopology unless it is global.
     fn find_store(&self, name: &str) -> Result<(Option<usize>, &StoreSpec), QueryError> {
-        let parts = self.topology().subtopologies().iter().enumerate();
-        let own =
-            parts.flat_map(|(index, part)| part.stores.iter().map(move |spec| (Some(index), spec)));
-        let mut all = own.chain(
-            self.topology()
-                .global_stores()
-                .iter()
-                .map(|spec| (None, spec)),
-        );
-        all.find(|(_, spec)| spec.name == name)
-            .ok_or_else(|| QueryError(format!("the topology has no store {name}")))
+        for (index, part) in self.topology().subtopologies().iter().enumerate() {
+            if let Some(spec) = part.stores.iter().find(|spec| spec.name == name) {
+                return Ok((Some(index), spec));
+            }
+        }
+
+        let globals = self.topology().global_stores();
+        match globals.iter().find(|spec| spec.name == name) {
+            Some(spec) => Ok((None, spec)),
+            None => Err(QueryError(format!("the topology has no store {name}"))),
+        }
     }
 }
 

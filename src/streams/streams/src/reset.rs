@@ -40,14 +40,11 @@ impl Reset {
     }
 
     async fn find_changes(client: &Client, application: &str) -> Result<Reset, StreamsError> {
-        let described = client
-            .describe_streams_groups(&[application])
-            .await?
-            .remove(application);
-
-        let group = match described
-            .ok_or_else(|| ClientError::Incomplete("describing the group".to_owned()))?
-        {
+        let mut groups = client.describe_streams_groups(&[application]).await?;
+        let Some(described) = groups.remove(application) else {
+            return Err(ClientError::Incomplete("describing the group".to_owned()).into());
+        };
+        let group = match described {
             Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
                 return Err(StreamsError::Group(format!(
                     "there is no streams group {application:?}"
@@ -58,25 +55,22 @@ impl Reset {
 
         if !group.members.is_empty() {
             return Err(StreamsError::Group(format!(
-                "application {application:?} still has members: stop all instances, and wait for the session timeout of those that crashed"
+                "application {application:?} still has members: stop all instances, \
+                 and wait for the session timeout of those that crashed"
             )));
         }
 
-        let parts = || group.topology.values();
-        let sources: BTreeSet<&str> = parts()
-            .flat_map(|part| &part.sources)
-            .map(String::as_str)
-            .collect();
-        let internal = parts().flat_map(|part| {
-            part.changelogs
-                .keys()
-                .chain(part.repartition_sources.keys())
-        });
+        let mut sources = BTreeSet::new();
+        let mut internal = BTreeSet::new();
+        for part in group.topology.values() {
+            sources.extend(part.sources.iter().map(String::as_str));
+            internal.extend(part.changelogs.keys().map(String::as_str));
+            internal.extend(part.repartition_sources.keys().map(String::as_str));
+        }
 
-        // a source topic may serve as a changelog
-        let is_own =
-            |name: &&str| !sources.contains(name) && name.starts_with(&format!("{application}-"));
-        let internal: BTreeSet<&str> = internal.map(String::as_str).filter(is_own).collect();
+        // A source topic may serve as a changelog, and must not be deleted.
+        let prefix = format!("{application}-");
+        internal.retain(|name| !sources.contains(name) && name.starts_with(&prefix));
 
         let mut internal_topics = Vec::new();
         let mut inputs = BTreeSet::new();
@@ -84,19 +78,19 @@ impl Reset {
             if internal.contains(topic.as_str()) {
                 internal_topics.push(topic);
             } else if sources.contains(topic.as_str()) {
-                inputs.extend(info.partitions.into_keys().map(|partition| TopicPartition {
-                    topic: topic.clone(),
-                    partition,
-                }));
+                for partition in info.partitions.into_keys() {
+                    let topic = topic.clone();
+                    inputs.insert(TopicPartition { topic, partition });
+                }
             }
         }
 
-        let mut offsets = CommittedOffsets::new();
-        for (at, start) in client
+        let starts = client
             .partition_offsets(&inputs, OffsetSpec::Earliest, Isolation::ReadUncommitted)
-            .await?
-        {
-            offsets.insert(at, CommittedOffset::new(start?.offset));
+            .await?;
+        let mut offsets = CommittedOffsets::new();
+        for (partition, start) in starts {
+            offsets.insert(partition, CommittedOffset::new(start?.offset));
         }
 
         Ok(Reset {
@@ -122,27 +116,24 @@ impl Reset {
             _ => Ok(()),
         };
 
-        // the group is the only list of these topics, so it goes last
+        // The group is the only list of these topics, so it is deleted after them.
         if !self.internal_topics.is_empty() {
             for deleted in client.delete_topics(&self.internal_topics).await? {
                 unless_gone(deleted.result, ErrorCode::UnknownTopicOrPartition)?;
             }
         }
 
-        for deleted in client
-            .delete_groups(&[&self.application])
-            .await?
-            .into_values()
-        {
+        let deleted_groups = client.delete_groups(&[&self.application]).await?;
+        for deleted in deleted_groups.into_values() {
             unless_gone(deleted, ErrorCode::GroupIdNotFound)?;
         }
 
         let refused = client
             .alter_offsets(&self.application, &self.offsets)
             .await?;
-        refused
-            .into_iter()
-            .next()
-            .map_or(Ok(()), |(_, error)| Err(error.into()))
+        match refused.into_iter().next() {
+            Some((_, error)) => Err(error.into()),
+            None => Ok(()),
+        }
     }
 }

@@ -13,11 +13,12 @@ use milena_client::{
     Client, ClientError, CommittedOffsets, FetchedBatches, Isolation, Offset, OffsetReset,
     OffsetSpec, PartitionIndex, TaskId, Timestamp, TopicName, TopicPartition,
 };
+use milena_probe::reachable;
 use milena_runtime::sync::Notify;
 use milena_streams_core::{Progress, Read, Source, Store, StoreError, StoreSpec};
 use milena_types::ErrorCode;
 
-use crate::error::Setback;
+use crate::error::RetriableError;
 use crate::instance::{BACKOFF, Instance, store_name};
 use crate::state::{Claim, Entry, Small};
 use crate::{Handler, Role, StreamsError};
@@ -29,11 +30,19 @@ const SHORT_CHANGELOG_MAX: Duration = Duration::from_secs(120);
 pub(crate) struct Prepared {
     /// In the order of the subtopology's stores.
     pub(crate) claims: Vec<Claim>,
-    /// The index of each source that has the task's partition, and where to continue there.
-    pub(crate) inputs: Vec<(usize, TopicPartition, Offset)>,
+    /// The sources that have the task's partition.
+    pub(crate) inputs: Vec<InputStart>,
     pub(crate) progress: Progress,
     /// What the coordinator has answered for the inputs.
     pub(crate) committed: CommittedOffsets,
+}
+
+/// Where a task continues in one of its inputs.
+pub(crate) struct InputStart {
+    /// The index of its topic among the sources of the subtopology.
+    pub(crate) source: usize,
+    pub(crate) partition: TopicPartition,
+    pub(crate) offset: Offset,
 }
 
 /// Restores an active task. `client` is the one with which its thread reaches the coordinator.
@@ -46,10 +55,11 @@ pub(crate) async fn prepare(
     loop {
         match prepare_once(instance, client, task).await {
             Ok(prepared) => return Some(prepared),
-            Err(setback) => instance
-                .may_retry(&format!("task {task}"), setback)
-                .await
-                .then_some(())?,
+            Err(failure) => {
+                if !instance.may_retry(&format!("task {task}"), failure).await {
+                    return None;
+                }
+            }
         }
     }
 }
@@ -58,68 +68,57 @@ async fn prepare_once(
     instance: &Instance,
     client: &Client,
     task: &TaskId,
-) -> Result<Prepared, Setback> {
+) -> Result<Prepared, RetriableError> {
     let (_, part) = instance.subtopology(task)?;
     let mut claims = Vec::new();
     for spec in &part.stores {
-        claims.push(
-            instance
-                .state
-                .claim(&store_name(Some(task), spec), Role::Restoring)
-                .await,
-        );
+        let name = store_name(Some(task), spec);
+        claims.push(instance.state.claim(&name, Role::Restoring).await);
     }
 
-    let sinks = part
-        .sinks
-        .iter()
-        .chain(&part.repartition_sinks)
-        .chain(&instance.config.dead_letter_topic);
-    let topics: BTreeSet<&TopicName> = part
-        .sources
-        .iter()
-        .map(|source| &source.topic)
-        .chain(sinks)
-        .collect();
-    let cluster = instance
-        .describe(&Vec::from_iter(topics.into_iter().cloned()))
-        .await?;
+    // The outputs are described too, because the task needs their numbers of partitions.
+    let mut topics: BTreeSet<&TopicName> = BTreeSet::new();
+    topics.extend(part.sources.iter().map(|source| &source.topic));
+    topics.extend(&part.sinks);
+    topics.extend(&part.repartition_sinks);
+    topics.extend(&instance.config.dead_letter_topic);
+    let topics = Vec::from_iter(topics.into_iter().cloned());
+    let cluster = instance.describe(&topics).await?;
 
     let mut sources = Vec::new();
     for (index, source) in part.sources.iter().enumerate() {
-        if cluster
-            .topics
-            .get(&source.topic)
-            .is_some_and(|info| info.partitions.contains_key(&task.partition))
+        if let Some(info) = cluster.topics.get(&source.topic)
+            && info.partitions.contains_key(&task.partition)
         {
-            sources.push((
-                index,
-                TopicPartition {
-                    topic: source.topic.clone(),
-                    partition: task.partition,
-                },
-            ));
+            let partition = TopicPartition {
+                topic: source.topic.clone(),
+                partition: task.partition,
+            };
+            sources.push((index, partition));
         }
     }
 
     if sources.is_empty() {
-        return Err(Setback::Retry(
+        return Err(RetriableError::Retry(
             "no source topic has its partition yet".to_owned(),
         ));
     }
 
     instance.load_limits(part).await?;
 
-    // after this, no transaction of an earlier owner can commit, so the ends of the changelogs come
-    // second
-    let partitions = sources.iter().map(|(_, at)| at.clone()).collect();
+    // Once the offsets are stable, no transaction of an earlier owner can commit. So the ends of
+    // the changelogs are looked up after this.
+    let partitions = sources
+        .iter()
+        .map(|(_, partition)| partition.clone())
+        .collect();
     let committed = client
         .stable_offsets(instance.topology.application_id(), &partitions)
         .await?;
     let mut progress = Progress::default();
-    committed
-        .values()
-        .for_each(|offset| progress.merge(Progress::decode(&offset.metadata)));
+    for offset in committed.values() {
+        progress.merge(Progress::decode(&offset.metadata));
+    }
 
     let restore = async |(spec, claim)| {
         let Some(mut follower) = Follower::new(instance, spec, claim, Some(task.partition)).await?
@@ -127,28 +126,26 @@ async fn prepare_once(
             return Ok(());
         };
 
-        let ends = follower
-            .ends(progress.get(&claim.position().topic_id))
-            .await?;
+        let committed_end = progress.get(&claim.position().topic_id);
+        let ends = follower.ends(committed_end).await?;
         follower.follow(Some(&ends)).await
     };
     try_join_all(part.stores.iter().zip(&claims).map(restore)).await?;
 
     let mut inputs = Vec::new();
-    for (index, at) in sources {
-        let offset = match committed.get(&at) {
+    for (source, partition) in sources {
+        let offset = match committed.get(&partition) {
             Some(committed) => committed.offset,
             None => {
-                reset_offset(
-                    instance,
-                    &part.sources[index],
-                    &at,
-                    "has no committed offset",
-                )
-                .await?
+                let why = "has no committed offset";
+                reset_offset(instance, &part.sources[source], &partition, why).await?
             }
         };
-        inputs.push((index, at, offset));
+        inputs.push(InputStart {
+            source,
+            partition,
+            offset,
+        });
     }
 
     Ok(Prepared {
@@ -159,14 +156,14 @@ async fn prepare_once(
     })
 }
 
-/// Where `auto.offset.reset` lets a task start in `at`. `why` completes a sentence about the
+/// Where `auto.offset.reset` lets a task start in `input`. `why` completes a sentence about the
 /// partition.
 pub(crate) async fn reset_offset(
     instance: &Instance,
     source: &Source,
-    at: &TopicPartition,
+    input: &TopicPartition,
     why: &str,
-) -> Result<Offset, Setback> {
+) -> Result<Offset, RetriableError> {
     let policy = if source.repartition.is_some() {
         &OffsetReset::Earliest
     } else {
@@ -178,44 +175,39 @@ pub(crate) async fn reset_offset(
         OffsetReset::Latest => OffsetSpec::Latest,
         OffsetReset::ByDuration(age) => {
             let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
-            OffsetSpec::At(Timestamp(
-                instance
-                    .runtime
-                    .clock
-                    .wall()
-                    .get()
-                    .saturating_sub(age)
-                    .max(0),
-            ))
+            let now = instance.runtime.clock.wall().get();
+            OffsetSpec::At(Timestamp(now.saturating_sub(age).max(0)))
         }
         OffsetReset::None => {
-            return Err(
-                StreamsError::Topics(format!("{at} {why}, and auto.offset.reset is none")).into(),
-            );
+            let message = format!("{input} {why}, and auto.offset.reset is none");
+            return Err(StreamsError::Topics(message).into());
         }
     };
 
     let list = |spec| {
-        instance
-            .client
-            .list_offsets(&at.topic, at.partition, spec, Isolation::ReadCommitted)
+        instance.client.list_offsets(
+            &input.topic,
+            input.partition,
+            spec,
+            Isolation::ReadCommitted,
+        )
     };
 
-    match list(spec).await?.offset {
-        found if found >= Offset::ZERO => Ok(found),
-        // no record is that new
-        _ => Ok(list(OffsetSpec::Latest).await?.offset),
+    let found = list(spec).await?.offset;
+    if found >= Offset::ZERO {
+        return Ok(found);
     }
+
+    // No record is that new.
+    Ok(list(OffsetSpec::Latest).await?.offset)
 }
 
 /// Keeps the stores of a standby task up to date.
 pub(crate) async fn stand_by(instance: Arc<Instance>, task: TaskId) {
     let instance = &*instance;
     let follow = async |spec| {
-        let claim = instance
-            .state
-            .claim(&store_name(Some(&task), spec), Role::Standby)
-            .await;
+        let name = store_name(Some(&task), spec);
+        let claim = instance.state.claim(&name, Role::Standby).await;
         let Some(mut follower) =
             Follower::new(instance, spec, &claim, Some(task.partition)).await?
         else {
@@ -224,21 +216,23 @@ pub(crate) async fn stand_by(instance: Arc<Instance>, task: TaskId) {
         follower.follow(None).await
     };
 
-    let follow_all =
-        async || try_join_all(instance.subtopology(&task)?.1.stores.iter().map(&follow)).await;
-    while let Err(setback) = follow_all().await
-        && instance
-            .may_retry(&format!("standby task {task}"), setback)
-            .await
-    {}
+    let follow_all = async || {
+        let (_, part) = instance.subtopology(&task)?;
+        try_join_all(part.stores.iter().map(&follow)).await
+    };
+
+    let what = format!("standby task {task}");
+    while let Err(failure) = follow_all().await {
+        if !instance.may_retry(&what, failure).await {
+            return;
+        }
+    }
 }
 
 /// Loads a global table, and keeps it up to date.
 pub(crate) async fn follow_global(instance: Arc<Instance>, spec: StoreSpec) {
-    let claim = instance
-        .state
-        .claim(&store_name(None, &spec), Role::Restoring)
-        .await;
+    let name = store_name(None, &spec);
+    let claim = instance.state.claim(&name, Role::Restoring).await;
 
     let follow = async || {
         let Some(mut follower) = Follower::new(&instance, &spec, &claim, None).await? else {
@@ -258,11 +252,12 @@ pub(crate) async fn follow_global(instance: Arc<Instance>, spec: StoreSpec) {
         follower.follow(None).await
     };
 
-    while let Err(setback) = follow().await
-        && instance
-            .may_retry(&format!("global table {}", spec.name), setback)
-            .await
-    {}
+    let what = format!("global table {}", spec.name);
+    while let Err(failure) = follow().await {
+        if !instance.may_retry(&what, failure).await {
+            return;
+        }
+    }
 }
 
 /// Copies partitions of a topic into a store.
@@ -283,47 +278,44 @@ impl<'a> Follower<'a> {
         spec: &'a StoreSpec,
         claim: &'a Claim,
         only: Option<PartitionIndex>,
-    ) -> Result<Option<Follower<'a>>, Setback> {
-        let Some(topic) = spec.changelog.as_ref().map(|changelog| &changelog.topic) else {
+    ) -> Result<Option<Follower<'a>>, RetriableError> {
+        let Some(changelog) = &spec.changelog else {
             return Ok(None);
         };
 
-        let described = instance
-            .describe(std::slice::from_ref(topic))
-            .await?
-            .topics
-            .remove(topic);
+        let topic = &changelog.topic;
+        let mut cluster = instance.describe(std::slice::from_ref(topic)).await?;
+        let Some(info) = cluster.topics.remove(topic) else {
+            return Err(ClientError::Incomplete(format!("describing topic {topic}")).into());
+        };
 
-        let info = described
-            .ok_or_else(|| ClientError::Incomplete(format!("describing topic {topic}")))?;
-        let topic_id = info.id.to_string();
-        let offsets = BTreeMap::new();
         let mut follower = Follower {
             instance,
             spec,
             claim,
-            topic_id,
-            offsets,
+            topic_id: info.id.to_string(),
+            offsets: BTreeMap::new(),
             codecs: Codecs::default(),
         };
         if claim.position().topic_id != follower.topic_id {
             follower.start_over("was deleted and created again")?;
         }
 
+        let partitions = match only {
+            Some(partition) => vec![partition],
+            None => Vec::from_iter(info.partitions.into_keys()),
+        };
         let saved = claim.position().offsets;
-        for partition in only.map_or_else(
-            || Vec::from_iter(info.partitions.into_keys()),
-            |only| vec![only],
-        ) {
-            let at = TopicPartition {
+        for partition in partitions {
+            let input = TopicPartition {
                 topic: topic.clone(),
                 partition,
             };
             let offset = match saved.get(&partition.get()) {
                 Some(offset) => Offset(*offset),
-                None => follower.list(&at, OffsetSpec::Earliest).await?,
+                None => follower.list(&input, OffsetSpec::Earliest).await?,
             };
-            follower.offsets.insert(at, offset);
+            follower.offsets.insert(input, offset);
         }
 
         Ok(Some(follower))
@@ -333,7 +325,7 @@ impl<'a> Follower<'a> {
     fn start_over(&self, why: &str) -> Result<(), StreamsError> {
         let message = format!("the topic of store {} {why}", self.spec.name);
         if self.claim.store().role() == Some(Role::Global) {
-            // tasks would join with an empty table
+            // If the store were emptied now, running tasks would join with an empty table.
             self.claim.discard();
             return Err(StreamsError::Topics(format!(
                 "{message}; the next start loads the table again"
@@ -341,6 +333,7 @@ impl<'a> Follower<'a> {
         }
 
         if !self.claim.position().offsets.is_empty() {
+            reachable!("streams: local state no longer fits its changelog");
             tracing::warn!("{message}, so the local state is discarded");
         }
 
@@ -348,13 +341,17 @@ impl<'a> Follower<'a> {
         Ok(())
     }
 
-    async fn list(&self, at: &TopicPartition, spec: OffsetSpec) -> Result<Offset, ClientError> {
-        Ok(self
-            .instance
-            .client
-            .list_offsets(&at.topic, at.partition, spec, Isolation::ReadUncommitted)
-            .await?
-            .offset)
+    async fn list(&self, input: &TopicPartition, spec: OffsetSpec) -> Result<Offset, ClientError> {
+        let client = &self.instance.client;
+        let listed = client
+            .list_offsets(
+                &input.topic,
+                input.partition,
+                spec,
+                Isolation::ReadUncommitted,
+            )
+            .await?;
+        Ok(listed.offset)
     }
 
     /// The high watermarks, because a committed transaction may not have its marker yet.
@@ -368,12 +365,15 @@ impl<'a> Follower<'a> {
         let mut ends = BTreeMap::new();
         let until = clock.now().after(SHORT_CHANGELOG_MAX);
 
-        for at in self.offsets.keys() {
-            let mut end = self.list(at, OffsetSpec::Latest).await?;
-            while let Some(committed) = committed.filter(|committed| end.get() < *committed) {
+        for input in self.offsets.keys() {
+            let mut end = self.list(input, OffsetSpec::Latest).await?;
+            while let Some(committed) = committed
+                && end.get() < committed
+            {
                 if clock.now() > until {
                     tracing::error!(
-                        "{at} has lost committed records: it ends at offset {end} instead of {committed}"
+                        "{input} has lost committed records: \
+                         it ends at offset {end} instead of {committed}"
                     );
                     break;
                 }
@@ -381,12 +381,12 @@ impl<'a> Follower<'a> {
                 self.instance.runtime.sleep(BACKOFF).await;
                 self.instance
                     .client
-                    .refresh_metadata(std::slice::from_ref(at))
+                    .refresh_metadata(std::slice::from_ref(input))
                     .await?;
-                end = self.list(at, OffsetSpec::Latest).await?;
+                end = self.list(input, OffsetSpec::Latest).await?;
             }
 
-            ends.insert(at.clone(), end);
+            ends.insert(input.clone(), end);
         }
 
         Ok(ends)
@@ -396,9 +396,12 @@ impl<'a> Follower<'a> {
     async fn follow(
         &mut self,
         ends: Option<&BTreeMap<TopicPartition, Offset>>,
-    ) -> Result<(), Setback> {
-        let is_done = |offsets: &BTreeMap<_, _>| {
-            ends.is_some_and(|ends| ends.iter().all(|(at, end)| offsets.get(at) >= Some(end)))
+    ) -> Result<(), RetriableError> {
+        let is_done = |offsets: &BTreeMap<_, _>| match ends {
+            Some(ends) => ends
+                .iter()
+                .all(|(input, end)| offsets.get(input) >= Some(end)),
+            None => false,
         };
         if is_done(&self.offsets) {
             return Ok(());
@@ -406,43 +409,43 @@ impl<'a> Follower<'a> {
 
         let wake = Arc::new(Notify::new());
         let version = self.instance.control.orders().topics_version;
-        let open = |(at, offset): (&TopicPartition, &Offset)| {
-            (
-                at.clone(),
-                self.instance.changelogs.open(at.clone(), *offset, &wake),
-            )
-        };
-        let feeds: Vec<_> = self.offsets.iter().map(open).collect();
+        let mut feeds = Vec::new();
+        for (input, offset) in &self.offsets {
+            let feed = self.instance.changelogs.open(input.clone(), *offset, &wake);
+            feeds.push((input.clone(), feed));
+        }
 
         while !is_done(&self.offsets) {
+            // A global store follows all partitions, so it must start again to find new ones.
             let control = &self.instance.control;
+            let must_restart = || self.spec.global && control.orders().topics_version != version;
             milena_runtime::select! {
                 () = wake.notified() => {}
-                () = control.changed.until(|| self.spec.global && control.orders().topics_version != version) => {
-                    return Err(Setback::Retry("a topic has got more partitions".to_owned()));
+                () = control.changed.until(must_restart) => {
+                    return Err(RetriableError::Retry("a topic has got more partitions".to_owned()));
                 }
             }
 
             let mut lag = 0;
-            for (at, feed) in &feeds {
+            for (input, feed) in &feeds {
                 match feed.take() {
-                    Some(Ok(fetched)) => self.apply(at, fetched).await?,
+                    Some(Ok(fetched)) => self.apply(input, fetched).await?,
                     Some(Err(error)) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                         self.start_over("no longer has the offset where the local state ends")?;
-                        return Err(Setback::Retry(error.to_string()));
+                        return Err(RetriableError::Retry(error.to_string()));
                     }
                     Some(Err(error)) => {
-                        return Err(StreamsError::unreadable(at, self.offsets[at], error).into());
+                        return Err(
+                            StreamsError::unreadable(input, self.offsets[input], error).into()
+                        );
                     }
                     None => {}
                 }
 
-                lag += feed.end().map_or(0, |end| {
-                    end.get()
-                        .saturating_sub(self.offsets[at].get())
-                        .max(0)
-                        .cast_unsigned()
-                });
+                if let Some(end) = feed.end() {
+                    let behind = end.get().saturating_sub(self.offsets[input].get());
+                    lag += behind.max(0).cast_unsigned();
+                }
             }
 
             self.claim.set_lag(lag);
@@ -451,45 +454,45 @@ impl<'a> Follower<'a> {
         Ok(())
     }
 
-    async fn apply(&mut self, at: &TopicPartition, fetched: FetchedBatches) -> Result<(), Setback> {
-        let from = self.offsets[at];
-        let partition = at.partition.get();
+    async fn apply(
+        &mut self,
+        input: &TopicPartition,
+        fetched: FetchedBatches,
+    ) -> Result<(), RetriableError> {
+        let from = self.offsets[input];
+        let partition = input.partition.get();
 
         for batch in fetched.batches {
             let mut writes = Writes::default();
             let mut count = 0;
-            let unreadable = |error| StreamsError::unreadable(at, batch.header.base_offset, error);
-            for record in self
-                .codecs
-                .records(&batch, &Limits::default())
-                .map_err(unreadable)?
-            {
+            let unreadable =
+                |error| StreamsError::unreadable(input, batch.header.base_offset, error);
+            let records = self.codecs.records(&batch, &Limits::default());
+            for record in records.map_err(unreadable)? {
                 let record = record.map_err(unreadable)?;
-                if record.offset >= from {
-                    count += 1;
-                    self.spec
-                        .restore(&record, &mut writes)
-                        .or_else(|error| self.refused(at, record.offset, &error))?;
+                if record.offset < from {
+                    continue;
+                }
+
+                count += 1;
+                if let Err(error) = self.spec.restore(&record, &mut writes) {
+                    self.refused(input, record.offset, &error)?;
                 }
             }
 
-            self.claim.apply(
-                writes.entries.into_iter(),
-                writes.expired,
-                Some((partition, batch.header.next_offset().get())),
-            );
+            let end = (partition, batch.header.next_offset().get());
+            self.claim
+                .apply(writes.entries.into_iter(), writes.expired, Some(end));
             self.instance
                 .reports
                 .with_now(|reports| reports.restored += count);
             self.instance.state.until_room().await;
         }
 
-        self.claim.apply(
-            std::iter::empty(),
-            0,
-            Some((partition, fetched.next_offset.get())),
-        );
-        self.offsets.insert(at.clone(), fetched.next_offset);
+        // The position also moves past markers and aborted records.
+        let end = (partition, fetched.next_offset.get());
+        self.claim.apply(std::iter::empty(), 0, Some(end));
+        self.offsets.insert(input.clone(), fetched.next_offset);
         self.instance.runtime.tasks.yield_now().await;
         Ok(())
     }
@@ -497,14 +500,15 @@ impl<'a> Follower<'a> {
     /// A record does not fit the store. Only one of a global table can be skipped.
     fn refused(
         &self,
-        at: &TopicPartition,
+        input: &TopicPartition,
         offset: Offset,
         error: &StoreError,
     ) -> Result<(), StreamsError> {
         let name = &self.spec.name;
-        let TopicPartition { topic, partition } = at;
+        let TopicPartition { topic, partition } = input;
         let message = format!(
-            "deserialization error in store {name} at topic {topic}, partition {partition}, offset {offset}: {error}"
+            "deserialization error in store {name} at topic {topic}, partition {partition}, \
+             offset {offset}: {error}"
         );
         if !self.spec.global || self.instance.config.on_deserialization_error == Handler::Fail {
             return Err(StreamsError::Record(message));

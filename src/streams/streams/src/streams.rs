@@ -72,28 +72,24 @@ impl Streams {
             client.with_own_connections()
         } else {
             let security = config.security.load(runtime).await;
-            client.with_other_security(
-                security.map_err(|error| StreamsError::Config(error.to_string()))?,
-            )
+            let security = security.map_err(|error| StreamsError::Config(error.to_string()))?;
+            client.with_other_security(security)
         };
         topics::check(&client, &topology, &config).await?;
         if let Some(count) = config.standby_replicas {
             topics::set_standby_replicas(&client, topology.application_id(), count).await?;
         }
 
+        let state_dir = config.state_dir.trim_end_matches('/');
         let options = StateOptions {
-            path: format!(
-                "{}/{}",
-                config.state_dir.trim_end_matches('/'),
-                topology.application_id()
-            ),
+            path: format!("{state_dir}/{}", topology.application_id()),
             table_bytes: budget.tables,
             index_bytes: budget.indexes,
             save_interval: config.save_interval,
             cleanup_delay: config.cleanup_delay,
         };
 
-        // a topology with only global tables has no tasks
+        // A topology with only global tables has no tasks.
         let threads = if topology.subtopologies().is_empty() {
             0
         } else {
@@ -120,11 +116,8 @@ impl Streams {
         });
 
         let has_ended = runtime.shared(false);
-        runtime.spawn(
-            Lane::Data,
-            "streams",
-            run(instance.clone(), threads, off_lane, has_ended.clone()),
-        );
+        let work = run(instance.clone(), threads, off_lane, has_ended.clone());
+        runtime.spawn(Lane::Data, "streams", work);
         Ok(Streams {
             instance,
             has_ended,
@@ -145,11 +138,14 @@ impl Streams {
             .reports
             .with_now(|reports| reports.is_running() && reports.loaded_globals == globals);
 
-        match orders {
-            _ if orders.is_stopping => Status::Stopped,
-            _ if !is_running => Status::Rebalancing,
-            _ if orders.is_paused => Status::Paused,
-            _ => Status::Running,
+        if orders.is_stopping {
+            Status::Stopped
+        } else if !is_running {
+            Status::Rebalancing
+        } else if orders.is_paused {
+            Status::Paused
+        } else {
+            Status::Running
         }
     }
 
@@ -167,23 +163,21 @@ impl Streams {
 
     /// Waits until the tasks that it has for now are restored, or until it fails.
     pub async fn until_running(&self) -> Result<(), StreamsError> {
-        self.instance
-            .control
+        let control = &self.instance.control;
+        control
             .changed
             .until(|| self.status() != Status::Rebalancing)
             .await;
-        self.instance.control.outcome()
+        control.outcome()
     }
 
     /// Waits until the instance has stopped, and returns its failure if it had one. The wait can be
     /// cancelled.
     pub async fn until_stopped(&self) -> Result<(), StreamsError> {
-        self.instance
-            .control
-            .changed
-            .until(|| self.has_ended.with_now(|has_ended| *has_ended))
-            .await;
-        self.instance.control.outcome()
+        let control = &self.instance.control;
+        let has_ended = || self.has_ended.with_now(|has_ended| *has_ended);
+        control.changed.until(has_ended).await;
+        control.outcome()
     }
 
     /// Stops processing and punctuation, within a few milliseconds of work. What was processed is
@@ -231,7 +225,7 @@ impl Drop for Streams {
 
 async fn run(
     instance: Arc<Instance>,
-    threads: usize,
+    thread_count: usize,
     off_lane: Option<OffLane>,
     has_ended: Shared<bool>,
 ) {
@@ -244,25 +238,23 @@ async fn run(
     }
 
     for spec in instance.topology.global_stores() {
-        jobs.push(instance.job(
-            "streams-global",
-            restore::follow_global(instance.clone(), spec.clone()),
-        ));
+        let follow = restore::follow_global(instance.clone(), spec.clone());
+        jobs.push(instance.job("streams-global", follow));
     }
 
-    let start = |number| {
+    let mut threads = Vec::new();
+    for number in 1..=thread_count {
         let thread = thread::run(instance.clone(), number);
         let off_lane = off_lane.clone();
-        instance
-            .runtime
-            .spawn(Lane::Data, "streams-thread", async move {
-                match off_lane {
-                    Some(off_lane) => off_lane.drive(thread).await,
-                    None => thread.await,
-                }
-            })
-    };
-    let threads: Vec<_> = (1..=threads).map(start).collect();
+        let work = async move {
+            match off_lane {
+                Some(off_lane) => off_lane.drive(thread).await,
+                None => thread.await,
+            }
+        };
+        threads.push(instance.runtime.spawn(Lane::Data, "streams-thread", work));
+    }
+
     instance.control.until_stopping().await;
     for thread in threads {
         thread.join().await;

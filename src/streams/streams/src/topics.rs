@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use milena_client::{Client, ClientError, InternalTopic, StreamsTopology, TopicName};
-use milena_streams_core::{Subtopology, Topology};
+use milena_streams_core::Topology;
 use milena_types::ErrorCode;
 use milena_wire::Str;
 use milena_wire::messages::incremental_alter_configs_request::{
@@ -21,7 +21,8 @@ const LOOKUPS: u32 = 5;
 /// The type of groups in requests about configurations.
 const GROUP_RESOURCE: i8 = 32;
 const STANDBY_KEY: &str = "streams.num.standby.replicas";
-const STANDBY_PATIENCE: Duration = Duration::from_secs(60);
+/// How long retriable errors are retried when the number of standby replicas is set.
+const STANDBY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The topology as the coordinator needs it.
 pub(crate) fn for_group(topology: &Topology, config: &StreamsConfig) -> StreamsTopology {
@@ -32,59 +33,57 @@ pub(crate) fn for_group(topology: &Topology, config: &StreamsConfig) -> StreamsT
     };
 
     let names = |topics: &BTreeSet<TopicName>| topics.iter().map(TopicName::to_string).collect();
-    let describe = |part: &Subtopology| {
-        let mut told = milena_client::Subtopology::default();
+
+    let mut described = StreamsTopology::default();
+    for (id, part) in topology.subtopologies().iter().enumerate() {
+        let mut subtopology = milena_client::Subtopology::default();
         for source in &part.sources {
-            match &source.repartition {
-                Some(how) => drop(told.repartition_sources.insert(
-                    source.topic.to_string(),
-                    internal(how.partitions, &how.configs),
-                )),
-                None => drop(told.sources.insert(source.topic.to_string())),
+            let name = source.topic.to_string();
+            if let Some(repartition) = &source.repartition {
+                let topic = internal(repartition.partitions, &repartition.configs);
+                subtopology.repartition_sources.insert(name, topic);
+            } else {
+                subtopology.sources.insert(name);
             }
         }
 
-        let changelogs = part
-            .stores
-            .iter()
-            .filter_map(|store| store.changelog.as_ref());
-        told.changelogs = changelogs
-            .map(|log| (log.topic.to_string(), internal(None, &log.configs)))
-            .collect();
-        told.repartition_sinks = names(&part.repartition_sinks);
-        told.copartitioned = part.copartitioned.iter().map(names).collect();
-        told
-    };
+        for store in &part.stores {
+            if let Some(changelog) = &store.changelog {
+                let topic = internal(None, &changelog.configs);
+                subtopology
+                    .changelogs
+                    .insert(changelog.topic.to_string(), topic);
+            }
+        }
 
-    topology
-        .subtopologies()
-        .iter()
-        .enumerate()
-        .map(|(id, part)| (id.to_string(), describe(part)))
-        .collect()
+        subtopology.repartition_sinks = names(&part.repartition_sinks);
+        subtopology.copartitioned = part.copartitioned.iter().map(names).collect();
+        described.insert(id.to_string(), subtopology);
+    }
+    described
 }
 
 /// The topics that the user creates.
 fn user_topics(topology: &Topology, config: &StreamsConfig) -> BTreeSet<TopicName> {
-    let parts = topology.subtopologies();
-    let sources = parts
-        .iter()
-        .flat_map(|part| &part.sources)
-        .filter(|source| source.repartition.is_none());
-    let globals = topology
-        .global_stores()
-        .iter()
-        .filter_map(|store| Some(&store.changelog.as_ref()?.topic));
-    let sinks = parts
-        .iter()
-        .flat_map(|part| &part.sinks)
-        .chain(&config.dead_letter_topic);
-    sources
-        .map(|source| &source.topic)
-        .chain(globals)
-        .chain(sinks)
-        .cloned()
-        .collect()
+    let mut topics = BTreeSet::new();
+    for part in topology.subtopologies() {
+        for source in &part.sources {
+            if source.repartition.is_none() {
+                topics.insert(source.topic.clone());
+            }
+        }
+        topics.extend(part.sinks.iter().cloned());
+    }
+
+    // The changelog of a global store is the topic that it reads.
+    for store in topology.global_stores() {
+        if let Some(changelog) = &store.changelog {
+            topics.insert(changelog.topic.clone());
+        }
+    }
+
+    topics.extend(config.dead_letter_topic.clone());
+    topics
 }
 
 /// Fails if a topic that the user has to create is missing, or if joined topics differ in their
@@ -103,12 +102,11 @@ pub(crate) async fn check(
 
         for topic in missing.clone() {
             match client.describe_topics(std::slice::from_ref(&topic)).await {
-                Ok(cluster) => counts.extend(
-                    cluster
-                        .topics
-                        .into_iter()
-                        .map(|(name, info)| (name, info.partitions.len())),
-                ),
+                Ok(cluster) => {
+                    for (name, info) in cluster.topics {
+                        counts.insert(name, info.partitions.len());
+                    }
+                }
                 Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -124,25 +122,21 @@ pub(crate) async fn check(
         )));
     }
 
-    for joined in topology
-        .subtopologies()
-        .iter()
-        .flat_map(|part| &part.copartitioned)
-    {
+    let parts = topology.subtopologies();
+    for joined in parts.iter().flat_map(|part| &part.copartitioned) {
         let known: Vec<_> = joined
             .iter()
             .filter_map(|topic| Some((topic, counts.get(topic)?)))
             .collect();
 
         if known.windows(2).any(|pair| pair[0].1 != pair[1].1) {
-            let counts = Vec::from_iter(
-                known
-                    .iter()
-                    .map(|(topic, count)| format!("{topic} has {count}")),
-            )
-            .join(", ");
+            let counts = known
+                .iter()
+                .map(|(topic, count)| format!("{topic} has {count}"));
+            let counts = Vec::from_iter(counts).join(", ");
             return Err(StreamsError::Topics(format!(
-                "joined topics need the same number of partitions, but {counts}; repartition one side before the join"
+                "joined topics need the same number of partitions, but {counts}; \
+                 repartition one side before the join"
             )));
         }
     }
@@ -156,13 +150,12 @@ pub(crate) async fn set_standby_replicas(
     group: &str,
     count: u16,
 ) -> Result<(), StreamsError> {
-    let value = Some(Str::copy_from(&count.to_string()));
     let resource = AlterConfigsResource {
         resource_type: GROUP_RESOURCE,
         resource_name: Str::copy_from(group),
         configs: vec![AlterableConfig {
             name: Str::from_static(STANDBY_KEY),
-            value,
+            value: Some(Str::copy_from(&count.to_string())),
             ..Default::default()
         }],
         ..Default::default()
@@ -191,7 +184,7 @@ pub(crate) async fn set_standby_replicas(
         }
     };
 
-    let until = client.runtime().clock.now().after(STANDBY_PATIENCE);
+    let until = client.runtime().clock.now().after(STANDBY_TIMEOUT);
     loop {
         match attempt().await {
             Err(error) if error.is_retriable() && client.runtime().clock.now() < until => {

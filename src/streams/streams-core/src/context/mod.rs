@@ -84,7 +84,9 @@ pub(crate) struct Context {
     pub counters: Counters,
     pub last_warning: Option<String>,
     pub limits: Arc<LimitsByTopic>,
+    /// The buffer into which a key or a value is serialised.
     pub scratch: Vec<u8>,
+    /// The buffer from which `freeze` cuts its results.
     pub arena: BytesMut,
 }
 
@@ -131,11 +133,9 @@ impl Context {
         }
 
         let (source, record) = self.current.as_ref()?;
-        let topic = self.plan.subtopologies[self.subtopology].sources[*source]
-            .topic
-            .clone();
+        let sources = &self.plan.subtopologies[self.subtopology].sources;
         Some(Origin {
-            topic,
+            topic: sources[*source].topic.clone(),
             partition: self.partition,
             offset: record.offset.get(),
         })

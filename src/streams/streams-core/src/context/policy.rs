@@ -54,27 +54,27 @@ impl TaskError {
     /// The headers of KIP-1034 for a dead letter. The name of the operator stands in place of the
     /// stack trace.
     pub fn headers(&self) -> Vec<Header> {
-        let origin = self.origin.as_ref();
-        let headers = [
-            ("exception", Some(self.kind.to_string())),
-            ("message", Some(self.message.clone())),
-            ("stacktrace", Some(self.operator.clone())),
-            ("topic", origin.map(|origin| origin.topic.to_string())),
-            (
-                "partition",
-                Some(origin.map_or(-1, |origin| origin.partition).to_string()),
+        let (topic, partition, offset) = match &self.origin {
+            Some(origin) => (
+                Some(origin.topic.to_string()),
+                origin.partition,
+                origin.offset,
             ),
-            (
-                "offset",
-                Some(origin.map_or(-1, |origin| origin.offset).to_string()),
-            ),
-        ];
+            None => (None, -1, -1),
+        };
 
-        let header = |(name, value): (&str, Option<String>)| Header {
+        let header = |name: &str, value: Option<String>| Header {
             key: format!("__streams.errors.{name}").into(),
             value: value.map(Bytes::from),
         };
-        headers.into_iter().map(header).collect()
+        vec![
+            header("exception", Some(self.kind.to_string())),
+            header("message", Some(self.message.clone())),
+            header("stacktrace", Some(self.operator.clone())),
+            header("topic", topic),
+            header("partition", Some(partition.to_string())),
+            header("offset", Some(offset.to_string())),
+        ]
     }
 }
 

@@ -34,17 +34,17 @@ impl Timers {
             Clock::StreamTime => (now - now.rem_euclid(interval)).saturating_add(interval),
             Clock::WallClock => now.saturating_add(interval),
         };
-        self.created += 1;
 
+        self.created += 1;
+        let timer = Timer(self.created);
         self.scheduled.push(Scheduled {
-            timer: Timer(self.created),
+            timer,
             node,
             clock,
             interval,
             due,
         });
-
-        Timer(self.created)
+        timer
     }
 
     pub fn cancel(&mut self, timer: Timer) {
@@ -54,23 +54,23 @@ impl Timers {
     pub fn next(&self, clock: Clock) -> Option<i64> {
         self.scheduled
             .iter()
-            .filter(|it| it.clock == clock)
-            .map(|it| it.due)
+            .filter(|timer| timer.clock == clock)
+            .map(|timer| timer.due)
             .min()
     }
 
     /// The timer that is most overdue at `now`, and its node. It is moved to its next time; missed
     /// ones are skipped.
     pub fn take_due(&mut self, clock: Clock, now: i64) -> Option<(Timer, usize)> {
-        // a timer at the end of time has no next time, so it never fires
-        let is_due = |it: &&mut Scheduled| it.clock == clock && it.due <= now && it.due < i64::MAX;
+        // A timer at the end of time has no next time, so it never fires.
         let next = self
             .scheduled
             .iter_mut()
-            .filter(is_due)
-            .min_by_key(|it| it.due)?;
-        next.due =
-            (now - now.saturating_sub(next.due) % next.interval).saturating_add(next.interval);
+            .filter(|timer| timer.clock == clock && timer.due <= now && timer.due < i64::MAX)
+            .min_by_key(|timer| timer.due)?;
+
+        let since_last_tick = now.saturating_sub(next.due) % next.interval;
+        next.due = (now - since_last_tick).saturating_add(next.interval);
         Some((next.timer, next.node))
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use milena_types::TopicName;
 
-use super::graph::{Graph, Node, topic_configs};
+use super::graph::{Graph, topic_configs};
 use crate::operator::{JoinKind, Operator, Side};
 use crate::plan::{self, Plan, Repartition, Source, Subtopology};
 use crate::serdes::Codec;
@@ -17,6 +17,7 @@ pub(super) fn assemble(mut graph: Graph) -> Result<Topology, String> {
     }
     check_stores(&graph)?;
     check_topics(&graph)?;
+
     keep_null_keys_for_joins(&mut graph);
     let subtopologies = divide(&graph)?;
     let global_stores = graph
@@ -28,20 +29,13 @@ pub(super) fn assemble(mut graph: Graph) -> Result<Topology, String> {
 
     let mut nodes = Vec::new();
     let mut operators = Vec::new();
-    for Node {
-        name,
-        operator,
-        children,
-        stores,
-        ..
-    } in graph.nodes
-    {
+    for node in graph.nodes {
         nodes.push(plan::Node {
-            name,
-            children,
-            stores,
+            name: node.name,
+            children: node.children,
+            stores: node.stores,
         });
-        operators.push(operator);
+        operators.push(node.operator);
     }
 
     let plan = Plan {
@@ -61,14 +55,15 @@ pub(super) fn assemble(mut graph: Graph) -> Result<Topology, String> {
 fn check_serdes(user: &str, keys: &Codec, values: &Codec) -> Result<(), String> {
     for (part, codec) in [("key", keys), ("value", values)] {
         if codec.is_missing() {
+            let alternative = if part == "value" {
+                ", `Materialized::serde`"
+            } else {
+                ""
+            };
             return Err(format!(
-                "{user} needs a serde for its {part}s of type {}: use `with_{part}_serde`{} or `Builder::default_serde`",
-                codec.type_name,
-                if part == "value" {
-                    ", `Materialized::serde`"
-                } else {
-                    ""
-                }
+                "{user} needs a serde for its {part}s of type {}: \
+                 use `with_{part}_serde`{alternative} or `Builder::default_serde`",
+                codec.type_name
             ));
         }
     }
@@ -78,12 +73,11 @@ fn check_serdes(user: &str, keys: &Codec, values: &Codec) -> Result<(), String> 
 
 fn check_stores(graph: &Graph) -> Result<(), String> {
     let mut names = BTreeSet::new();
-    for (at, store) in graph
-        .stores
-        .iter()
-        .enumerate()
-        .filter(|(_, store)| store.used)
-    {
+    for (index, store) in graph.stores.iter().enumerate() {
+        if !store.used {
+            continue;
+        }
+
         let name = &store.name;
         if let Err(error) = TopicName::new(name).and(TopicName::new(&store.topic)) {
             return Err(format!(
@@ -93,7 +87,7 @@ fn check_stores(graph: &Graph) -> Result<(), String> {
         if !names.insert(name) {
             return Err(format!("two stores have the name {name}"));
         }
-        if !store.global && !graph.nodes.iter().any(|node| node.stores.contains(&at)) {
+        if !store.global && !graph.nodes.iter().any(|node| node.stores.contains(&index)) {
             return Err(format!(
                 "no processor uses the store {name}: pass it to `process`"
             ));
@@ -106,18 +100,18 @@ fn check_stores(graph: &Graph) -> Result<(), String> {
 }
 
 fn check_topics(graph: &Graph) -> Result<(), String> {
-    let changelogs = graph
-        .stores
-        .iter()
-        .filter(|store| store.used)
-        .filter_map(|store| store.changelog.as_ref());
-    let mut read = Vec::from_iter(changelogs.map(|changelog| &changelog.topic));
-    let logged = graph
-        .stores
-        .iter()
-        .filter(|store| store.used && !store.global);
-    let mut internal = BTreeSet::from_iter(logged.map(|store| store.topic.as_str()));
-    let stores = read.len();
+    // The runtime reads changelogs too, when it restores stores.
+    let mut read = Vec::new();
+    let mut internal = BTreeSet::new();
+    for store in graph.stores.iter().filter(|store| store.used) {
+        if let Some(changelog) = &store.changelog {
+            read.push(&changelog.topic);
+        }
+        if !store.global {
+            internal.insert(store.topic.as_str());
+        }
+    }
+    let changelog_count = read.len();
 
     for node in &graph.nodes {
         if let Operator::Source(source) = &node.operator {
@@ -131,7 +125,8 @@ fn check_topics(graph: &Graph) -> Result<(), String> {
         }
     }
 
-    if read.len() == stores && !graph.stores.iter().any(|store| store.global) {
+    let has_source = read.len() > changelog_count;
+    if !has_source && !graph.stores.iter().any(|store| store.global) {
         return Err("it reads no topic".to_owned());
     }
 
@@ -180,22 +175,24 @@ fn check_topics(graph: &Graph) -> Result<(), String> {
 /// Left and outer joins have results for records without a key, so the repartition topics before
 /// them keep those.
 fn keep_null_keys_for_joins(graph: &mut Graph) {
-    let mut wanted = vec![false; graph.nodes.len()];
-    for (at, node) in graph.nodes.iter_mut().enumerate().rev() {
-        wanted[at] = node.children.iter().any(|child| wanted[*child]);
+    // Whether such a join follows a node. Children come after their parents, so go backwards.
+    let mut keeps_null = vec![false; graph.nodes.len()];
+    for (index, node) in graph.nodes.iter_mut().enumerate().rev() {
+        keeps_null[index] = node.children.iter().any(|child| keeps_null[*child]);
         match &mut node.operator {
-            Operator::Lookup(lookup) => wanted[at] |= lookup.kind != JoinKind::Inner,
-            Operator::StreamJoin(join, _) => wanted[at] |= join.kind != JoinKind::Inner,
+            Operator::Lookup(lookup) => keeps_null[index] |= lookup.kind != JoinKind::Inner,
+            Operator::StreamJoin(join, _) => keeps_null[index] |= join.kind != JoinKind::Inner,
             Operator::Sink(sink) => {
-                wanted[at] = sink.source.is_some_and(|source| wanted[source]);
-                sink.needs_key &= !wanted[at];
+                keeps_null[index] = sink.source.is_some_and(|source| keeps_null[source]);
+                sink.needs_key &= !keeps_null[index];
             }
             _ => {}
         }
     }
 }
 
-/// For each node, the first node of its subtopology.
+/// For each node, the first node of its subtopology. A union-find joins each node with its parents,
+/// and with the other users of its stores.
 fn groups(graph: &Graph) -> Vec<usize> {
     fn root(links: &[usize], mut node: usize) -> usize {
         while links[node] != node {
@@ -205,18 +202,18 @@ fn groups(graph: &Graph) -> Vec<usize> {
     }
 
     let mut links = Vec::from_iter(0..graph.nodes.len());
-    let mut users = BTreeMap::new();
-    for (at, node) in graph.nodes.iter().enumerate() {
-        let shared = node
-            .stores
-            .iter()
-            .filter(|store| !graph.stores[**store].global);
+    let mut first_users = BTreeMap::new();
+    for (index, node) in graph.nodes.iter().enumerate() {
+        let mut neighbours = Vec::new();
+        for &store in &node.stores {
+            if !graph.stores[store].global {
+                neighbours.push(*first_users.entry(store).or_insert(index));
+            }
+        }
+        neighbours.extend(&node.parents);
 
-        for other in shared
-            .map(|store| *users.entry(store).or_insert(at))
-            .chain(node.parents.iter().copied())
-        {
-            let a = root(&links, at);
+        for other in neighbours {
+            let a = root(&links, index);
             let b = root(&links, other);
             links[a.max(b)] = a.min(b);
         }
@@ -249,10 +246,10 @@ fn divide(graph: &Graph) -> Result<Vec<Subtopology>, String> {
         ("segment.bytes", "52428800"),
     ]);
 
-    for (at, group) in groups(graph).into_iter().enumerate() {
+    for (index, group) in groups(graph).into_iter().enumerate() {
         let part = parts.entry(group).or_default();
-        let node = &graph.nodes[at];
-        part.nodes.push(at);
+        let node = &graph.nodes[index];
+        part.nodes.push(index);
 
         match &node.operator {
             Operator::Source(source) => {
@@ -260,26 +257,25 @@ fn divide(graph: &Graph) -> Result<Vec<Subtopology>, String> {
                     partitions,
                     configs: configs.clone(),
                 });
-                let is_looked_up = is_looked_up(graph, at);
                 part.sources.push(Source {
                     topic: source.topic.clone(),
                     repartition,
-                    is_looked_up,
-                    node: at,
+                    is_looked_up: is_looked_up(graph, index),
+                    node: index,
                 });
             }
             Operator::Sink(sink) if sink.source.is_some() => {
-                _ = part.repartition_sinks.insert(sink.topic.clone())
+                part.repartition_sinks.insert(sink.topic.clone());
             }
-            Operator::Sink(sink) => _ = part.sinks.insert(sink.topic.clone()),
+            Operator::Sink(sink) => {
+                part.sinks.insert(sink.topic.clone());
+            }
             _ => {}
         }
 
         for store in node.stores.iter().map(|store| &graph.stores[*store]) {
-            if store.used
-                && !store.global
-                && part.stores.iter().all(|other| other.name != store.name)
-            {
+            let is_listed = part.stores.iter().any(|other| other.name == store.name);
+            if store.used && !store.global && !is_listed {
                 part.stores.push(store.clone());
             }
         }
@@ -296,13 +292,15 @@ fn copartition(
     mut part: Subtopology,
     joined: &[BTreeSet<TopicName>],
 ) -> Result<Subtopology, String> {
-    let own = |topics: &&BTreeSet<TopicName>| {
-        part.sources
+    for topics in joined {
+        let is_read_here = part
+            .sources
             .iter()
-            .any(|source| topics.contains(&source.topic))
-    };
+            .any(|source| topics.contains(&source.topic));
+        if !is_read_here || topics.len() <= 1 {
+            continue;
+        }
 
-    for topics in joined.iter().filter(own).filter(|topics| topics.len() > 1) {
         let overlapping = part
             .copartitioned
             .extract_if(.., |other| !other.is_disjoint(topics));
@@ -313,20 +311,23 @@ fn copartition(
         part.copartitioned.push(merged);
     }
 
+    // Joined repartition topics must not ask for different numbers of partitions.
     for topics in &part.copartitioned {
-        let sources = part
-            .sources
-            .iter()
-            .filter(|source| topics.contains(&source.topic));
-
-        let mut counts = sources
-            .filter_map(|source| Some((&source.topic, source.repartition.as_ref()?.partitions?)));
-        if let Some((first, count)) = counts.next()
-            && let Some((second, other)) = counts.find(|(_, other)| *other != count)
-        {
-            return Err(format!(
-                "{first} has {count} partitions and {second} has {other}, but they are joined"
-            ));
+        let mut expected = None;
+        for source in &part.sources {
+            if topics.contains(&source.topic)
+                && let Some(repartition) = &source.repartition
+                && let Some(count) = repartition.partitions
+            {
+                let topic = &source.topic;
+                let (first, first_count) = *expected.get_or_insert((topic, count));
+                if count != first_count {
+                    return Err(format!(
+                        "{first} has {first_count} partitions and {topic} has {count}, \
+                         but they are joined"
+                    ));
+                }
+            }
         }
     }
 

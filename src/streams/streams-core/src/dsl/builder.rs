@@ -97,6 +97,8 @@ impl Builder {
     ) -> GlobalTable<K, V> {
         let handle = self.store(store, Layout::KeyValue, [keys.codec, values.codec], None);
         let mut graph = self.0.borrow_mut();
+
+        // Kafka Streams adds two nodes here. Use up their numbers, so that later names agree.
         for prefix in ["KSTREAM-SOURCE", "KTABLE-SOURCE"] {
             graph.name(prefix);
         }
@@ -124,10 +126,9 @@ impl Builder {
         let types = codecs.each_ref().map(|codec| codec.type_id);
 
         if let Layout::Segmented(Segments {
-            kind: SlotKind::Window(size),
-            retention,
-            ..
+            kind, retention, ..
         }) = layout
+            && let SlotKind::Window(size) = kind
             && retention < size
         {
             graph.refuse(format!(
@@ -151,10 +152,8 @@ impl Builder {
         keys: Serde<K>,
         values: Serde<V>,
     ) -> KeyValueStore<K, V> {
-        KeyValueStore(
-            self.store(name, Layout::KeyValue, [keys.codec, values.codec], None),
-            PhantomData,
-        )
+        let handle = self.store(name, Layout::KeyValue, [keys.codec, values.codec], None);
+        KeyValueStore(handle, PhantomData)
     }
 
     /// Declares a store of windows of `size` for processors. A window is kept until one that starts
@@ -174,15 +173,9 @@ impl Builder {
         };
 
         let codecs = [keys.codec, values.codec];
-        WindowStore(
-            self.store(
-                name,
-                Layout::Segmented(segments),
-                codecs,
-                Some(WindowedKeys::of::<K>()),
-            ),
-            PhantomData,
-        )
+        let windowed = Some(WindowedKeys::of::<K>());
+        let handle = self.store(name, Layout::Segmented(segments), codecs, windowed);
+        WindowStore(handle, PhantomData)
     }
 
     /// Declares a store of sessions for processors. A session is kept until one that ends
@@ -201,15 +194,9 @@ impl Builder {
         };
 
         let codecs = [keys.codec, values.codec];
-        SessionStore(
-            self.store(
-                name,
-                Layout::Segmented(segments),
-                codecs,
-                Some(WindowedKeys::of::<K>()),
-            ),
-            PhantomData,
-        )
+        let windowed = Some(WindowedKeys::of::<K>());
+        let handle = self.store(name, Layout::Segmented(segments), codecs, windowed);
+        SessionStore(handle, PhantomData)
     }
 
     /// The topology, or its first mistake.

@@ -41,14 +41,13 @@ pub(super) fn fold<K: Data, V: Data, A: Data>(
     add: impl Fn(&K, &V, A) -> A + Function,
 ) -> Fold {
     let initial = initial.clone();
-    Arc::new(
-        move |key, value, aggregate| match (key.get(), value.get()) {
-            (Some(key), Some(value)) => {
-                Datum::new(add(key, value, aggregate.typed().unwrap_or_else(&*initial)))
-            }
-            _ => aggregate,
-        },
-    )
+    Arc::new(move |key, value, aggregate| {
+        let (Some(key), Some(value)) = (key.get(), value.get()) else {
+            return aggregate;
+        };
+        let aggregate = aggregate.typed().unwrap_or_else(&*initial);
+        Datum::new(add(key, value, aggregate))
+    })
 }
 
 pub(super) fn reduce<V: Data>(reduce: impl Fn(V, &V) -> V + Function) -> Fold {

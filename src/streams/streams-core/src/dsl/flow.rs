@@ -97,7 +97,7 @@ impl Flow {
         Flow { values, ..self }
     }
 
-    /// If not, the mistake is noted.
+    /// Whether both belong to the same builder. If not, the mistake is noted.
     pub fn same_builder(&self, other: &Flow) -> bool {
         let same = Rc::ptr_eq(&self.graph, &other.graph);
         if !same {
@@ -130,18 +130,20 @@ impl Flow {
     /// Merges the results of the two sides of a join, or of the inputs of a cogroup.
     pub fn merged(name: String, parts: &[Flow]) -> Flow {
         let parents = Vec::from_iter(parts.iter().map(|part| part.node));
+        let mut sources = BTreeSet::new();
+        for part in parts {
+            sources.extend(part.sources.iter().cloned());
+        }
+
+        // The result has a grace period only if every part has one.
+        let graces: Option<Vec<i64>> = parts.iter().map(|part| part.grace).collect();
+        let grace = graces.and_then(|graces| graces.into_iter().max());
+
         Flow {
             node: parts[0].graph().add(name, Operator::Merge, &parents, &[]),
-            sources: parts
-                .iter()
-                .flat_map(|part| part.sources.iter().cloned())
-                .collect(),
+            sources,
             rekeyed: parts.iter().any(|part| part.rekeyed),
-            grace: parts
-                .iter()
-                .map(|part| part.grace)
-                .reduce(|a, b| Some(a?.max(b?)))
-                .flatten(),
+            grace,
             ..parts[0].clone()
         }
     }
@@ -161,6 +163,7 @@ impl Flow {
     pub fn through(&self, topic: &str, [sink, source]: [String; 2], values: Values) -> Flow {
         let topic = self.graph().internal_topic(topic);
         let sink = self.sink(sink, topic.clone(), values.clone());
+
         let mut graph = self.graph();
         let node = graph.add_source(source, topic.clone(), self.keys.clone(), values);
         if let Operator::Sink(sink) = &mut graph.nodes[sink].operator {
@@ -181,14 +184,17 @@ impl Flow {
 
     /// Sends the records through the topic `NAME-repartition`.
     pub fn repartition(&self, name: &str) -> Flow {
-        let topic = format!(
-            "{}-repartition",
-            name.strip_suffix("-repartition").unwrap_or(name)
-        );
-        let [sink, _, source] =
-            ["SINK", "FILTER", "SOURCE"].map(|kind| self.graph().name(&format!("KSTREAM-{kind}")));
+        let base = name.strip_suffix("-repartition").unwrap_or(name);
+        let topic = format!("{base}-repartition");
+
+        // Kafka Streams drops null keys in a filter node, which takes a number. Here the sink does.
+        let sink = self.graph().name("KSTREAM-SINK");
+        self.graph().name("KSTREAM-FILTER");
+        let source = self.graph().name("KSTREAM-SOURCE");
+
         let flow = self.through(&topic, [sink, source], Values::Plain(self.values.clone()));
-        if let Operator::Sink(sink) = &mut self.graph().nodes[flow.node - 1].operator {
+        let sink_node = flow.node - 1;
+        if let Operator::Sink(sink) = &mut self.graph().nodes[sink_node].operator {
             sink.needs_key = true;
         }
         flow
@@ -206,6 +212,7 @@ impl Flow {
             return self.repartition(name);
         };
 
+        // Use up the numbers of a repartition, so that later names do not depend on the sharing.
         for kind in ["KSTREAM-SINK", "KSTREAM-FILTER", "KSTREAM-SOURCE"] {
             self.graph().name(kind);
         }
@@ -215,21 +222,20 @@ impl Flow {
     /// The records of an internal topic to which this flow already writes.
     pub fn shared(&self, topic: &str) -> Option<Flow> {
         let graph = self.graph();
-        graph.nodes[self.node].children.iter().find_map(|child| {
-            match &graph.nodes[*child].operator {
-                Operator::Sink(Sink {
-                    topic: name,
-                    source: Some(node),
-                    ..
-                }) if name.as_str() == topic => Some(Flow {
-                    node: *node,
-                    sources: [name.clone()].into(),
+        for &child in &graph.nodes[self.node].children {
+            if let Operator::Sink(sink) = &graph.nodes[child].operator
+                && let Some(source) = sink.source
+                && sink.topic.as_str() == topic
+            {
+                return Some(Flow {
+                    node: source,
+                    sources: [sink.topic.clone()].into(),
                     rekeyed: false,
                     ..self.clone()
-                }),
-                _ => None,
+                });
             }
-        })
+        }
+        None
     }
 
     /// Reads the records as a table. Its store exists if it has a name, or if another operator
@@ -243,16 +249,13 @@ impl Flow {
             matches!(&graph.nodes[self.node].operator, Operator::TableMap(map) if map.is_filter);
         drop(graph);
 
+        let operator = Operator::TableStore(TableStore {
+            store,
+            after_filter,
+        });
         Flow {
             values,
-            ..self.then_named(
-                name,
-                Operator::TableStore(TableStore {
-                    store,
-                    after_filter,
-                }),
-                &[store],
-            )
+            ..self.then_named(name, operator, &[store])
         }
     }
 
@@ -260,14 +263,14 @@ impl Flow {
     pub fn extract_timestamps(&self, extractor: Arc<dyn Fn(&Message) -> i64 + Send + Sync>) {
         let mut graph = self.graph();
         let node = &graph.nodes[self.node];
-        let at = if matches!(node.operator, Operator::TableStore(_)) {
+        let source_node = if matches!(node.operator, Operator::TableStore(_)) {
             node.parents[0]
         } else {
             self.node
         };
         let name = node.name.clone();
 
-        match &mut graph.nodes[at].operator {
+        match &mut graph.nodes[source_node].operator {
             Operator::Source(source) if source.repartition.is_none() => {
                 source.extractor = Some(extractor)
             }

@@ -73,17 +73,14 @@ fn changelog_configs(layout: Layout) -> BTreeMap<String, String> {
 
 impl Graph {
     pub fn new(application_id: &str) -> Graph {
-        let string = Serde::string().codec;
-        let long = Serde::long().codec;
-        let bytes = Serde::bytes().codec;
         let mut graph = Graph {
             application_id: application_id.to_owned(),
             nodes: Vec::new(),
             stores: Vec::new(),
             defaults: vec![
-                string,
-                long,
-                bytes,
+                Serde::string().codec,
+                Serde::long().codec,
+                Serde::bytes().codec,
                 Serde::integer().codec,
                 Serde::double().codec,
             ],
@@ -119,6 +116,7 @@ impl Graph {
             .unwrap_or(missing)
     }
 
+    /// Generates the next name with this prefix.
     pub fn name(&mut self, prefix: &str) -> String {
         self.next_number += 1;
         format!("{prefix}-{:010}", self.next_number - 1)
@@ -131,10 +129,10 @@ impl Graph {
     }
 
     pub fn store_name(&mut self, options: &StoreOptions, prefix: &str) -> String {
-        options
-            .name
-            .clone()
-            .unwrap_or_else(|| self.name(&format!("{prefix}-STATE-STORE")))
+        match &options.name {
+            Some(name) => name.clone(),
+            None => self.name(&format!("{prefix}-STATE-STORE")),
+        }
     }
 
     pub fn topic(&mut self, name: &str) -> TopicName {
@@ -156,9 +154,9 @@ impl Graph {
         stores: &[usize],
     ) -> usize {
         let node = self.nodes.len();
-        parents
-            .iter()
-            .for_each(|parent| self.nodes[*parent].children.push(node));
+        for &parent in parents {
+            self.nodes[parent].children.push(node);
+        }
 
         let stores = Vec::from_iter(BTreeSet::from_iter(stores.iter().copied()));
         self.nodes.push(Node {
@@ -207,11 +205,15 @@ impl Graph {
         let mut configs = changelog_configs(layout);
         configs.extend(options.configs.clone());
 
-        // an invalid name is reported when the topology is built, if the store is used
-        let changelog = TopicName::new(&topic).ok().filter(|_| !options.unlogged);
+        // An invalid name is reported when the topology is built, if the store is used.
+        let changelog = match TopicName::new(&topic) {
+            Ok(topic) if !options.unlogged => Some(Changelog { topic, configs }),
+            _ => None,
+        };
+
         self.stores.push(StoreSpec {
             name,
-            changelog: changelog.map(|topic| Changelog { topic, configs }),
+            changelog,
             global: false,
             layout,
             timestamped: false,
@@ -237,16 +239,16 @@ impl Graph {
     ) -> usize {
         let store = self.add_store(name, Layout::KeyValue, codecs, options);
         self.stores[store].timestamped = true;
-        self.stores[store].cached_for = Some(self.nodes.len()).filter(|_| !options.uncached);
+        if !options.uncached {
+            self.stores[store].cached_for = Some(self.nodes.len());
+        }
         store
     }
 
     /// The position of a store; `None`, after a mistake is noted, if it belongs to another builder.
     pub fn resolve(&mut self, handle: &Handle) -> Option<usize> {
-        if self
-            .stores
-            .get(handle.store)
-            .is_some_and(|spec| handle.is(spec))
+        if let Some(spec) = self.stores.get(handle.store)
+            && handle.is(spec)
         {
             return Some(handle.store);
         }
@@ -306,8 +308,8 @@ impl Graph {
         match operator {
             Operator::TableMap(map) => Getter::Mapped(Arc::new(self.getter(parents[0])), map.map),
             Operator::TableJoin { join, .. } => Getter::Joined(join),
-            Operator::Suppress(it) => {
-                Getter::Suppressed(Arc::new(self.getter(parents[0])), it.store)
+            Operator::Suppress(suppress) => {
+                Getter::Suppressed(Arc::new(self.getter(parents[0])), suppress.store)
             }
             Operator::Merge => self.getter(parents[0]),
             _ => {
@@ -321,10 +323,9 @@ impl Graph {
     /// would compute old results that it never emitted, so these stores have no cache.
     pub fn uncached_getter(&mut self, node: usize) -> Getter {
         let getter = self.getter(node);
-        getter
-            .stores()
-            .into_iter()
-            .for_each(|store| self.stores[store].cached_for = None);
+        for store in getter.stores() {
+            self.stores[store].cached_for = None;
+        }
         getter
     }
 }

@@ -123,13 +123,13 @@ impl<K: Data, V: Data> GroupedStream<K, V> {
         initial: impl Fn() -> A + Function,
         add: impl Fn(&K, &V, A) -> A + Function,
     ) -> Cogroup<K, A> {
-        Cogroup {
+        let empty = Cogroup {
             initial: Arc::new(initial),
             inputs: Vec::new(),
             windows: Unwindowed,
             of: PhantomData,
-        }
-        .and(self, add)
+        };
+        empty.and(self, add)
     }
 }
 
@@ -196,8 +196,9 @@ impl<K: Data, V: Data, W: Unmerged> GroupedStream<K, V, W> {
         add: impl Fn(&K, &V, A) -> A + Function,
         store: impl Into<Materialized<A>>,
     ) -> Table<W::Key<K>, A> {
+        let initial: Initial<A> = Arc::new(initial);
         let folds = Folds {
-            add: erase::fold(&(Arc::new(initial) as _), add),
+            add: erase::fold(&initial, add),
             merge: None,
             counts: false,
         };
@@ -235,15 +236,14 @@ impl<K: Data, A: Data> Cogroup<K, A> {
         other: &GroupedStream<K, V>,
         add: impl Fn(&K, &V, A) -> A + Function,
     ) -> Self {
-        if self
-            .inputs
-            .first()
-            .is_none_or(|(first, _)| first.flow.same_builder(&other.group.flow))
+        if let Some((first, _)) = self.inputs.first()
+            && !first.flow.same_builder(&other.group.flow)
         {
-            self.inputs
-                .push((other.group.clone(), erase::fold(&self.initial, add)));
+            return self;
         }
 
+        let add = erase::fold(&self.initial, add);
+        self.inputs.push((other.group.clone(), add));
         self
     }
 
@@ -260,12 +260,10 @@ impl<K: Data, A: Data> Cogroup<K, A> {
 
 impl<K: Data, A: Data, W: Windowing> Cogroup<K, A, W> {
     fn table(&self, merge: Option<Fold>, store: Materialized<A>) -> Table<W::Key<K>, A> {
-        let values = self.inputs[0].0.flow.graph().codec::<A>();
-        Table::new(cogroup(
-            &self.inputs,
-            merge,
-            &Shape::new::<K>(self.windows.rule(), false, values, store.0),
-        ))
+        let (first, _) = &self.inputs[0];
+        let values = first.flow.graph().codec::<A>();
+        let shape = Shape::new::<K>(self.windows.rule(), false, values, store.0);
+        Table::new(cogroup(&self.inputs, merge, &shape))
     }
 }
 
@@ -330,29 +328,25 @@ impl Shape {
             ));
         }
 
-        let kind = rule.size().map_or(SlotKind::Session, SlotKind::Window);
-        let segmented = rule.grace().map(|_| {
+        let is_windowed = rule.grace().is_some();
+        let layout = if is_windowed {
             Layout::Segmented(Segments {
-                kind,
+                kind: rule.size().map_or(SlotKind::Session, SlotKind::Window),
                 retention,
                 indexed: self.on_close,
             })
-        });
-
+        } else {
+            Layout::KeyValue
+        };
         let codecs = [flow.keys.clone(), self.values.clone()];
-        let store = graph.add_store(
-            name,
-            segmented.unwrap_or(Layout::KeyValue),
-            codecs,
-            &self.options,
-        );
-        let spec = &mut graph.stores[store];
+        let store = graph.add_store(name, layout, codecs, &self.options);
 
-        // the other rules read ranges, which the cache cannot answer
-        let cached = matches!(rule, WindowRule::None | WindowRule::Time(_)) && !self.on_close;
-        spec.cached_for = Some(last).filter(|_| cached && !self.options.uncached);
+        // The other rules read ranges, which the cache cannot answer.
+        let can_cache = matches!(rule, WindowRule::None | WindowRule::Time(_)) && !self.on_close;
+        let spec = &mut graph.stores[store];
+        spec.cached_for = (can_cache && !self.options.uncached).then_some(last);
         spec.timestamped = !matches!(rule, WindowRule::Session(_));
-        spec.windowed = segmented.map(|_| self.windowed);
+        spec.windowed = is_windowed.then_some(self.windowed);
         spec.clocks = inputs;
         store
     }
@@ -361,7 +355,8 @@ impl Shape {
         &self,
         flow: &Flow,
         name: String,
-        (store, clock): (usize, usize),
+        store: usize,
+        clock: usize,
         folds: Folds,
     ) -> Flow {
         let aggregate = Aggregate {
@@ -373,10 +368,11 @@ impl Shape {
         };
 
         let grace = self.rule.grace();
-        let keys = grace.map_or_else(
-            || flow.keys.clone(),
-            |_| (self.windowed_codec)(&flow.keys, self.rule.size()),
-        );
+        let keys = if grace.is_some() {
+            (self.windowed_codec)(&flow.keys, self.rule.size())
+        } else {
+            flow.keys.clone()
+        };
         let table = flow.then_named(name, Operator::Aggregate(aggregate), &[store]);
         Flow {
             keys,
@@ -390,16 +386,12 @@ impl Shape {
 fn aggregate(group: &Group, prefix: &str, folds: Folds, shape: &Shape) -> Flow {
     let store_name = group.flow.graph().store_name(&shape.options, prefix);
     let name = group.flow.graph().name(prefix);
-    let flow = group
-        .flow
-        .by_key(group.name.as_ref().unwrap_or(&store_name));
-    let next = flow.graph().nodes.len();
-    shape.operator(
-        &flow,
-        name,
-        (shape.store(&flow, store_name, 1, next), 0),
-        folds,
-    )
+    let topic = group.name.as_ref().unwrap_or(&store_name);
+    let flow = group.flow.by_key(topic);
+
+    let next_node = flow.graph().nodes.len();
+    let store = shape.store(&flow, store_name, 1, next_node);
+    shape.operator(&flow, name, store, 0, folds)
 }
 
 fn cogroup(inputs: &[(Group, Fold)], merge: Option<Fold>, shape: &Shape) -> Flow {
@@ -407,32 +399,31 @@ fn cogroup(inputs: &[(Group, Fold)], merge: Option<Fold>, shape: &Shape) -> Flow
     let store_name = first
         .graph()
         .store_name(&shape.options, "COGROUPKSTREAM-AGGREGATE");
-    let by_key = |(group, _): &(Group, Fold)| {
-        group
-            .flow
-            .by_key(group.name.as_ref().unwrap_or(&store_name))
-    };
-    let flows = Vec::from_iter(inputs.iter().map(by_key));
-    flows
-        .iter()
-        .for_each(|flow| _ = flow.copartition(&flows[0]));
 
-    let last = first.graph().nodes.len() + inputs.len();
-    let store = shape.store(first, store_name, inputs.len(), last);
-    let operator = |(clock, (flow, (_, add))): (usize, (&Flow, &(Group, Fold)))| {
+    let mut flows = Vec::new();
+    for (group, _) in inputs {
+        let topic = group.name.as_ref().unwrap_or(&store_name);
+        flows.push(group.flow.by_key(topic));
+    }
+    for flow in &flows {
+        flow.copartition(&flows[0]);
+    }
+
+    // One operator for each input comes first, and then the node that merges their results.
+    let merge_node = first.graph().nodes.len() + inputs.len();
+    let store = shape.store(first, store_name, inputs.len(), merge_node);
+
+    let mut parts = Vec::new();
+    for (clock, (flow, (_, add))) in flows.iter().zip(inputs).enumerate() {
         let name = flow.graph().name("COGROUPKSTREAM-AGGREGATE");
-        shape.operator(
-            flow,
-            name,
-            (store, clock),
-            Folds {
-                add: add.clone(),
-                merge: merge.clone(),
-                counts: false,
-            },
-        )
-    };
-    let parts = Vec::from_iter(flows.iter().zip(inputs).enumerate().map(operator));
+        let folds = Folds {
+            add: add.clone(),
+            merge: merge.clone(),
+            counts: false,
+        };
+        parts.push(shape.operator(flow, name, store, clock, folds));
+    }
+
     let name = first.graph().name("COGROUPKSTREAM-MERGE");
     Flow::merged(name, &parts)
 }

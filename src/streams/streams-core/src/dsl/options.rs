@@ -40,13 +40,11 @@ impl<V> From<&str> for Materialized<V> {
 impl<V> Materialized<V> {
     /// A store with a name for queries. Its changelog topic is `APPLICATION-NAME-changelog`.
     pub fn named(name: &str) -> Self {
-        Materialized(
-            StoreOptions {
-                name: Some(name.to_owned()),
-                ..StoreOptions::default()
-            },
-            PhantomData,
-        )
+        let options = StoreOptions {
+            name: Some(name.to_owned()),
+            ..StoreOptions::default()
+        };
+        Materialized(options, PhantomData)
     }
 
     /// The serde of the values.

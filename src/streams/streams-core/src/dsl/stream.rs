@@ -47,8 +47,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         self,
         extract: impl Fn(Option<&K>, Option<&V>, i64) -> i64 + Function,
     ) -> Self {
-        self.0.extract_timestamps(Arc::new(move |it| {
-            extract(it.key.get(), it.value.get(), it.timestamp)
+        self.0.extract_timestamps(Arc::new(move |message| {
+            extract(message.key.get(), message.value.get(), message.timestamp)
         }));
         self
     }
@@ -144,7 +144,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         map: impl Fn(Option<&K>, Option<V>) -> Result<Option<V2>, BoxError> + Function,
     ) -> Stream<K, V2> {
         let flow = self.0.map("KSTREAM-MAPVALUES", move |mut message, out| {
-            message.value = Datum::nullable(map(message.key.get(), message.value.take().typed())?);
+            let value = message.value.take().typed();
+            message.value = Datum::nullable(map(message.key.get(), value)?);
             out.push(message);
             Ok(())
         });
@@ -159,11 +160,9 @@ impl<K: Data, V: Data> Stream<K, V> {
         let flow = self.0.map("KSTREAM-FLATMAP", move |mut message, out| {
             let (key, value) = take(&mut message);
             for (key, value) in map(key, value) {
-                out.push(message.derive(
-                    Datum::nullable(key),
-                    Datum::nullable(value),
-                    message.timestamp,
-                ));
+                let key = Datum::nullable(key);
+                let value = Datum::nullable(value);
+                out.push(message.derive(key, value, message.timestamp));
             }
 
             Ok(())
@@ -176,19 +175,18 @@ impl<K: Data, V: Data> Stream<K, V> {
         &self,
         map: impl Fn(V) -> I + Function,
     ) -> Stream<K, V2> {
-        let flow = self
-            .0
-            .map("KSTREAM-FLATMAPVALUES", move |mut message, out| {
-                for value in message.value.take().typed().map(&map).into_iter().flatten() {
-                    out.push(message.derive(
-                        message.key.clone(),
-                        Datum::new(value),
-                        message.timestamp,
-                    ));
-                }
+        let flat_map = move |mut message: Message, out: &mut Vec<Message>| {
+            let Some(value) = message.value.take().typed() else {
+                return Ok(());
+            };
 
-                Ok(())
-            });
+            for value in map(value) {
+                let key = message.key.clone();
+                out.push(message.derive(key, Datum::new(value), message.timestamp));
+            }
+            Ok(())
+        };
+        let flow = self.0.map("KSTREAM-FLATMAPVALUES", flat_map);
         Stream::new(flow.new_values::<V2>())
     }
 
@@ -207,11 +205,10 @@ impl<K: Data, V: Data> Stream<K, V> {
 
     /// Starts to divide the stream.
     pub fn split(&self) -> Branches<K, V> {
-        Branches(Stream::new(self.0.then(
-            "KSTREAM-BRANCH",
-            Operator::Branch(Vec::new()),
-            &[],
-        )))
+        let flow = self
+            .0
+            .then("KSTREAM-BRANCH", Operator::Branch(Vec::new()), &[]);
+        Branches(Stream::new(flow))
     }
 
     /// The records of both streams, with the serdes of this one.
@@ -231,12 +228,10 @@ impl<K: Data, V: Data> Stream<K, V> {
 
     /// Writes the records to a topic.
     pub fn to(&self, topic: &str) {
-        let (name, topic) = {
-            let mut graph = self.0.graph();
-            (graph.name("KSTREAM-SINK"), graph.topic(topic))
-        };
-        self.0
-            .sink(name, topic, Values::Plain(self.0.values.clone()));
+        let name = self.0.graph().name("KSTREAM-SINK");
+        let topic = self.0.graph().topic(topic);
+        let values = Values::Plain(self.0.values.clone());
+        self.0.sink(name, topic, values);
     }
 
     /// Reads the records as updates of a table. Those with a null key are skipped.
@@ -245,13 +240,10 @@ impl<K: Data, V: Data> Stream<K, V> {
         let name = self.0.graph().name("KSTREAM-TOTABLE");
         let store_name = self.0.graph().store_name(&options, "KSTREAM-TOTABLE");
 
-        let flow = Flow {
-            values: options
-                .values
-                .clone()
-                .unwrap_or_else(|| self.0.values.clone()),
-            ..self.0.clone()
-        };
+        let mut flow = self.0.clone();
+        if let Some(values) = &options.values {
+            flow.values = values.clone();
+        }
         Table::new(flow.by_key(&name).table(name, store_name, &options))
     }
 
@@ -275,12 +267,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         stores: &[&dyn StoreHandle],
         create: impl Fn() -> P + Function,
     ) -> Stream<P::Key, P::Value> {
-        let flow = process(
-            &self.0,
-            "KSTREAM-PROCESSOR",
-            stores,
-            processor::erase(create, false),
-        );
+        let create = processor::erase(create, false);
+        let flow = process(&self.0, "KSTREAM-PROCESSOR", stores, create);
         Stream::new(flow.new_keys::<P::Key>().new_values::<P::Value>())
     }
 
@@ -292,12 +280,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         stores: &[&dyn StoreHandle],
         create: impl Fn() -> P + Function,
     ) -> Stream<K, P::Value> {
-        let flow = process(
-            &self.0,
-            "KSTREAM-PROCESSVALUES",
-            stores,
-            processor::erase(create, true),
-        );
+        let create = processor::erase(create, true);
+        let flow = process(&self.0, "KSTREAM-PROCESSVALUES", stores, create);
         Stream::new(flow.new_values::<P::Value>())
     }
 }
@@ -307,7 +291,9 @@ fn repartition(flow: &Flow, Repartitioned { name, partitions }: Repartitioned) -
     let repartitioned = flow.repartition(&name);
 
     let mut graph = flow.graph();
-    if let Some(count) = partitions.filter(|count| *count < 1) {
+    if let Some(count) = partitions
+        && count < 1
+    {
         graph.refuse(format!(
             "the repartition topic {name} cannot have {count} partitions"
         ));
@@ -326,12 +312,11 @@ fn process(
     stores: &[&dyn StoreHandle],
     create: CreateProcessor,
 ) -> Flow {
-    let stores = Vec::from_iter(
-        stores
-            .iter()
-            .filter_map(|store| flow.graph().resolve(store.handle())),
-    );
-    flow.then(prefix, Operator::Processor(create), &stores)
+    let mut resolved = Vec::new();
+    for store in stores {
+        resolved.extend(flow.graph().resolve(store.handle()));
+    }
+    flow.then(prefix, Operator::Processor(create), &resolved)
 }
 
 impl<K: Data, V: Data> Branches<K, V> {
@@ -343,10 +328,9 @@ impl<K: Data, V: Data> Branches<K, V> {
         let split = &self.0.0;
         let branch = split.then("KSTREAM-BRANCHCHILD", Operator::Merge, &[]);
         if let Operator::Branch(branches) = &mut split.graph().nodes[split.node].operator {
-            branches.push((
-                Arc::new(move |it| predicate(it.key.get(), it.value.get())),
-                branch.node,
-            ));
+            let matches =
+                move |message: &Message| predicate(message.key.get(), message.value.get());
+            branches.push((Arc::new(matches), branch.node));
         }
         Stream::new(branch)
     }

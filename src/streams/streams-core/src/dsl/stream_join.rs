@@ -21,16 +21,9 @@ impl<K: Data, V: Data> Stream<K, V> {
         windows: JoinWindows,
         joiner: impl Fn(&V, &V2) -> R + Function,
     ) -> Stream<K, R> {
-        Stream::new(
-            join(
-                &self.0,
-                &other.0,
-                windows,
-                JoinKind::Inner,
-                erase::inner(joiner),
-            )
-            .new_values::<R>(),
-        )
+        let joiner = erase::inner(joiner);
+        let flow = join(&self.0, &other.0, windows, JoinKind::Inner, joiner);
+        Stream::new(flow.new_values::<R>())
     }
 
     /// As `join`; and a record of this stream that has no partner has a result after its window has
@@ -41,16 +34,9 @@ impl<K: Data, V: Data> Stream<K, V> {
         windows: JoinWindows,
         joiner: impl Fn(&V, Option<&V2>) -> R + Function,
     ) -> Stream<K, R> {
-        Stream::new(
-            join(
-                &self.0,
-                &other.0,
-                windows,
-                JoinKind::Left,
-                erase::left(joiner),
-            )
-            .new_values::<R>(),
-        )
+        let joiner = erase::left(joiner);
+        let flow = join(&self.0, &other.0, windows, JoinKind::Left, joiner);
+        Stream::new(flow.new_values::<R>())
     }
 
     /// As `join`; and a record of either stream that has no partner has a result after its window
@@ -61,16 +47,9 @@ impl<K: Data, V: Data> Stream<K, V> {
         windows: JoinWindows,
         joiner: impl Fn(Option<&V>, Option<&V2>) -> R + Function,
     ) -> Stream<K, R> {
-        Stream::new(
-            join(
-                &self.0,
-                &other.0,
-                windows,
-                JoinKind::Outer,
-                erase::outer(joiner),
-            )
-            .new_values::<R>(),
-        )
+        let joiner = erase::outer(joiner);
+        let flow = join(&self.0, &other.0, windows, JoinKind::Outer, joiner);
+        Stream::new(flow.new_values::<R>())
     }
 
     /// A result for each record whose key the table has at that moment.
@@ -79,9 +58,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         table: &Table<K, V2>,
         joiner: impl Fn(&V, &V2) -> R + Function,
     ) -> Stream<K, R> {
-        Stream::new(
-            join_table(&self.0, &table.0, JoinKind::Inner, erase::inner(joiner)).new_values::<R>(),
-        )
+        let flow = join_table(&self.0, &table.0, JoinKind::Inner, erase::inner(joiner));
+        Stream::new(flow.new_values::<R>())
     }
 
     /// A result for each record, with the value that the table has for its key at that moment.
@@ -90,9 +68,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         table: &Table<K, V2>,
         joiner: impl Fn(&V, Option<&V2>) -> R + Function,
     ) -> Stream<K, R> {
-        Stream::new(
-            join_table(&self.0, &table.0, JoinKind::Left, erase::left(joiner)).new_values::<R>(),
-        )
+        let flow = join_table(&self.0, &table.0, JoinKind::Left, erase::left(joiner));
+        Stream::new(flow.new_values::<R>())
     }
 
     /// A result for each record for which the global table has the key that `select` gives.
@@ -103,16 +80,9 @@ impl<K: Data, V: Data> Stream<K, V> {
         joiner: impl Fn(&V, &V2) -> R + Function,
     ) -> Stream<K, R> {
         let select = erase::binary(move |key, value| select(key, value?));
-        Stream::new(
-            join_global(
-                &self.0,
-                &table.0,
-                select,
-                JoinKind::Inner,
-                erase::inner(joiner),
-            )
-            .new_values::<R>(),
-        )
+        let joiner = erase::inner(joiner);
+        let flow = join_global(&self.0, &table.0, select, JoinKind::Inner, joiner);
+        Stream::new(flow.new_values::<R>())
     }
 
     /// A result for each record, with the value that the global table has for the key that `select`
@@ -124,66 +94,50 @@ impl<K: Data, V: Data> Stream<K, V> {
         joiner: impl Fn(&V, Option<&V2>) -> R + Function,
     ) -> Stream<K, R> {
         let select = erase::binary(move |key, value| select(key, value?));
-        Stream::new(
-            join_global(
-                &self.0,
-                &table.0,
-                select,
-                JoinKind::Left,
-                erase::left(joiner),
-            )
-            .new_values::<R>(),
-        )
+        let joiner = erase::left(joiner);
+        let flow = join_global(&self.0, &table.0, select, JoinKind::Left, joiner);
+        Stream::new(flow.new_values::<R>())
     }
 }
 
 fn join(left: &Flow, right: &Flow, windows: JoinWindows, kind: JoinKind, joiner: Binary) -> Flow {
-    let given = windows.name.clone();
-    let named = |suffix: &str, otherwise: String| {
-        given
-            .as_ref()
-            .map_or(otherwise, |name| format!("{name}{suffix}"))
+    let join_name = windows.name.clone();
+    let named = |suffix: &str, generated: String| match &join_name {
+        Some(name) => format!("{name}{suffix}"),
+        None => generated,
     };
+
     let right = left.partner(right);
     let left = left.by_key(&named("-left", left.name()));
     let right = right.by_key(&named("-right", right.name()));
     left.copartition(&right);
 
-    let (this, other) = match kind {
-        JoinKind::Inner => (
-            ("KSTREAM-JOINTHIS", "-this-join"),
-            ("KSTREAM-JOINOTHER", "-other-join"),
-        ),
-        JoinKind::Left => (
-            ("KSTREAM-JOINTHIS", "-this-join"),
-            ("KSTREAM-OUTEROTHER", "-outer-other-join"),
-        ),
+    // The names are those of Kafka Streams, which calls the left side "this" and the right side
+    // "other".
+    let (left_prefix, left_suffix, shared_suffix) = match kind {
+        JoinKind::Inner | JoinKind::Left => ("KSTREAM-JOINTHIS", "-this-join", "-left-shared-join"),
         JoinKind::Outer => (
-            ("KSTREAM-OUTERTHIS", "-outer-this-join"),
-            ("KSTREAM-OUTEROTHER", "-outer-other-join"),
+            "KSTREAM-OUTERTHIS",
+            "-outer-this-join",
+            "-outer-shared-join",
         ),
     };
+    let (right_prefix, right_suffix) = match kind {
+        JoinKind::Inner => ("KSTREAM-JOINOTHER", "-other-join"),
+        JoinKind::Left | JoinKind::Outer => ("KSTREAM-OUTEROTHER", "-outer-other-join"),
+    };
 
+    // Kafka Streams has a node for each window store, and those take the first two numbers.
     let mut graph = left.graph();
-    let generated = [
-        "KSTREAM-WINDOWED",
-        "KSTREAM-WINDOWED",
-        this.0,
-        other.0,
-        "KSTREAM-MERGE",
-    ];
+    graph.name("KSTREAM-WINDOWED");
+    graph.name("KSTREAM-WINDOWED");
+    let generated_left = graph.name(left_prefix);
+    let generated_shared = generated_left.replace(left_prefix, "KSTREAM-OUTERSHARED");
+    let left_name = named(left_suffix, generated_left);
+    let right_name = named(right_suffix, graph.name(right_prefix));
+    let merge_name = named("-merge", graph.name("KSTREAM-MERGE"));
+    let shared_name = named(shared_suffix, generated_shared);
 
-    let [_, _, this_name, other_name, merge] = generated.map(|prefix| graph.name(prefix));
-    let shared = named(
-        if kind == JoinKind::Outer {
-            "-outer-shared-join"
-        } else {
-            "-left-shared-join"
-        },
-        this_name.replace(this.0, "KSTREAM-OUTERSHARED"),
-    );
-
-    let names = [named(this.1, this_name), named(other.1, other_name)];
     let retention = windows
         .before
         .saturating_add(windows.after)
@@ -194,46 +148,32 @@ fn join(left: &Flow, right: &Flow, windows: JoinWindows, kind: JoinKind, joiner:
         indexed: false,
     });
 
-    let mut store = |name: &str, layout, flow: &Flow| {
+    let mut add_store = |name: &str, layout, flow: &Flow| {
         let codecs = [left.keys.clone(), flow.values.clone()];
-        graph.add_store(
-            format!("{name}-store"),
-            layout,
-            codecs,
-            &StoreOptions::default(),
-        )
+        let options = StoreOptions::default();
+        graph.add_store(format!("{name}-store"), layout, codecs, &options)
     };
-
-    let stores = [
-        store(&names[0], layout, &left),
-        store(&names[1], layout, &right),
-    ];
-    let waiting = (kind != JoinKind::Inner && !windows.eager)
-        .then(|| store(&shared, Layout::Internal, &left));
-    graph.stores[stores[0]].clocks = 1;
+    let left_store = add_store(&left_name, layout, &left);
+    let right_store = add_store(&right_name, layout, &right);
+    let waits_for_partners = kind != JoinKind::Inner && !windows.eager;
+    let waiting = waits_for_partners.then(|| add_store(&shared_name, Layout::Internal, &left));
+    graph.stores[left_store].clocks = 1;
     drop(graph);
-    let all = Vec::from_iter(stores.into_iter().chain(waiting));
 
+    let mut all_stores = vec![left_store, right_store];
+    all_stores.extend(waiting);
     let join = Arc::new(StreamJoin {
         kind,
         windows,
         joiner,
-        stores,
+        stores: [left_store, right_store],
         waiting,
     });
 
-    let side = |flow: &Flow, side: Side| {
-        flow.then_named(
-            names[side as usize].clone(),
-            Operator::StreamJoin(join.clone(), side),
-            &all,
-        )
-    };
-
-    Flow::merged(
-        named("-merge", merge),
-        &[side(&left, Side::Left), side(&right, Side::Right)],
-    )
+    let operator = |side| Operator::StreamJoin(join.clone(), side);
+    let left = left.then_named(left_name, operator(Side::Left), &all_stores);
+    let right = right.then_named(right_name, operator(Side::Right), &all_stores);
+    Flow::merged(merge_name, &[left, right])
 }
 
 fn join_table(stream: &Flow, table: &Flow, kind: JoinKind, joiner: Binary) -> Flow {
@@ -251,19 +191,14 @@ fn join_table(stream: &Flow, table: &Flow, kind: JoinKind, joiner: Binary) -> Fl
     };
 
     let stores = table.stores();
-    Flow {
-        sources,
-        ..stream.then(
-            prefix,
-            Operator::Lookup(Lookup {
-                table,
-                select: None,
-                kind,
-                joiner,
-            }),
-            &stores,
-        )
-    }
+    let lookup = Lookup {
+        table,
+        select: None,
+        kind,
+        joiner,
+    };
+    let joined = stream.then(prefix, Operator::Lookup(lookup), &stores);
+    Flow { sources, ..joined }
 }
 
 fn join_global(

@@ -53,15 +53,15 @@ impl<K: Data, V: Data> Table<K, V> {
         });
 
         let send_old = self.0.graph().send_old(self.0.node, false);
-        Table::new(self.0.then(
-            "KTABLE-FILTER",
-            Operator::TableMap(TableMap {
-                map,
-                is_filter: true,
-                send_old,
-            }),
-            &[],
-        ))
+        let filter = TableMap {
+            map,
+            is_filter: true,
+            send_old,
+        };
+        Table::new(
+            self.0
+                .then("KTABLE-FILTER", Operator::TableMap(filter), &[]),
+        )
     }
 
     /// Replaces each value.
@@ -79,11 +79,10 @@ impl<K: Data, V: Data> Table<K, V> {
             is_filter: false,
             send_old: false,
         };
-        Table::new(
-            self.0
-                .then("KTABLE-MAPVALUES", Operator::TableMap(map), &[])
-                .new_values::<V2>(),
-        )
+        let flow = self
+            .0
+            .then("KTABLE-MAPVALUES", Operator::TableMap(map), &[]);
+        Table::new(flow.new_values::<V2>())
     }
 
     /// Keeps the result of a filter, a map or a join in a store, for queries.
@@ -117,8 +116,8 @@ impl<K: Data, V: Data> Table<K, V> {
     ) -> GroupedTable<K2, V2> {
         self.0.graph().send_old(self.0.node, true);
         let flow = self.0.map("KTABLE-SELECT", move |message, out| {
-            let pair = |value: &Datum| Some(select(message.key.get()?, value.get()?));
-            let mut change = |key: K2, new: Option<V2>, old: Option<V2>| {
+            let regroup = |value: &Datum| Some(select(message.key.get()?, value.get()?));
+            let mut emit = |key: K2, new: Option<V2>, old: Option<V2>| {
                 let change =
                     message.derive(Datum::new(key), Datum::nullable(new), message.timestamp);
                 out.push(Message {
@@ -127,13 +126,18 @@ impl<K: Data, V: Data> Table<K, V> {
                 });
             };
 
-            match (pair(&message.value), pair(&message.old)) {
-                (Some(new), Some(old)) if new.0 == old.0 => change(old.0, Some(new.1), Some(old.1)),
+            match (regroup(&message.value), regroup(&message.old)) {
+                // A row that stays in its group changes the aggregate in one step.
+                (Some((new_key, new)), Some((old_key, old))) if new_key == old_key => {
+                    emit(old_key, Some(new), Some(old));
+                }
                 (new, old) => {
-                    old.into_iter()
-                        .for_each(|(key, value)| change(key, None, Some(value)));
-                    new.into_iter()
-                        .for_each(|(key, value)| change(key, Some(value), None));
+                    if let Some((key, value)) = old {
+                        emit(key, None, Some(value));
+                    }
+                    if let Some((key, value)) = new {
+                        emit(key, Some(value), None);
+                    }
                 }
             }
 
@@ -152,12 +156,9 @@ impl<K: Data, V: Data> Table<Windowed<K>, V> {
     /// Passes on only the last update of each window, when stream time has closed the window.
     #[must_use]
     pub fn suppress_until_window_closes(&self, buffer: impl Into<Buffer>) -> Self {
-        Table::new(suppress(
-            &self.0,
-            self.0.grace.unwrap_or(0),
-            Some(WindowedKeys::of::<K>()),
-            buffer.into(),
-        ))
+        let grace = self.0.grace.unwrap_or(0);
+        let windows = Some(WindowedKeys::of::<K>());
+        Table::new(suppress(&self.0, grace, windows, buffer.into()))
     }
 }
 
@@ -169,11 +170,8 @@ fn materialize(flow: &Flow, options: &StoreOptions) -> Flow {
         ));
     }
 
-    flow.table(
-        format!("{name}-store"),
-        options.name.clone().unwrap_or_default(),
-        options,
-    )
+    let store_name = options.name.clone().unwrap_or_default();
+    flow.table(format!("{name}-store"), store_name, options)
 }
 
 fn suppress(flow: &Flow, delay: i64, windows: Option<WindowedKeys>, buffer: Buffer) -> Flow {
@@ -206,14 +204,12 @@ fn suppress(flow: &Flow, delay: i64, windows: Option<WindowedKeys>, buffer: Buff
     graph.stores[store].clocks = 1;
     drop(graph);
 
-    let [max_records, max_bytes] =
-        [buffer.max_records, buffer.max_bytes].map(|limit| limit.unwrap_or(usize::MAX));
     let suppress = Suppress {
         store,
         delay,
         windows,
-        max_records,
-        max_bytes,
+        max_records: buffer.max_records.unwrap_or(usize::MAX),
+        max_bytes: buffer.max_bytes.unwrap_or(usize::MAX),
         emit_early: buffer.emit_early,
     };
     flow.then_named(name, Operator::Suppress(suppress), &[store])
@@ -250,24 +246,15 @@ impl<K: Data, V: Data> GroupedTable<K, V> {
         values: Codec,
         store: Materialized<A>,
     ) -> Table<K, A> {
-        Table::new(aggregate(
-            &self.flow,
-            self.name.as_deref(),
-            prefix,
-            folds,
-            values,
-            &store.0,
-        ))
+        let topic = self.name.as_deref();
+        let flow = aggregate(&self.flow, topic, prefix, folds, values, &store.0);
+        Table::new(flow)
     }
 
     /// The number of rows.
     pub fn count(&self, store: impl Into<Materialized<i64>>) -> Table<K, i64> {
-        self.table(
-            "KTABLE-AGGREGATE",
-            [1, -1].map(erase::count_by),
-            Serde::long().codec,
-            store.into(),
-        )
+        let folds = [erase::count_by(1), erase::count_by(-1)];
+        self.table("KTABLE-AGGREGATE", folds, Serde::long().codec, store.into())
     }
 
     /// Starts with the first value, and adds and subtracts the later ones.
@@ -296,12 +283,8 @@ impl<K: Data, V: Data> GroupedTable<K, V> {
     ) -> Table<K, A> {
         let initial: Initial<A> = Arc::new(initial);
         let values = self.flow.graph().codec::<A>();
-        self.table(
-            "KTABLE-AGGREGATE",
-            [erase::fold(&initial, add), erase::fold(&initial, subtract)],
-            values,
-            store.into(),
-        )
+        let folds = [erase::fold(&initial, add), erase::fold(&initial, subtract)];
+        self.table("KTABLE-AGGREGATE", folds, values, store.into())
     }
 }
 
@@ -314,26 +297,27 @@ fn aggregate(
     options: &StoreOptions,
 ) -> Flow {
     let store_name = flow.graph().store_name(options, "KTABLE-AGGREGATE");
-    let [sink, source, name] =
-        ["KSTREAM-SINK", "KSTREAM-SOURCE", prefix].map(|prefix| flow.graph().name(prefix));
+    let sink = flow.graph().name("KSTREAM-SINK");
+    let source = flow.graph().name("KSTREAM-SOURCE");
+    let name = flow.graph().name(prefix);
+
     let topic = format!("{}-repartition", topic.unwrap_or(&store_name));
     let full_name = format!("{}-{topic}", flow.graph().application_id);
-    let through = || flow.through(&topic, [sink, source], Values::Changes(flow.values.clone()));
-    let flow = flow.shared(&full_name).unwrap_or_else(through);
+    let flow = match flow.shared(&full_name) {
+        Some(shared) => shared,
+        None => flow.through(&topic, [sink, source], Values::Changes(flow.values.clone())),
+    };
+
     let values = options.values.clone().unwrap_or(values);
-    let store =
-        flow.graph()
-            .add_table_store(store_name, [flow.keys.clone(), values.clone()], options);
+    let codecs = [flow.keys.clone(), values.clone()];
+    let store = flow.graph().add_table_store(store_name, codecs, options);
+    let operator = Operator::TableAggregate(TableAggregate {
+        store,
+        add,
+        subtract,
+    });
     Flow {
         values,
-        ..flow.then_named(
-            name,
-            Operator::TableAggregate(TableAggregate {
-                store,
-                add,
-                subtract,
-            }),
-            &[store],
-        )
+        ..flow.then_named(name, operator, &[store])
     }
 }

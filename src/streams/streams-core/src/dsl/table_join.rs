@@ -20,7 +20,8 @@ impl<K: Data, V: Data> Table<K, V> {
         other: &Table<K, V2>,
         joiner: impl Fn(&V, &V2) -> R + Function,
     ) -> Table<K, R> {
-        Table::new(join(&self.0, &other.0, JoinKind::Inner, erase::inner(joiner)).new_values::<R>())
+        let flow = join(&self.0, &other.0, JoinKind::Inner, erase::inner(joiner));
+        Table::new(flow.new_values::<R>())
     }
 
     /// A row for each key of this table.
@@ -29,7 +30,8 @@ impl<K: Data, V: Data> Table<K, V> {
         other: &Table<K, V2>,
         joiner: impl Fn(&V, Option<&V2>) -> R + Function,
     ) -> Table<K, R> {
-        Table::new(join(&self.0, &other.0, JoinKind::Left, erase::left(joiner)).new_values::<R>())
+        let flow = join(&self.0, &other.0, JoinKind::Left, erase::left(joiner));
+        Table::new(flow.new_values::<R>())
     }
 
     /// A row for each key of either table.
@@ -38,7 +40,8 @@ impl<K: Data, V: Data> Table<K, V> {
         other: &Table<K, V2>,
         joiner: impl Fn(Option<&V>, Option<&V2>) -> R + Function,
     ) -> Table<K, R> {
-        Table::new(join(&self.0, &other.0, JoinKind::Outer, erase::outer(joiner)).new_values::<R>())
+        let flow = join(&self.0, &other.0, JoinKind::Outer, erase::outer(joiner));
+        Table::new(flow.new_values::<R>())
     }
 
     /// A row for each row of this table whose `foreign_key` the other table has. The serde of this
@@ -51,12 +54,8 @@ impl<K: Data, V: Data> Table<K, V> {
         names: impl Into<ForeignKeyJoin<R>>,
     ) -> Table<K, R> {
         let extract = erase::binary(move |key, value| foreign_key(key?, value?));
-        self.foreign(
-            &other.0,
-            JoinKind::Inner,
-            [extract, erase::inner(joiner)],
-            names.into(),
-        )
+        let joiner = erase::inner(joiner);
+        self.foreign(&other.0, JoinKind::Inner, extract, joiner, names.into())
     }
 
     /// As `join_on`, with a row for each row of this table.
@@ -68,30 +67,24 @@ impl<K: Data, V: Data> Table<K, V> {
         names: impl Into<ForeignKeyJoin<R>>,
     ) -> Table<K, R> {
         let extract = erase::binary(move |key, value| foreign_key(key?, value?));
-        self.foreign(
-            &other.0,
-            JoinKind::Left,
-            [extract, erase::left(joiner)],
-            names.into(),
-        )
+        let joiner = erase::left(joiner);
+        self.foreign(&other.0, JoinKind::Left, extract, joiner, names.into())
     }
 
     fn foreign<R: Data>(
         &self,
         other: &Flow,
         kind: JoinKind,
-        functions: [Binary; 2],
-        it: ForeignKeyJoin<R>,
+        extract: Binary,
+        joiner: Binary,
+        options: ForeignKeyJoin<R>,
     ) -> Table<K, R> {
         let values = self.0.graph().codec::<R>();
-        let names = Names::new(&self.0, it.name.as_deref(), &it.result.0);
+        let result = &options.result.0;
+        let names = Names::new(&self.0, options.name.as_deref(), result);
+        let tables = [&self.0, self.0.partner(other)];
         Table::new(foreign_join(
-            [&self.0, self.0.partner(other)],
-            kind,
-            functions,
-            names,
-            values,
-            &it.result.0,
+            tables, kind, extract, joiner, names, values, result,
         ))
     }
 }
@@ -99,16 +92,17 @@ impl<K: Data, V: Data> Table<K, V> {
 fn join(left: &Flow, right: &Flow, kind: JoinKind, joiner: Binary) -> Flow {
     let flows = [left, left.partner(right)];
     left.copartition(flows[1]);
+
     let mut graph = left.graph();
-    let [merge, this, other] =
-        ["KTABLE-MERGE", "KTABLE-JOINTHIS", "KTABLE-JOINOTHER"].map(|it| graph.name(it));
+    let merge = graph.name("KTABLE-MERGE");
+    let this = graph.name("KTABLE-JOINTHIS");
+    let other = graph.name("KTABLE-JOINOTHER");
 
     let tables = flows.map(|flow| flow.node);
-    for side in [Side::Left, Side::Right]
-        .into_iter()
-        .filter(|side| kind.keeps(*side))
-    {
-        graph.send_old(tables[side as usize], true);
+    for side in [Side::Left, Side::Right] {
+        if kind.keeps(side) {
+            graph.send_old(tables[side as usize], true);
+        }
     }
 
     let getters = tables.map(|table| graph.uncached_getter(table));
@@ -126,11 +120,8 @@ fn join(left: &Flow, right: &Flow, kind: JoinKind, joiner: Binary) -> Flow {
             side,
             send_old: false,
         };
-        flows[side as usize].then_named(
-            name,
-            operator,
-            &join.getters[side.other() as usize].stores(),
-        )
+        let other_stores = join.getters[side.other() as usize].stores();
+        flows[side as usize].then_named(name, operator, &other_stores)
     };
     Flow::merged(merge, &[side(this, Side::Left), side(other, Side::Right)])
 }
@@ -171,12 +162,12 @@ impl Names {
             subscribe: step("registration-processor", "REGISTRATION"),
             registration_ends: ends("registration"),
             store: step("store", "STATE-STORE"),
-            // one node here does the work of two there
-            register: (
-                step("receive", "PROCESSOR"),
-                step("join-foreign", "PROCESSOR"),
-            )
-                .0,
+            register: {
+                // One node here does the work of two there. The number of the second is used up.
+                let receive = step("receive", "PROCESSOR");
+                step("join-foreign", "PROCESSOR");
+                receive
+            },
             notify: step("notify", "PROCESSOR"),
             responses: step("response", "RESPONSE") + "-topic",
             response_ends: ends("response"),
@@ -187,10 +178,12 @@ impl Names {
     }
 }
 
+/// Adds the nodes of a foreign-key join, which `operator::foreign_key` describes.
 fn foreign_join(
     [left, right]: [&Flow; 2],
     kind: JoinKind,
-    [extract, joiner]: [Binary; 2],
+    extract: Binary,
+    joiner: Binary,
     names: Names,
     values: Codec,
     result: &StoreOptions,
@@ -201,6 +194,7 @@ fn foreign_join(
         graph.send_old(table, true);
         graph.uncached_getter(table)
     });
+
     let codecs = [bytes.clone(), bytes.clone()];
     let subscriptions = graph.add_store(
         names.store,
@@ -230,37 +224,42 @@ fn foreign_join(
     });
 
     drop(graph);
-    let step =
-        |flow: &Flow, name: String, step: ForeignStep, stores: &[usize], keys: &Codec| Flow {
-            keys: keys.clone(),
-            ..flow.then_named(name, Operator::ForeignJoin(join.clone(), step), stores)
-        };
 
-    let registrations = step(
+    // Each step emits records with these `keys`.
+    let add_step = |parent: &Flow, name: String, step, stores: &[usize], keys: &Codec| {
+        let operator = Operator::ForeignJoin(join.clone(), step);
+        Flow {
+            keys: keys.clone(),
+            ..parent.then_named(name, operator, stores)
+        }
+    };
+
+    // The left table sends subscriptions to the tasks that have its foreign keys.
+    let registrations = add_step(
         left,
         names.subscribe,
         ForeignStep::Subscribe,
         &[],
         &right.keys,
     );
-
     let registrations = registrations.through(
         &names.registrations,
         names.registration_ends,
         Values::Plain(bytes.clone()),
     );
     registrations.copartition(right);
-    let merge = format!("{}-merge", names.response_ends[0]);
 
+    // Those answer each subscription, and each later change of the right table.
+    let merge = format!("{}-merge", names.response_ends[0]);
     let answers = [
-        step(
+        add_step(
             &registrations,
             names.register,
             ForeignStep::Register,
             &right_stores,
             &left.keys,
         ),
-        step(
+        add_step(
             right,
             names.notify,
             ForeignStep::Notify,
@@ -276,7 +275,8 @@ fn foreign_join(
     );
     let sources = responses.copartition(left);
 
-    let resolved = step(
+    // The responses are joined with the current values of the left table.
+    let resolved = add_step(
         &responses,
         names.resolve,
         ForeignStep::Resolve,
@@ -284,10 +284,10 @@ fn foreign_join(
         &left.keys,
     );
 
-    Flow {
+    let joined = Flow {
         values,
         sources,
         ..resolved
-    }
-    .table(names.result, names.result_store, result)
+    };
+    joined.table(names.result, names.result_store, result)
 }

@@ -46,21 +46,7 @@ impl Aggregate {
 
         context.stores[self.store].select(key)?;
         let may_close = match self.rule {
-            WindowRule::None => {
-                let (aggregate, timestamp) = context.stores[self.store].read().await?;
-                let old = context.old_value(self.store, &aggregate);
-                let value = (self.folds.add)(&message.key, &message.value, aggregate);
-                let timestamp = timestamp.max(message.timestamp);
-                return context.update(
-                    self.store,
-                    Message {
-                        value,
-                        old,
-                        timestamp,
-                        ..message
-                    },
-                );
-            }
+            WindowRule::None => return self.unwindowed(context, message).await,
             WindowRule::Time(windows) => self.time_windows(context, &message, windows).await?,
             WindowRule::Sliding(windows) => {
                 self.sliding_windows(context, &message, windows).await?
@@ -69,27 +55,36 @@ impl Aggregate {
         };
 
         if may_close && self.on_close {
-            return self
-                .emit_closed(
-                    context,
-                    Message {
-                        old: Datum::Null,
-                        ..message
-                    },
-                )
-                .await;
+            // `emit_closed` takes `old` as the place at which to continue.
+            let first_page = Message {
+                old: Datum::Null,
+                ..message
+            };
+            return self.emit_closed(context, first_page).await;
         }
 
         Ok(())
     }
 
-    /// Advances the stream time of the operator. Returns the time before which windows are closed.
-    pub(super) fn advance(&self, context: &mut Context, timestamp: i64) -> i64 {
-        context.stores[self.store]
-            .advance(self.clock, timestamp)
-            .saturating_sub(self.rule.grace().unwrap_or(0))
+    async fn unwindowed(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
+        let (aggregate, timestamp) = context.stores[self.store].read().await?;
+        let old = context.old_value(self.store, &aggregate);
+        let update = Message {
+            value: (self.folds.add)(&message.key, &message.value, aggregate),
+            old,
+            timestamp: timestamp.max(message.timestamp),
+            ..message
+        };
+        context.update(self.store, update)
     }
 
+    /// Advances the stream time of the operator. Returns the time before which windows are closed.
+    pub(super) fn advance(&self, context: &mut Context, timestamp: i64) -> i64 {
+        let stream_time = context.stores[self.store].advance(self.clock, timestamp);
+        stream_time.saturating_sub(self.rule.grace().unwrap_or(0))
+    }
+
+    /// Notes that a record has come too late for `window`.
     pub(super) fn late(&self, context: &mut Context, window: Window) {
         context.skip(Skip::Late {
             window,
@@ -110,13 +105,12 @@ impl Aggregate {
         state.select_window(window);
         state.write(value.any(), timestamp, &message.headers)?;
 
-        if let Some(keys) = state
-            .spec
-            .windowed
-            .filter(|_| !self.on_close && !state.is_cached())
+        if let Some(keys) = state.spec.windowed
+            && !self.on_close
+            && !state.is_cached()
         {
-            let mut update =
-                message.derive((keys.wrap)(message.key.clone(), window), value, timestamp);
+            let key = (keys.wrap)(message.key.clone(), window);
+            let mut update = message.derive(key, value, timestamp);
             update.old = old;
             context.emit(update);
         }
@@ -134,13 +128,8 @@ impl Aggregate {
     ) -> Result<(), Fault> {
         let old = context.old_value(self.store, &aggregate);
         let value = (self.folds.add)(&message.key, &message.value, aggregate);
-        self.put(
-            context,
-            message,
-            window,
-            (value, timestamp.max(message.timestamp)),
-            old,
-        )
+        let timestamp = timestamp.max(message.timestamp);
+        self.put(context, message, window, (value, timestamp), old)
     }
 
     async fn time_windows(
@@ -171,6 +160,8 @@ impl Aggregate {
     ) -> Result<bool, Fault> {
         let time = message.timestamp;
         let close = self.advance(context, time);
+
+        // The record merges all sessions that are at most `gap` away.
         let mut near = context.stores[self.store]
             .fetch(time - gap, i64::MAX)
             .await?;
@@ -180,39 +171,37 @@ impl Aggregate {
             start: time,
             end: time,
         };
-        let span = |a: Window, b: Window| Window {
-            start: a.start.min(b.start),
-            end: a.end.max(b.end),
-        };
-        let merged = near.iter().map(|(session, _)| *session).fold(alone, span);
+        let mut merged = alone;
+        for (session, _) in &near {
+            merged.start = merged.start.min(session.start);
+            merged.end = merged.end.max(session.end);
+        }
         if merged.end < close {
             self.late(context, merged);
             return Ok(true);
         }
 
-        // the updates of sessions have no headers in Kafka Streams
-        let bare = Message {
-            key: message.key.clone(),
-            ..Message::default()
-        };
         let mut aggregate = Datum::Null;
-        let mut replaced = Datum::Null;
-
         if let Some(merge) = &self.folds.merge {
-            aggregate = near.iter().fold(aggregate, |sum, (_, (value, _))| {
-                merge(&message.key, value, sum)
-            });
+            for (_, (value, _)) in &near {
+                aggregate = merge(&message.key, value, aggregate);
+            }
         }
-
         let value = (self.folds.add)(&message.key, &message.value, aggregate);
 
-        // the old sessions must stay if the new one cannot be written
+        // The old sessions must stay if the new one cannot be written, so try that first.
         if !near.is_empty() {
             let state = &mut context.stores[self.store];
             state.select_window(merged);
             state.encode(value.any(), merged.end)?;
         }
 
+        // The updates of sessions have no headers in Kafka Streams.
+        let bare = Message {
+            key: message.key.clone(),
+            ..Message::default()
+        };
+        let mut replaced = Datum::Null;
         for (session, (old, _)) in near {
             if merged == alone {
                 replaced = old;
@@ -244,23 +233,22 @@ impl Aggregate {
     pub async fn emit_closed(&self, context: &mut Context, message: Message) -> Result<(), Fault> {
         let state = &mut context.stores[self.store];
         let close = state.clocks[self.clock].saturating_sub(self.rule.grace().unwrap_or(0));
-        let (Some(times), Some(segments)) =
-            (self.closed(state.emitted, close), state.spec.segments())
-        else {
+        let Some(times) = self.closed(state.emitted, close) else {
+            return Ok(());
+        };
+        let Some(segments) = state.spec.segments() else {
             return Ok(());
         };
 
-        let mut page = segments
-            .index_page(&*state.raw, message.old.get::<Bytes>(), times)
-            .await?;
+        let cursor = message.old.get::<Bytes>();
+        let mut page = segments.index_page(&*state.raw, cursor, times).await?;
         for (key, slot) in page.iter().filter_map(|index| segments.split_index(index)) {
             let entry = segments.entry(key, slot);
             if let Some(value) = state.raw.get(&entry).await? {
                 let (value, timestamp) = state.spec.value(&value)?;
                 let timestamp = if timestamp < 0 { slot.time } else { timestamp };
-                context
-                    .emitted
-                    .push(message.derive(state.spec.key(&entry)?, value, timestamp));
+                let key = state.spec.key(&entry)?;
+                context.emitted.push(message.derive(key, value, timestamp));
             }
         }
 

@@ -13,6 +13,7 @@
 use std::ops::Bound;
 
 use bytes::{BufMut, Bytes};
+use milena_probe::reachable;
 
 use super::{Binary, Getter, JoinKind, murmur3};
 use crate::context::{Context, Skip};
@@ -22,13 +23,16 @@ use crate::fields::{Fields, put_nullable};
 use crate::serdes::Codec;
 use crate::store::{PAGE, page_after};
 
+/// The flag in the version byte of a message without a hash.
 const NO_HASH: u8 = 0x80;
 
+// The instructions of a subscription.
 const DELETE: u8 = 0;
 const DELETE_AND_ANSWER: u8 = 1;
 const ANSWER_ALWAYS: u8 = 2;
 const ANSWER_IF_PRESENT: u8 = 3;
 
+/// The hash of a left value; `None` for null.
 type Hash = Option<[u8; 16]>;
 
 /// The nodes of a join.
@@ -85,17 +89,24 @@ fn read_hash(first: u8, fields: &mut Fields<'_>) -> Option<Hash> {
 fn read_subscription(bytes: &[u8]) -> Option<Subscription<'_>> {
     let mut fields = Fields(bytes);
     let first = fields.byte()?;
-    let instruction = fields.byte().filter(|it| *it <= ANSWER_IF_PRESENT)?;
+    let instruction = fields.byte()?;
+    if instruction > ANSWER_IF_PRESENT {
+        return None;
+    }
     let hash = read_hash(first, &mut fields)?;
 
-    let (key, partition) = match first & !NO_HASH {
+    let version = first & !NO_HASH;
+    let (key, partition) = match version {
         0 => (fields.0, None),
-        1 => fields
-            .0
-            .split_last_chunk()
-            .map(|(key, partition)| (key, Some(i32::from_be_bytes(*partition))))?,
+        1 => {
+            let (key, partition) = fields.0.split_last_chunk()?;
+            (key, Some(i32::from_be_bytes(*partition)))
+        }
         _ => return None,
     };
+    if partition.is_some_and(|partition| partition < 0) {
+        return None;
+    }
 
     Some(Subscription {
         instruction,
@@ -103,13 +114,27 @@ fn read_subscription(bytes: &[u8]) -> Option<Subscription<'_>> {
         key,
         partition,
     })
-    .filter(|_| partition.is_none_or(|it| it >= 0))
 }
 
 fn read_response(bytes: &[u8]) -> Option<(Hash, &[u8])> {
     let mut fields = Fields(bytes);
-    let first = fields.byte().filter(|first| first & !NO_HASH == 0)?;
-    Some((read_hash(first, &mut fields)?, fields.0))
+    let first = fields.byte()?;
+    let version = first & !NO_HASH;
+    if version != 0 {
+        return None;
+    }
+
+    let hash = read_hash(first, &mut fields)?;
+    Some((hash, fields.0))
+}
+
+/// The lowest key above all keys that begin with `prefix`.
+fn prefix_end(prefix: &[u8]) -> Vec<u8> {
+    // The first byte belongs to a length, so it is below 0xff.
+    let last = prefix.iter().rposition(|byte| *byte < 0xff).unwrap_or(0);
+    let mut end = prefix[..=last].to_vec();
+    end[last] = end[last].saturating_add(1);
+    end
 }
 
 fn malformed(what: &str) -> Fault {
@@ -130,24 +155,20 @@ impl ForeignJoin {
             ForeignStep::Subscribe => self.subscribe(context, &message),
             ForeignStep::Register => self.register(context, message).await,
             ForeignStep::Notify => {
-                self.notify(
-                    context,
-                    Message {
-                        old: Datum::Null,
-                        ..message
-                    },
-                )
-                .await
+                // `notify` takes `old` as the place at which to continue.
+                let first_page = Message {
+                    old: Datum::Null,
+                    ..message
+                };
+                self.notify(context, first_page).await
             }
             ForeignStep::Resolve => self.resolve(context, message).await,
         }
     }
 
     fn hash(&self, value: &Datum) -> Result<Hash, Fault> {
-        Ok(self
-            .left_values
-            .bytes(value)?
-            .map(|bytes| murmur3::hash(&bytes)))
+        let bytes = self.left_values.bytes(value)?;
+        Ok(bytes.map(|bytes| murmur3::hash(&bytes)))
     }
 
     fn subscribe(&self, context: &mut Context, message: &Message) -> Result<(), Fault> {
@@ -163,43 +184,38 @@ impl ForeignJoin {
         let new = extract(&message.value);
         let moved =
             !old.is_null() && self.foreign_keys.bytes(&old)? != self.foreign_keys.bytes(&new)?;
-        let requests = if self.kind == JoinKind::Left {
+
+        // A row that has left a foreign key unsubscribes from it, and then subscribes to its new
+        // one.
+        let (unsubscribe, subscribe) = if self.kind == JoinKind::Left {
             let changed = !(message.old.is_null() && message.value.is_null());
-            [
-                moved.then_some((old, DELETE)),
-                changed.then_some((new, ANSWER_ALWAYS)),
-            ]
+            (DELETE, changed.then_some(ANSWER_ALWAYS))
         } else if new.is_null() {
             if !message.value.is_null() {
                 context.skip(Skip::NullKey);
             }
-            [moved.then_some((old, DELETE_AND_ANSWER)), None]
+            (DELETE_AND_ANSWER, None)
+        } else if moved {
+            (DELETE, Some(ANSWER_ALWAYS))
         } else {
-            [
-                moved.then_some((old, DELETE)),
-                Some((
-                    new,
-                    if moved {
-                        ANSWER_ALWAYS
-                    } else {
-                        ANSWER_IF_PRESENT
-                    },
-                )),
-            ]
+            (DELETE, Some(ANSWER_IF_PRESENT))
         };
+        let requests = [
+            moved.then_some((old, unsubscribe)),
+            subscribe.map(|instruction| (new, instruction)),
+        ];
 
         let hash = self.hash(&message.value)?;
         let key = self.primary_keys.bytes(&message.key)?.unwrap_or_default();
 
         for (foreign_key, instruction) in requests.into_iter().flatten() {
-            let mut bytes = vec![if hash.is_some() { 1 } else { 1 | NO_HASH }, instruction];
+            let version = if hash.is_some() { 1 } else { 1 | NO_HASH };
+            let mut bytes = vec![version, instruction];
             bytes.extend(hash.iter().flatten().chain(&key));
             bytes.put_i32(context.partition);
-            context.emit(message.derive(
-                foreign_key,
-                Datum::new(Bytes::from(bytes)),
-                message.timestamp,
-            ));
+
+            let subscription = Datum::new(Bytes::from(bytes));
+            context.emit(message.derive(foreign_key, subscription, message.timestamp));
         }
 
         Ok(())
@@ -207,11 +223,9 @@ impl ForeignJoin {
 
     /// What the keys of the subscriptions to `foreign_key` begin with.
     fn prefix(&self, foreign_key: &Datum) -> Result<Vec<u8>, Fault> {
+        let key = self.foreign_keys.bytes(foreign_key)?;
         let mut prefix = Vec::new();
-        put_nullable(
-            &mut prefix,
-            self.foreign_keys.bytes(foreign_key)?.as_deref(),
-        );
+        put_nullable(&mut prefix, key.as_deref());
         Ok(prefix)
     }
 
@@ -221,10 +235,9 @@ impl ForeignJoin {
         value: &[u8],
         message: &Message,
     ) -> Result<Message, Fault> {
-        let key = self
-            .primary_keys
-            .0
-            .parse(&self.primary_keys.1, "primary key", Some(to.key))?;
+        let Part(codec, topic) = &self.primary_keys;
+        let key = codec.parse(topic, "primary key", Some(to.key))?;
+
         let mut bytes = vec![if to.hash.is_some() { 0 } else { NO_HASH }];
         bytes.extend(to.hash.iter().flatten().chain(value));
 
@@ -246,8 +259,11 @@ impl ForeignJoin {
         }
 
         let (value, timestamp) = self.right.get(context, &message.key).await?;
-        let answers =
-            instruction != DELETE && (instruction != ANSWER_IF_PRESENT || !value.is_null());
+        let must_answer = match instruction {
+            DELETE => false,
+            ANSWER_IF_PRESENT => !value.is_null(),
+            _ => true,
+        };
         let value = if instruction == DELETE_AND_ANSWER {
             None
         } else {
@@ -258,13 +274,19 @@ impl ForeignJoin {
 
         if !message.key.is_null() {
             let key = [&self.prefix(&message.key)?, subscription.key].concat();
-            let stored =
-                (instruction >= ANSWER_ALWAYS).then(|| [&time.to_be_bytes()[..], &bytes].concat());
+            let is_delete = matches!(instruction, DELETE | DELETE_AND_ANSWER);
+            let stored = if is_delete {
+                None
+            } else {
+                Some([&time.to_be_bytes()[..], &bytes].concat())
+            };
             context.stores[self.subscriptions].check_size(&key, stored.as_deref())?;
             context.stores[self.subscriptions].put_raw(&key, stored.as_deref(), time);
         }
 
-        context.emitted.extend(answers.then_some(response));
+        if must_answer {
+            context.emit(response);
+        }
         Ok(())
     }
 
@@ -274,13 +296,7 @@ impl ForeignJoin {
         let state = &context.stores[self.subscriptions];
         let value = self.right_values.bytes(&message.value)?.unwrap_or_default();
 
-        // the first byte belongs to a length, so it is below 0xff
-        let mut end = prefix[..=prefix.iter().rposition(|byte| *byte < 0xff).unwrap_or(0)].to_vec();
-        end.iter_mut()
-            .rev()
-            .take(1)
-            .for_each(|byte| *byte = byte.saturating_add(1));
-
+        let end = prefix_end(&prefix);
         let page = page_after(
             &*state.raw,
             message.old.get(),
@@ -290,13 +306,14 @@ impl ForeignJoin {
         .await?;
 
         for (_, stored) in &page {
-            let subscription = stored.get(8..).and_then(read_subscription);
-            let subscription =
-                subscription.ok_or_else(|| state.spec.damaged("a value is not a subscription"))?;
-            let response = self.response(&subscription, &value, &message);
-            context
-                .emitted
-                .push(response.map_err(|fault| state.spec.damaged(fault.message))?);
+            // The value begins with its timestamp.
+            let Some(subscription) = stored.get(8..).and_then(read_subscription) else {
+                return Err(state.spec.damaged("a value is not a subscription"));
+            };
+            let response = self
+                .response(&subscription, &value, &message)
+                .map_err(|fault| state.spec.damaged(fault.message))?;
+            context.emitted.push(response);
         }
 
         if let Some((last, _)) = page.get(PAGE - 1) {
@@ -313,21 +330,20 @@ impl ForeignJoin {
         let bytes = message.value.take().typed::<Bytes>().unwrap_or_default();
         let (hash, foreign) = read_response(&bytes).ok_or_else(|| malformed("response"))?;
         let Part(codec, topic) = &self.right_values;
-        let foreign = codec.parse(
-            topic,
-            "foreign value",
-            Some(foreign).filter(|bytes| !bytes.is_empty()),
-        )?;
-        let (current, _) = self.left.get(context, &message.key).await?;
+        let foreign = (!foreign.is_empty()).then_some(foreign);
+        let foreign = codec.parse(topic, "foreign value", foreign)?;
 
-        // otherwise the response to a newer subscription is on its way
-        if hash == self.hash(&current)? {
-            if !current.is_null() && (self.kind == JoinKind::Left || !foreign.is_null()) {
-                message.value = (self.joiner)(&current, &foreign);
-            }
-            context.emit(message);
+        let (current, _) = self.left.get(context, &message.key).await?;
+        if hash != self.hash(&current)? {
+            // The left value has changed, and the response to its new subscription is on its way.
+            reachable!("streams: a foreign-key join drops an outdated response");
+            return Ok(());
         }
 
+        if !current.is_null() && (self.kind == JoinKind::Left || !foreign.is_null()) {
+            message.value = (self.joiner)(&current, &foreign);
+        }
+        context.emit(message);
         Ok(())
     }
 }

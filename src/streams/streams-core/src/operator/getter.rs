@@ -77,26 +77,16 @@ impl Getter {
                 Getter::Store(store) => read(context, *store, key).await,
                 Getter::Mapped(parent, map) => {
                     let (value, timestamp) = parent.get(context, key).await?;
-                    let value = if value.is_null() {
-                        value
-                    } else {
-                        map(key, &value)
-                    };
-                    Ok(if value.is_null() {
-                        ABSENT
-                    } else {
-                        (value, timestamp)
-                    })
+                    if value.is_null() {
+                        return Ok(ABSENT);
+                    }
+                    Ok(stored(map(key, &value), timestamp))
                 }
                 Getter::Joined(join) => {
-                    let left = join.getters[0].get(context, key).await?;
-                    let right = join.getters[1].get(context, key).await?;
-                    let value = join.result(Side::Left, &left.0, &right.0);
-                    Ok(if value.is_null() {
-                        ABSENT
-                    } else {
-                        (value, left.1.max(right.1))
-                    })
+                    let (left, left_time) = join.getters[0].get(context, key).await?;
+                    let (right, right_time) = join.getters[1].get(context, key).await?;
+                    let value = join.result(Side::Left, &left, &right);
+                    Ok(stored(value, left_time.max(right_time)))
                 }
                 Getter::Suppressed(parent, buffer) => {
                     match suppress::prior(context, *buffer, key).await? {
@@ -106,6 +96,15 @@ impl Getter {
                 }
             }
         })
+    }
+}
+
+/// A null value has no timestamp.
+fn stored(value: Datum, timestamp: i64) -> Stored {
+    if value.is_null() {
+        ABSENT
+    } else {
+        (value, timestamp)
     }
 }
 
@@ -127,7 +126,7 @@ async fn read(context: &mut Context, store: usize, key: &Datum) -> Result<Stored
     state.select_window(window);
     let (value, timestamp) = state.read().await?;
 
-    // a session has the time of its end
+    // A session has the time of its end.
     let timestamp = if timestamp < 0 && !value.is_null() {
         window.end
     } else {

@@ -5,22 +5,17 @@ const SEED: u64 = 104_729;
 const C1: u64 = 0x87c3_7b91_1142_53d5;
 const C2: u64 = 0x4cf5_ad43_2745_937f;
 
+/// The two scrambled words of a block of at most 16 bytes.
 fn words(block: &[u8]) -> (u64, u64) {
     let mut padded = [0; 16];
     padded[..block.len()].copy_from_slice(block);
     let both = u128::from_le_bytes(padded);
-    let first = (both as u64)
-        .wrapping_mul(C1)
-        .rotate_left(31)
-        .wrapping_mul(C2);
+    let low = both as u64;
+    let high = (both >> 64) as u64;
 
-    (
-        first,
-        ((both >> 64) as u64)
-            .wrapping_mul(C2)
-            .rotate_left(33)
-            .wrapping_mul(C1),
-    )
+    let k1 = low.wrapping_mul(C1).rotate_left(31).wrapping_mul(C2);
+    let k2 = high.wrapping_mul(C2).rotate_left(33).wrapping_mul(C1);
+    (k1, k2)
 }
 
 fn mix(mut hash: u64) -> u64 {
@@ -34,7 +29,8 @@ pub(super) fn hash(data: &[u8]) -> [u8; 16] {
     let mut h1 = SEED;
     let mut h2 = SEED;
     let (blocks, tail) = data.as_chunks::<16>();
-    for (k1, k2) in blocks.iter().map(|block| words(block)) {
+    for block in blocks {
+        let (k1, k2) = words(block);
         h1 = (h1 ^ k1)
             .rotate_left(27)
             .wrapping_add(h2)
@@ -51,8 +47,12 @@ pub(super) fn hash(data: &[u8]) -> [u8; 16] {
     let length = data.len() as u64;
     h1 = h1 ^ k1 ^ length;
     h2 = h2 ^ k2 ^ length;
+
     h1 = h1.wrapping_add(h2);
-    (h1, h2) = (mix(h1), mix(h2.wrapping_add(h1)));
+    h2 = h2.wrapping_add(h1);
+    h1 = mix(h1);
+    h2 = mix(h2);
     h1 = h1.wrapping_add(h2);
-    (u128::from(h1) << 64 | u128::from(h2.wrapping_add(h1))).to_be_bytes()
+    h2 = h2.wrapping_add(h1);
+    (u128::from(h1) << 64 | u128::from(h2)).to_be_bytes()
 }

@@ -15,6 +15,7 @@ struct Slide<'a> {
     context: &'a mut Context,
     message: &'a Message,
     size: i64,
+    /// Windows that end before this time are closed.
     close: i64,
     /// The starts of the windows that were found.
     starts: Vec<i64>,
@@ -30,10 +31,9 @@ impl Aggregate {
         &self,
         context: &mut Context,
         message: &Message,
-        SlidingWindows {
-            difference: size, ..
-        }: SlidingWindows,
+        windows: SlidingWindows,
     ) -> Result<bool, Fault> {
+        let size = windows.difference;
         let time = message.timestamp;
         let close = self.advance(context, time);
         if time.saturating_add(size) < close {
@@ -58,14 +58,20 @@ impl Aggregate {
         };
 
         if time < size {
-            slide.early(found).map(|()| false)
+            slide.early(found)?;
+            Ok(false)
         } else {
-            slide.regular(found).map(|()| true)
+            slide.regular(found)?;
+            Ok(true)
         }
     }
 }
 
 impl Slide<'_> {
+    fn exists(&self, start: i64) -> bool {
+        self.starts.binary_search(&start).is_ok()
+    }
+
     /// Adds the record to the window at `start`, which has the aggregate `base`, or would have it
     /// if it existed.
     fn add(&mut self, start: i64, base: Stored) -> Result<(), Fault> {
@@ -74,69 +80,64 @@ impl Slide<'_> {
         if window.end < self.close {
             operator.late(self.context, window);
             Ok(())
-        } else if self.starts.binary_search(&start).is_ok() {
+        } else if self.exists(start) {
             operator.add(self.context, self.message, window, base)
         } else {
-            let value = (operator.folds.add)(&self.message.key, &self.message.value, base.0);
-            operator.put(
-                self.context,
-                self.message,
-                window,
-                (value, self.message.timestamp),
-                Datum::Null,
-            )
+            let (aggregate, _) = base;
+            let value = (operator.folds.add)(&self.message.key, &self.message.value, aggregate);
+            let stored = (value, self.message.timestamp);
+            operator.put(self.context, self.message, window, stored, Datum::Null)
         }
     }
 
     /// Creates the right window of the previous record, if this record is the first in it.
     fn previous_right(&mut self) -> Result<(), Fault> {
-        let contains = |start: &i64| start.saturating_add(self.size) >= self.message.timestamp;
-        match self
-            .previous
-            .map(|time| time.saturating_add(1))
-            .filter(contains)
-        {
-            Some(start) if self.starts.binary_search(&start).is_err() => {
-                self.add(start, (Datum::Null, -1))
-            }
-            _ => Ok(()),
+        let Some(previous) = self.previous else {
+            return Ok(());
+        };
+
+        let start = previous.saturating_add(1);
+        let contains_record = start.saturating_add(self.size) >= self.message.timestamp;
+        if contains_record && !self.exists(start) {
+            self.add(start, (Datum::Null, -1))?;
         }
+        Ok(())
     }
 
     /// Creates the right window of this record, if later records are in it.
     fn own_right(&mut self) -> Result<(), Fault> {
+        let Some((aggregate, latest)) = self.right.take() else {
+            return Ok(());
+        };
+
         let start = self.message.timestamp.saturating_add(1);
-        match self.right.take() {
-            Some(later) if later.1 >= start && self.starts.binary_search(&start).is_err() => {
-                self.operator.put(
-                    self.context,
-                    self.message,
-                    Window::sized(start, self.size),
-                    later,
-                    Datum::Null,
-                )
-            }
-            _ => Ok(()),
+        if latest >= start && !self.exists(start) {
+            let window = Window::sized(start, self.size);
+            let stored = (aggregate, latest);
+            self.operator
+                .put(self.context, self.message, window, stored, Datum::Null)?;
         }
+        Ok(())
     }
 
+    /// Adds a record whose left window starts at or after time 0.
     fn regular(mut self, found: Vec<(Window, Stored)>) -> Result<(), Fault> {
         let time = self.message.timestamp;
         let mut has_left = false;
+        // The aggregate of the earlier records in the left window, in case that is new.
         let mut before = Datum::Null;
-        for (window, stored) in found
-            .into_iter()
-            .rev()
-            .filter(|(window, _)| window.start <= time)
-        {
-            let latest = stored.1;
+
+        for (window, stored) in found.into_iter().rev() {
+            if window.start > time {
+                continue;
+            }
+
+            let (_, latest) = stored;
             if window.end < time {
                 self.previous = Some(latest);
-                before = if latest >= time - self.size {
-                    stored.0
-                } else {
-                    Datum::Null
-                };
+                if latest >= time - self.size {
+                    (before, _) = stored;
+                }
                 break;
             }
 
@@ -147,7 +148,7 @@ impl Slide<'_> {
             self.add(window.start, stored)?;
             if window.end == time {
                 if latest >= time {
-                    // an earlier record had the same time, and created every window
+                    // An earlier record had the same time, and created every window.
                     return Ok(());
                 }
                 has_left = true;
@@ -163,12 +164,18 @@ impl Slide<'_> {
         self.own_right()
     }
 
+    /// Adds a record whose time is less than the size of a window.
     fn early(mut self, found: Vec<(Window, Stored)>) -> Result<(), Fault> {
         let time = self.message.timestamp;
         let mut first = None;
-        for (window, stored) in found.into_iter().filter(|(window, _)| window.start <= time) {
+        for (window, stored) in found {
+            if window.start > time {
+                continue;
+            }
+
             if window.start == 0 {
-                self.previous = Some(stored.1).filter(|latest| *latest < time);
+                let (_, latest) = stored;
+                self.previous = (latest < time).then_some(latest);
                 first = Some(stored);
             } else {
                 self.right = Some(stored.clone());

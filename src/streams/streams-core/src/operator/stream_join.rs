@@ -35,38 +35,46 @@ pub(crate) struct StreamJoin {
     pub waiting: Option<usize>,
 }
 
+/// Where the search for closed windows continues on its next page.
+#[derive(Clone)]
+struct SearchCursor {
+    last_key: Bytes,
+    /// For each side, whether an open window was seen.
+    seen_open: [bool; 2],
+}
+
 fn waiting_key(time: i64, side: Side, key: &[u8]) -> Vec<u8> {
-    [
-        &time.to_be_bytes()[..],
-        &[u8::from(side == Side::Left)],
-        key,
-    ]
-    .concat()
+    let is_left = u8::from(side == Side::Left);
+    [&time.to_be_bytes()[..], &[is_left], key].concat()
 }
 
 fn split_key<'a>(state: &State, raw: &'a [u8]) -> Result<(i64, Side, &'a [u8]), Fault> {
     let mut fields = Fields(raw);
-    let head = fields.long().filter(|time| *time >= 0).zip(fields.byte());
-    let (time, flag) = head.ok_or_else(|| state.spec.damaged("a key has no time"))?;
-    Ok((
-        time,
-        if flag == 1 { Side::Left } else { Side::Right },
-        fields.0,
-    ))
+    match (fields.long(), fields.byte()) {
+        (Some(time), Some(flag)) if time >= 0 => {
+            let side = if flag == 1 { Side::Left } else { Side::Right };
+            Ok((time, side, fields.0))
+        }
+        _ => Err(state.spec.damaged("a key has no time")),
+    }
 }
 
 fn split_list<'a>(state: &State, raw: &'a [u8]) -> Result<Vec<&'a [u8]>, Fault> {
+    let damaged = || state.spec.damaged("a value is not a list");
     let mut fields = Fields(raw);
-    let count = fields
-        .byte()
-        .filter(|flag| *flag == VARIABLE_SIZE)
-        .and_then(|_| fields.int());
-    let items = count.and_then(|count| {
-        (0..count)
-            .map(|_| fields.sized().filter(|item| !item.is_empty()))
-            .collect()
-    });
-    items.ok_or_else(|| state.spec.damaged("a value is not a list"))
+    if fields.byte() != Some(VARIABLE_SIZE) {
+        return Err(damaged());
+    }
+
+    let count = fields.int().ok_or_else(damaged)?;
+    let mut items = Vec::new();
+    for _ in 0..count {
+        match fields.sized() {
+            Some(item) if !item.is_empty() => items.push(item),
+            _ => return Err(damaged()),
+        }
+    }
+    Ok(items)
 }
 
 impl StreamJoin {
@@ -84,10 +92,13 @@ impl StreamJoin {
         context.stores[self.stores[0]].clocks[0]
     }
 
+    /// Whether a record of `side` at `time` may still get a partner.
     fn is_open(&self, time: i64, side: Side, stream_time: i64) -> bool {
-        time.saturating_add(self.reach(side).1)
-            .saturating_add(self.windows.grace)
-            >= stream_time
+        let (_, after) = self.reach(side);
+        let closes_at = time
+            .saturating_add(after)
+            .saturating_add(self.windows.grace);
+        closes_at >= stream_time
     }
 
     pub async fn process(
@@ -115,22 +126,18 @@ impl StreamJoin {
             return Ok(());
         }
 
-        let due = |store: usize| {
-            let next = context.stores[store].emitted;
-            message.timestamp == now && (next < 0 || !self.is_open(next, side, now))
-        };
-
-        if self.waiting.is_some_and(due) {
-            return self
-                .emit_unjoined(
-                    context,
-                    Message {
-                        old: Datum::Null,
-                        ..message
-                    },
-                    side,
-                )
-                .await;
+        // Only a record at the stream time can have closed windows.
+        if let Some(waiting) = self.waiting
+            && message.timestamp == now
+        {
+            let next = context.stores[waiting].emitted;
+            if next < 0 || !self.is_open(next, side, now) {
+                let first_page = Message {
+                    old: Datum::Null,
+                    ..message
+                };
+                return self.emit_unjoined(context, first_page, side).await;
+            }
         }
 
         self.join(context, message, side).await
@@ -144,6 +151,8 @@ impl StreamJoin {
 
         let state = &mut context.stores[self.stores[side as usize]];
         state.select(key)?;
+
+        // The sequence number keeps records with the same key and time apart.
         state.sequence = (state.sequence.max(0) & i64::from(i32::MAX)) + 1;
         state.select_slot(Slot {
             time: message.timestamp,
@@ -151,7 +160,7 @@ impl StreamJoin {
         });
 
         let Some(value) = message.value.any() else {
-            // Kafka Streams logs a tombstone, and the retention does not count from it
+            // Kafka Streams logs a tombstone, and the retention does not count from it.
             return state.erase(message.timestamp);
         };
 
@@ -166,8 +175,9 @@ impl StreamJoin {
     }
 
     async fn join(&self, context: &mut Context, message: Message, side: Side) -> Result<(), Fault> {
-        // first, so that a record that cannot be serialised has no effect
+        // This comes first, so that a record that cannot be serialised has no effect.
         self.keep(context, &message, side)?;
+
         let (before, after) = self.reach(side);
         let time = message.timestamp;
         let other = self.stores[side.other() as usize];
@@ -179,7 +189,10 @@ impl StreamJoin {
         context.stores[other].select(key)?;
         let partners = context.stores[other].fetch(time - before, last).await?;
         for (window, (partner, _)) in &partners {
-            if let Some(waiting) = self.waiting.filter(|_| self.kind.keeps(side.other())) {
+            // The partner no longer waits.
+            if let Some(waiting) = self.waiting
+                && self.kind.keeps(side.other())
+            {
                 let key = waiting_key(window.start, side.other(), context.stores[other].selected());
                 if context.stores[waiting].raw.get(&key).await?.is_some() {
                     context.stores[waiting].put_raw(&key, None, time);
@@ -191,7 +204,9 @@ impl StreamJoin {
         }
 
         if partners.is_empty() && self.kind.keeps(side) {
-            if let Some(waiting) = self.waiting.filter(|_| last >= self.stream_time(context)) {
+            if let Some(waiting) = self.waiting
+                && last >= self.stream_time(context)
+            {
                 return self.wait(context, &message, side, waiting).await;
             }
 
@@ -204,6 +219,7 @@ impl StreamJoin {
         Ok(())
     }
 
+    /// Adds a record without a partner to the list of its key and time in the store `waiting`.
     async fn wait(
         &self,
         context: &mut Context,
@@ -214,28 +230,27 @@ impl StreamJoin {
         let own = &context.stores[self.stores[side as usize]];
         let time = message.timestamp;
         let key = waiting_key(time, side, own.selected());
+        let topic = &context.stores[waiting].spec.topic;
+        let value = own.spec.values.to_vec(topic, &message.value)?;
         let mut item = vec![u8::from(side == Side::Left)];
-        item.extend(
-            own.spec
-                .values
-                .to_vec(&context.stores[waiting].spec.topic, &message.value)?
-                .unwrap_or_default(),
-        );
+        item.extend(value.unwrap_or_default());
 
         let state = &mut context.stores[waiting];
         let stored = state.raw.get(&key).await?;
-        let mut items = stored
-            .as_ref()
-            .map_or(Ok(Vec::new()), |list| split_list(state, list))?;
+        let mut items = match &stored {
+            Some(list) => split_list(state, list)?,
+            None => Vec::new(),
+        };
         items.push(&item);
 
         let mut list = vec![VARIABLE_SIZE];
         list.put_i32(length(items.len()));
-        items
-            .iter()
-            .for_each(|item| put_nullable(&mut list, Some(item)));
+        for item in items {
+            put_nullable(&mut list, Some(item));
+        }
         state.check_size(&key, Some(&list))?;
         state.put_raw(&key, Some(&list), time);
+
         state.emitted = if state.emitted < 0 {
             time
         } else {
@@ -257,14 +272,16 @@ impl StreamJoin {
         mut message: Message,
         side: Side,
     ) -> Result<(), Fault> {
-        let (Some(waiting), now) = (self.waiting, self.stream_time(context)) else {
+        let Some(waiting) = self.waiting else {
             return Ok(());
         };
+        let now = self.stream_time(context);
+        let (cursor, mut seen_open) = match message.old.take().typed::<SearchCursor>() {
+            Some(cursor) => (Some(cursor.last_key), cursor.seen_open),
+            None => (None, [false; 2]),
+        };
 
-        let (cursor, open) = message.old.take().typed::<(Bytes, [bool; 2])>().unzip();
         let state = &mut context.stores[waiting];
-        let mut open = open.unwrap_or_default();
-
         let front = state.front.to_be_bytes();
         let page = page_after(
             &*state.raw,
@@ -279,26 +296,29 @@ impl StreamJoin {
             state.front = i64::MAX;
         }
 
-        let mut last = page.get(PAGE - 1).map(|(key, _)| key);
-        let mut near_closed = false;
+        // Only a full page can have a successor.
+        let mut continue_after = page.get(PAGE - 1).map(|(key, _)| key);
+        let mut closed_may_follow = false;
         for (raw, list) in &page {
             let state = &mut context.stores[waiting];
-            let (time, of, _) = split_key(state, raw)?;
-            let stop = open == [true; 2];
-            let is_open = self.is_open(time, of, now);
-            state.emitted = time;
-            open[of as usize] = open[of as usize] || is_open;
-            state.front = if is_open {
-                state.front.min(time)
-            } else {
-                state.front
-            };
-            near_closed |=
-                !is_open || self.kind == JoinKind::Outer && !self.is_open(time, of.other(), now);
+            let (time, record_side, _) = split_key(state, raw)?;
+            let had_seen_both = seen_open == [true; 2];
+            let is_open = self.is_open(time, record_side, now);
 
-            // each record of a list counts as one
-            if stop || open == [true; 2] && split_list(state, list)?.len() > 1 {
-                last = None;
+            state.emitted = time;
+            if is_open {
+                seen_open[record_side as usize] = true;
+                state.front = state.front.min(time);
+            }
+
+            let other_side_is_closed =
+                self.kind == JoinKind::Outer && !self.is_open(time, record_side.other(), now);
+            closed_may_follow |= !is_open || other_side_is_closed;
+
+            // Each record of a list counts as one, so the search can also stop within a list.
+            let has_seen_both = seen_open == [true; 2];
+            if had_seen_both || (has_seen_both && split_list(state, list)?.len() > 1) {
+                continue_after = None;
                 break;
             }
 
@@ -307,29 +327,35 @@ impl StreamJoin {
             }
         }
 
-        if let Some(last) = last {
-            if near_closed || open == [true; 2] {
+        if let Some(last_key) = continue_after {
+            if closed_may_follow || seen_open == [true; 2] {
+                let cursor = SearchCursor {
+                    last_key: last_key.clone(),
+                    seen_open,
+                };
                 context.resume_later(Message {
-                    old: Datum::new((last.clone(), open)),
+                    old: Datum::new(cursor),
                     ..message
                 });
                 return Ok(());
             }
 
-            // a whole page of one side is open, so all later records are, and need not be read
+            // A whole page of one side is open, so all later records are, and need not be read.
             let state = &mut context.stores[waiting];
-            for (newest, _) in state
+            let newest = state
                 .raw
                 .scan(Bound::Unbounded, Bound::Unbounded, true, 1)
-                .await?
-            {
-                state.emitted = split_key(state, &newest)?.0;
+                .await?;
+            for (key, _) in newest {
+                let (time, _, _) = split_key(state, &key)?;
+                state.emitted = time;
             }
         }
 
         self.join(context, message, side).await
     }
 
+    /// Removes a list from the store `waiting`, and emits its records as results without a partner.
     fn emit_list(
         &self,
         context: &mut Context,
@@ -346,11 +372,8 @@ impl StreamJoin {
         for item in items {
             let values = &context.stores[self.stores[side as usize]].spec.values;
             let value = context.stores[waiting].spec.decode(values, &item[1..])?;
-            context.emit(message.derive(
-                key.clone(),
-                side.join(&self.joiner, &value, &Datum::Null),
-                time,
-            ));
+            let result = side.join(&self.joiner, &value, &Datum::Null);
+            context.emit(message.derive(key.clone(), result, time));
         }
 
         Ok(())

@@ -21,6 +21,8 @@ use crate::window::WindowedKeys;
 
 /// In place of the length of the old value: it equals the prior value.
 const SAME_AS_PRIOR: i32 = -2;
+/// What Kafka Streams counts for the time, timestamp, offset and partition of an update.
+const FIXED_BYTES: usize = 28;
 
 #[derive(Clone)]
 pub(crate) struct Suppress {
@@ -40,13 +42,14 @@ impl BufferIndex {
     fn insert(&mut self, key: &[u8], entry: &Buffered<'_>) {
         let size = entry.size(key);
         self.bytes += size;
-        self.bytes -= self
-            .order
-            .insert((entry.time, Bytes::copy_from_slice(key)), size)
-            .unwrap_or(0);
+        let place = (entry.time, Bytes::copy_from_slice(key));
+        if let Some(replaced_size) = self.order.insert(place, size) {
+            self.bytes -= replaced_size;
+        }
     }
 }
 
+/// An update in the store.
 struct Buffered<'a> {
     timestamp: i64,
     offset: i64,
@@ -57,6 +60,7 @@ struct Buffered<'a> {
     prior: Option<&'a [u8]>,
     old: Option<&'a [u8]>,
     new: Option<&'a [u8]>,
+    /// The time from which its delay counts.
     time: i64,
 }
 
@@ -120,19 +124,22 @@ impl<'a> Buffered<'a> {
         let headers: usize = self
             .headers
             .iter()
-            .map(|it| it.key.len() + length(it.value.as_deref()))
+            .map(|header| header.key.len() + length(header.value.as_deref()))
             .sum();
-        let values = length(self.prior)
-            + length(self.old.filter(|_| self.old != self.prior))
-            + length(self.new);
-        28 + key.len() + self.topic.len() + headers + values
+
+        let mut values = length(self.prior) + length(self.new);
+        if self.old != self.prior {
+            values += length(self.old);
+        }
+        FIXED_BYTES + key.len() + self.topic.len() + headers + values
     }
 }
 
 fn decode(state: &State, bytes: Option<&[u8]>) -> Result<Datum, Fault> {
-    bytes.map_or(Ok(Datum::Null), |bytes| {
-        state.spec.decode(&state.spec.values, bytes)
-    })
+    match bytes {
+        Some(bytes) => state.spec.decode(&state.spec.values, bytes),
+        None => Ok(Datum::Null),
+    }
 }
 
 /// The value that `key` had before it entered the buffer; `None` if it is not there.
@@ -151,6 +158,7 @@ pub(super) async fn prior(
     decode(state, Buffered::parse(state, &raw)?.prior).map(Some)
 }
 
+/// Rebuilds the order of a buffer from its store.
 async fn load(state: &State) -> Result<BufferIndex, Fault> {
     let mut index = BufferIndex::default();
     let mut cursor = None;
@@ -189,15 +197,19 @@ impl Suppress {
 
         let new = spec.values.to_vec(&spec.topic, &message.value)?;
         let old = spec.values.to_vec(&spec.topic, &message.old)?;
-        let end = self
-            .windows
-            .and_then(|keys| Some((keys.unwrap)(&message.key)?.1.end));
+        let window = self.windows.and_then(|keys| (keys.unwrap)(&message.key));
+        let window_end = window.map(|(_, window)| window.end);
+
+        // A key that is in the buffer already keeps its prior value and its time.
         let state = &mut context.stores[self.store];
         let stored = state.raw.get(&key).await?;
-        let first = stored
-            .as_ref()
-            .map(|raw| Buffered::parse(state, raw))
-            .transpose()?;
+        let (prior, time) = match &stored {
+            Some(raw) => {
+                let earlier = Buffered::parse(state, raw)?;
+                (earlier.prior, earlier.time)
+            }
+            None => (old.as_deref(), window_end.unwrap_or(message.timestamp)),
+        };
 
         let entry = Buffered {
             timestamp: message.timestamp,
@@ -207,23 +219,16 @@ impl Suppress {
                 .map_or(&[], |origin| origin.topic.as_str().as_bytes()),
             partition: origin.as_ref().map_or(-1, |origin| origin.partition),
             headers: message.headers,
-            prior: first.as_ref().map_or(old.as_deref(), |first| first.prior),
+            prior,
             old: old.as_deref(),
             new: new.as_deref(),
-            time: first
-                .as_ref()
-                .map(|first| first.time)
-                .or(end)
-                .unwrap_or(message.timestamp),
+            time,
         };
 
         state.advance(0, message.timestamp);
         state.put_raw(&key, Some(&entry.write()), message.timestamp);
-        context
-            .buffers
-            .entry(self.store)
-            .or_default()
-            .insert(&key, &entry);
+        let index = context.buffers.entry(self.store).or_default();
+        index.insert(&key, &entry);
         self.evict(context).await
     }
 
@@ -236,52 +241,39 @@ impl Suppress {
         for _ in 0..PAGE {
             let records = index.order.len();
             let bytes = index.bytes;
-            let full = records > self.max_records || bytes > self.max_bytes;
+            let is_full = records > self.max_records || bytes > self.max_bytes;
             let Some(oldest) = index.order.first_entry() else {
                 return Ok(());
             };
 
-            if oldest.key().0 > now.saturating_sub(self.delay) && !(full && self.emit_early) {
+            let (time, _) = oldest.key();
+            let is_due = *time <= now.saturating_sub(self.delay);
+            if !is_due && !is_full {
+                return Ok(());
+            }
+            if !is_due && !self.emit_early {
                 let name = &state.spec.name;
-                let error = || {
-                    format!(
-                        "the buffer {name} is over its limit, with {records} records of {bytes} bytes"
-                    )
-                };
-                return if full {
-                    Err(Fault::new(ErrorKind::Store, error()))
-                } else {
-                    Ok(())
-                };
+                let message = format!(
+                    "the buffer {name} is over its limit, with {records} records of {bytes} bytes"
+                );
+                return Err(Fault::new(ErrorKind::Store, message));
             }
 
             let ((_, key), size) = oldest.remove_entry();
             index.bytes -= size;
-            let raw = state
-                .raw
-                .get(&key)
-                .await?
-                .ok_or_else(|| state.spec.damaged("an update is missing"))?;
-
-            let Buffered {
-                timestamp,
-                headers,
-                prior,
-                new,
-                ..
-            } = Buffered::parse(state, &raw)?;
+            let Some(raw) = state.raw.get(&key).await? else {
+                return Err(state.spec.damaged("an update is missing"));
+            };
+            let update = Buffered::parse(state, &raw)?;
 
             state.put_raw(&key, None, now);
-            if new.is_some() || self.windows.is_none() {
-                let key = state.spec.key(&key)?;
-                let value = decode(state, new)?;
-                let old = decode(state, prior)?;
+            if update.new.is_some() || self.windows.is_none() {
                 context.emitted.push(Message {
-                    key,
-                    value,
-                    old,
-                    timestamp,
-                    headers,
+                    key: state.spec.key(&key)?,
+                    value: decode(state, update.new)?,
+                    old: decode(state, update.prior)?,
+                    timestamp: update.timestamp,
+                    headers: update.headers,
                     partition: None,
                 });
             }

@@ -31,7 +31,7 @@ impl TableStore {
 
         state.select(key)?;
         if state.spec.send_old && (self.after_filter || !state.is_cached()) {
-            message.old = state.read().await?.0;
+            (message.old, _) = state.read().await?;
             if self.after_filter && message.old.is_null() && message.value.is_null() {
                 return Ok(());
             }
@@ -65,7 +65,10 @@ impl TableMap {
         } else {
             Datum::Null
         };
-        if !(self.is_filter && self.send_old && message.value.is_null() && message.old.is_null()) {
+
+        // A filter does not repeat that a key has no value.
+        let stays_absent = self.send_old && message.value.is_null() && message.old.is_null();
+        if !(self.is_filter && stays_absent) {
             context.emit(message);
         }
     }
@@ -97,16 +100,13 @@ impl TableAggregate {
             value = (self.add)(&message.key, &message.value, value);
         }
 
-        let timestamp = timestamp.max(message.timestamp);
-        context.update(
-            self.store,
-            Message {
-                value,
-                old,
-                timestamp,
-                ..message
-            },
-        )
+        let update = Message {
+            value,
+            old,
+            timestamp: timestamp.max(message.timestamp),
+            ..message
+        };
+        context.update(self.store, update)
     }
 }
 
@@ -118,9 +118,8 @@ impl TableJoin {
         side: Side,
         send_old: bool,
     ) -> Result<(), Fault> {
-        let (other, timestamp) = self.getters[side.other() as usize]
-            .get(context, &message.key)
-            .await?;
+        let other_table = &self.getters[side.other() as usize];
+        let (other, timestamp) = other_table.get(context, &message.key).await?;
         let unchanged = message.value.is_null() && message.old.is_null();
         if other.is_null() && (unchanged || !self.kind.keeps(side)) {
             return Ok(());

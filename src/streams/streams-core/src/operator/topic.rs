@@ -54,17 +54,10 @@ impl Source {
                 Datum::Null,
             ),
             Values::Changes(codec) => {
-                let [new, old] =
-                    record
-                        .value
-                        .as_deref()
-                        .and_then(split_change)
-                        .ok_or_else(|| {
-                            Fault::new(
-                                ErrorKind::Deserialization,
-                                "the value is not a change of a grouped table",
-                            )
-                        })?;
+                let Some([new, old]) = record.value.as_deref().and_then(split_change) else {
+                    let reason = "the value is not a change of a grouped table";
+                    return Err(Fault::new(ErrorKind::Deserialization, reason));
+                };
 
                 (
                     codec.parse(topic, "new value", new)?,
@@ -74,13 +67,12 @@ impl Source {
         };
 
         let timestamp = record.timestamp.get();
-        let headers = record.headers.clone();
         let mut message = Message {
             key,
             value,
             old,
             timestamp,
-            headers,
+            headers: record.headers.clone(),
             partition: None,
         };
 
@@ -107,13 +99,15 @@ fn split_change(bytes: &[u8]) -> Option<[Option<&[u8]>; 2]> {
         OLD => Some([None, Some(values)]),
         NEW => Some([Some(values), None]),
         BOTH => {
-            let (varint, values) =
-                values.split_at(values.iter().take(5).position(|byte| *byte < 0x80)? + 1);
-            let zigzag = varint
-                .iter()
-                .rev()
-                .fold(0, |sum, byte| sum << 7 | u64::from(byte & 0x7f));
-            let (new, old) = values.split_at_checked(usize::try_from(zigzag / 2).ok()?)?;
+            let last_byte = values.iter().take(5).position(|byte| *byte < 0x80)?;
+            let (varint, values) = values.split_at(last_byte + 1);
+            let mut zigzag = 0_u64;
+            for byte in varint.iter().rev() {
+                zigzag = zigzag << 7 | u64::from(byte & 0x7f);
+            }
+
+            let new_len = usize::try_from(zigzag / 2).ok()?;
+            let (new, old) = values.split_at_checked(new_len)?;
             Some([Some(new), Some(old)])
         }
         _ => None,
@@ -130,9 +124,9 @@ fn put_change(out: &mut Vec<u8>, new: Option<Vec<u8>>, old: Option<Vec<u8>>) {
         out.put_u8(zigzag as u8);
     }
 
-    new.iter()
-        .chain(&old)
-        .for_each(|value| out.put_slice(value));
+    for value in new.iter().chain(&old) {
+        out.put_slice(value);
+    }
     out.put_u8(match (new, old) {
         (Some(_), Some(_)) => BOTH,
         (Some(_), None) => NEW,
@@ -197,22 +191,19 @@ impl Sink {
                 .map_err(|reason| Fault::refusal(self.topic.as_str(), &reason))?;
         }
 
-        let windowed = key.as_ref().filter(|_| self.keys.window_bytes > 0);
-        let partition_key = windowed.map(|key| self.keys.partition_key(key));
-        let Message {
-            timestamp,
-            headers,
-            partition,
-            ..
-        } = message;
+        // All windows of a key go to the same partition.
+        let partition_key = match &key {
+            Some(key) if self.keys.window_bytes > 0 => Some(self.keys.partition_key(key)),
+            _ => None,
+        };
 
         context.output(Output {
             topic: self.topic.clone(),
             key,
             value,
-            timestamp,
-            headers,
-            partition,
+            timestamp: message.timestamp,
+            headers: message.headers,
+            partition: message.partition,
             partition_key,
         });
 

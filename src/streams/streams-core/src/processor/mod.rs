@@ -59,14 +59,13 @@ impl Schedule<'_> {
     /// takes it to or past a multiple of the interval. The wall clock punctuates first after one
     /// interval.
     pub fn every(&mut self, interval: Duration, clock: Clock) -> Timer {
-        let now = if clock == Clock::StreamTime {
-            self.0.stream_time
-        } else {
-            self.0.wall_clock
+        let context = &mut *self.0;
+        let now = match clock {
+            Clock::StreamTime => context.stream_time,
+            Clock::WallClock => context.wall_clock,
         };
-        self.0
-            .timers
-            .add(self.0.node, clock, millis(interval).max(1), now)
+        let interval = millis(interval).max(1);
+        context.timers.add(context.node, clock, interval, now)
     }
 
     /// Ends a punctuation.
@@ -89,26 +88,28 @@ impl Access<'_> {
     fn finish(self, result: Result<(), BoxError>, key: Option<Datum>) -> Result<(), Fault> {
         let emitted = &mut self.context.emitted;
         if let Some(key) = key {
-            emitted
-                .iter_mut()
-                .for_each(|message| message.key = key.clone());
+            for message in emitted.iter_mut() {
+                message.key = key.clone();
+            }
         }
 
-        let invalid = emitted
+        let negative_timestamp = emitted
             .iter()
             .map(|message| message.timestamp)
             .find(|time| *time < 0);
         emitted.retain(|message| message.timestamp >= 0);
-        self.broken.map_or(Ok(()), Err)?;
-        result.map_err(|error| Fault::new(ErrorKind::Processing, error))?;
 
-        let refuse = |time| {
-            Fault::new(
+        if let Some(error) = self.broken {
+            return Err(error.into());
+        }
+        result.map_err(|error| Fault::new(ErrorKind::Processing, error))?;
+        if let Some(time) = negative_timestamp {
+            return Err(Fault::new(
                 ErrorKind::Processing,
                 format_args!("it forwarded the timestamp {time}"),
-            )
-        };
-        invalid.map(refuse).map_or(Ok(()), Err)
+            ));
+        }
+        Ok(())
     }
 }
 
@@ -184,10 +185,8 @@ impl<K: Data, V: Data, P: Processor<K, V>> AnyProcessor for Typed<P, K, V> {
         Box::pin(async move {
             let key = self.keeps_keys.then(|| message.key.clone());
             let mut context = typed_context(context, message.timestamp);
-            let result = self
-                .processor
-                .process(StreamRecord::from_message(message), &mut context)
-                .await;
+            let record = StreamRecord::from_message(message);
+            let result = self.processor.process(record, &mut context).await;
             context.access.finish(result, key)
         })
     }

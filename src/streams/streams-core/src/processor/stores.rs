@@ -38,21 +38,21 @@ impl Access<'_> {
     fn state(&mut self, handle: &Handle) -> Result<&mut State, StoreError> {
         let context = &mut *self.context;
         let node = &context.plan.nodes[context.node];
-        let connected =
-            |state: &&mut State| state.spec.global || node.stores.contains(&handle.store);
-        context
-            .stores
-            .get_mut(handle.store)
-            .filter(|state| handle.is(&state.spec))
-            .filter(connected)
-            .ok_or_else(|| {
-                StoreError(format!(
-                    "the store {} is not connected to {}: pass it to `process`",
-                    handle.name, node.name
-                ))
-            })
+        let is_listed = node.stores.contains(&handle.store);
+        if let Some(state) = context.stores.get_mut(handle.store)
+            && handle.is(&state.spec)
+            && (state.spec.global || is_listed)
+        {
+            return Ok(state);
+        }
+
+        Err(StoreError(format!(
+            "the store {} is not connected to {}: pass it to `process`",
+            handle.name, node.name
+        )))
     }
 
+    /// Remembers a failure of the store itself, so that the processor cannot ignore it.
     fn check<T>(&mut self, result: Result<T, Fault>) -> Result<T, StoreError> {
         result.map_err(|fault| {
             let kind = fault.kind;
@@ -70,8 +70,8 @@ impl Access<'_> {
         key: Key<'_>,
         window: Option<Window>,
     ) -> Result<&mut State, StoreError> {
-        if let Some(Window { start, end }) =
-            window.filter(|window| window.start < 0 || window.end < window.start)
+        if let Some(Window { start, end }) = window
+            && (start < 0 || end < start)
         {
             return Err(StoreError(format!(
                 "the window from {start} to {end} is not valid in {}",
@@ -81,9 +81,9 @@ impl Access<'_> {
 
         let state = self.state(handle)?;
         state.select(key)?;
-        window
-            .into_iter()
-            .for_each(|window| state.select_window(window));
+        if let Some(window) = window {
+            state.select_window(window);
+        }
         Ok(state)
     }
 
@@ -94,7 +94,8 @@ impl Access<'_> {
         window: Option<Window>,
     ) -> Result<Datum, StoreError> {
         let result = self.select(handle, key, window)?.read().await;
-        Ok(self.check(result)?.0)
+        let (value, _) = self.check(result)?;
+        Ok(value)
     }
 
     fn put(
@@ -105,9 +106,8 @@ impl Access<'_> {
         value: Option<&dyn std::any::Any>,
     ) -> Result<(), StoreError> {
         let timestamp = self.timestamp;
-        Ok(self
-            .select(handle, key, window)?
-            .write(value, timestamp, &[])?)
+        let state = self.select(handle, key, window)?;
+        Ok(state.write(value, timestamp, &[])?)
     }
 
     async fn fetch(
@@ -128,10 +128,8 @@ impl Access<'_> {
         limit: usize,
     ) -> Result<Vec<Row>, StoreError> {
         let state = self.state(handle)?;
-        let result = state
-            .spec
-            .all_windows(&*state.raw, (from.max(state.horizon()), to), limit)
-            .await;
+        let times = (from.max(state.horizon()), to);
+        let result = state.spec.all_windows(&*state.raw, times, limit).await;
         self.check(result)
     }
 }
@@ -143,7 +141,8 @@ fn windows<V: Data>(found: Vec<(Window, Stored)>) -> Vec<(Window, V)> {
         .collect()
 }
 
-fn at(start: i64) -> Option<Window> {
+/// A window store finds a window by its start alone.
+fn window_at(start: i64) -> Option<Window> {
     Some(Window { start, end: start })
 }
 
@@ -218,10 +217,8 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         limit: usize,
     ) -> Result<Vec<Entry<K, V>>, StoreError> {
         let state = context.access.state(&self.0)?;
-        let result = state
-            .spec
-            .range(&*state.raw, state.spec.bounds(from, to)?, reverse, limit)
-            .await;
+        let bounds = state.spec.bounds(from, to)?;
+        let result = state.spec.range(&*state.raw, bounds, reverse, limit).await;
         context.access.check(result).map(Row::typed)
     }
 }
@@ -234,7 +231,8 @@ impl<K: Data, V: Data> WindowStore<K, V> {
         key: &K,
         start: i64,
     ) -> Result<Option<V>, StoreError> {
-        Ok(context.access.get(&self.0, key, at(start)).await?.typed())
+        let value = context.access.get(&self.0, key, window_at(start)).await?;
+        Ok(value.typed())
     }
 
     /// Sets the value of `key` in the window that begins at `start`, which must not be negative.
@@ -245,7 +243,9 @@ impl<K: Data, V: Data> WindowStore<K, V> {
         start: i64,
         value: &V,
     ) -> Result<(), StoreError> {
-        context.access.put(&self.0, key, at(start), Some(value))
+        context
+            .access
+            .put(&self.0, key, window_at(start), Some(value))
     }
 
     /// Removes the window of `key` that begins at `start`.
@@ -255,7 +255,7 @@ impl<K: Data, V: Data> WindowStore<K, V> {
         key: &K,
         start: i64,
     ) -> Result<(), StoreError> {
-        context.access.put(&self.0, key, at(start), None)
+        context.access.put(&self.0, key, window_at(start), None)
     }
 
     /// The windows of `key` that start from `from` to `to`, both included, oldest first.
@@ -266,11 +266,8 @@ impl<K: Data, V: Data> WindowStore<K, V> {
         from: i64,
         to: i64,
     ) -> Result<Vec<(Window, V)>, StoreError> {
-        context
-            .access
-            .fetch(&self.0, key, (from, to))
-            .await
-            .map(windows)
+        let found = context.access.fetch(&self.0, key, (from, to)).await?;
+        Ok(windows(found))
     }
 
     /// At most `limit` windows of any key that start from `from` to `to`, both included, in no
@@ -282,11 +279,8 @@ impl<K: Data, V: Data> WindowStore<K, V> {
         to: i64,
         limit: usize,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, StoreError> {
-        context
-            .access
-            .fetch_all(&self.0, from, to, limit)
-            .await
-            .map(Row::typed)
+        let rows = context.access.fetch_all(&self.0, from, to, limit).await?;
+        Ok(Row::typed(rows))
     }
 }
 
@@ -335,11 +329,8 @@ impl<K: Data, V: Data> SessionStore<K, V> {
         to: i64,
         limit: usize,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, StoreError> {
-        context
-            .access
-            .fetch_all(&self.0, from, to, limit)
-            .await
-            .map(Row::typed)
+        let rows = context.access.fetch_all(&self.0, from, to, limit).await?;
+        Ok(Row::typed(rows))
     }
 }
 

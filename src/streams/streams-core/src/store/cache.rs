@@ -4,6 +4,7 @@
 //! allocates nothing.
 
 use milena_batch::Header;
+use milena_probe::always;
 use siphasher::sip::SipHasher13;
 
 use crate::error::Origin;
@@ -12,13 +13,14 @@ use crate::fields::{Fields, put_headers};
 const BUCKETS_MIN: usize = 16;
 
 /// The key, the value and the headers follow each other in the buffer.
+#[derive(Default)]
 struct Item {
-    at: usize,
-    key: usize,
+    start: usize,
+    key_len: usize,
     /// 0 for a delete: a value has at least its timestamp.
-    value: usize,
-    headers: usize,
-    /// The bytes at `at` that are reserved.
+    value_len: usize,
+    headers_len: usize,
+    /// The bytes from `start` on that are reserved.
     room: usize,
     timestamp: i64,
     /// The number of the last update.
@@ -30,6 +32,13 @@ struct Item {
 struct Bucket {
     hash: u32,
     item: u32,
+}
+
+impl Bucket {
+    /// The index of its item; `None` if it is free.
+    fn index(self) -> Option<usize> {
+        (self.item as usize).checked_sub(1)
+    }
 }
 
 /// An update that waits for the flush.
@@ -93,21 +102,20 @@ impl Cache {
 
     fn update(&self, index: usize) -> Option<Update<'_>> {
         let item = self.items.get(index)?;
-        let (key, rest) = self.buffer[item.at..].split_at(item.key);
-        let (value, rest) = rest.split_at(item.value);
-        let value = Some(value).filter(|value| !value.is_empty());
+        let (key, rest) = self.buffer[item.start..].split_at(item.key_len);
+        let (value, rest) = rest.split_at(item.value_len);
         Some(Update {
             key,
-            value,
+            value: (!value.is_empty()).then_some(value),
             timestamp: item.timestamp,
-            headers: &rest[..item.headers],
+            headers: &rest[..item.headers_len],
         })
     }
 
     fn has_key(&self, index: usize, key: &[u8]) -> bool {
         self.items
             .get(index)
-            .is_some_and(|item| self.buffer[item.at..item.at + item.key] == *key)
+            .is_some_and(|item| self.buffer[item.start..item.start + item.key_len] == *key)
     }
 
     /// The item of `key`, or else its hash.
@@ -118,46 +126,48 @@ impl Cache {
 
         let hash = SipHasher13::new_with_keys(self.seed, !self.seed).hash(key) as u32;
         let mask = self.buckets.len().wrapping_sub(1);
-        let mut at = hash as usize & mask;
-        while let Some(bucket) = self.buckets.get(at).filter(|bucket| bucket.item != 0) {
-            if bucket.hash == hash && self.has_key(bucket.item as usize - 1, key) {
-                return Ok(bucket.item as usize - 1);
+        let mut position = hash as usize & mask;
+        while let Some(bucket) = self.buckets.get(position)
+            && let Some(index) = bucket.index()
+        {
+            if bucket.hash == hash && self.has_key(index, key) {
+                return Ok(index);
             }
-            at = (at + 1) & mask;
+            position = (position + 1) & mask;
         }
 
         Err(hash)
     }
 
+    /// Puts `bucket` into the first free place at or after that of its hash.
     fn link(&mut self, bucket: Bucket) {
+        always!(
+            self.items.len() <= self.buckets.len() / 2,
+            "at most half of the hash table is used"
+        );
+
         let mask = self.buckets.len() - 1;
-        let mut at = bucket.hash as usize & mask;
-        while self.buckets[at].item != 0 {
-            at = (at + 1) & mask;
+        let mut position = bucket.hash as usize & mask;
+        while self.buckets[position].index().is_some() {
+            position = (position + 1) & mask;
         }
-        self.buckets[at] = bucket;
+        self.buckets[position] = bucket;
     }
 
+    /// Adds an empty item for a key with this hash, and returns its index.
     fn add(&mut self, hash: u32) -> usize {
         if self.items.len() * 2 >= self.buckets.len() {
             let larger = vec![Bucket::default(); (self.buckets.len() * 2).max(BUCKETS_MIN)];
             let old = std::mem::replace(&mut self.buckets, larger);
-            old.into_iter()
-                .filter(|bucket| bucket.item != 0)
-                .for_each(|bucket| self.link(bucket));
+            for bucket in old {
+                if bucket.index().is_some() {
+                    self.link(bucket);
+                }
+            }
         }
 
         reserve(&mut self.items, 1);
-        self.items.push(Item {
-            at: 0,
-            key: 0,
-            value: 0,
-            headers: 0,
-            room: 0,
-            timestamp: 0,
-            update: 0,
-        });
-
+        self.items.push(Item::default());
         self.link(Bucket {
             hash,
             item: self.items.len() as u32,
@@ -182,25 +192,30 @@ impl Cache {
         if !headers.is_empty() {
             put_headers(&mut self.scratch, headers);
         }
+
         let index = self.find(key).unwrap_or_else(|hash| self.add(hash));
         let item = &mut self.items[index];
         let value = value.unwrap_or_default();
         let needed = key.len() + value.len() + self.scratch.len();
         if needed > item.room {
-            // an aggregate that grows must not leave a copy behind at each update
-            (item.at, item.room) = (self.buffer.len(), needed.max(item.room * 2));
+            // The item moves to the end of the buffer. Its room doubles, since an aggregate that
+            // grows must not leave a copy behind at each update.
+            item.start = self.buffer.len();
+            item.room = needed.max(item.room * 2);
             reserve(&mut self.buffer, item.room);
             self.buffer.extend_from_slice(key);
-            self.buffer.resize(item.at + item.room, 0);
+            self.buffer.resize(item.start + item.room, 0);
         }
-        let (to_value, to_headers) =
-            self.buffer[item.at + key.len()..item.at + needed].split_at_mut(value.len());
+
+        let after_key = &mut self.buffer[item.start + key.len()..item.start + needed];
+        let (to_value, to_headers) = after_key.split_at_mut(value.len());
         to_value.copy_from_slice(value);
         to_headers.copy_from_slice(&self.scratch);
+
         self.updates += 1;
-        item.key = key.len();
-        item.value = value.len();
-        item.headers = self.scratch.len();
+        item.key_len = key.len();
+        item.value_len = value.len();
+        item.headers_len = self.scratch.len();
         item.timestamp = timestamp;
         item.update = self.updates;
         self.last = index;

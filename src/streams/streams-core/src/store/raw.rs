@@ -110,18 +110,25 @@ impl Store for MemoryStore {
             .entries
             .range::<[u8], _>((from, to))
             .map(|(key, value)| (key.clone(), value.clone()));
-        Read::Ready(Ok(if reverse {
+        let entries = if reverse {
             range.rev().take(limit).collect()
         } else {
             range.take(limit).collect()
-        }))
+        };
+        Read::Ready(Ok(entries))
     }
 
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
-        match (value.map(Bytes::copy_from_slice), self.entries.get_mut(key)) {
-            (Some(value), Some(old)) => *old = value,
-            (Some(value), None) => drop(self.entries.insert(Bytes::copy_from_slice(key), value)),
-            (None, _) => drop(self.entries.remove(key)),
+        let Some(value) = value else {
+            self.entries.remove(key);
+            return;
+        };
+
+        let value = Bytes::copy_from_slice(value);
+        if let Some(old) = self.entries.get_mut(key) {
+            *old = value;
+        } else {
+            self.entries.insert(Bytes::copy_from_slice(key), value);
         }
     }
 

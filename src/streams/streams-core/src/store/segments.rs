@@ -52,7 +52,8 @@ pub(crate) struct Segments {
 
 impl Segments {
     pub fn segment(&self, time: i64) -> u64 {
-        time.max(0).unsigned_abs() / self.retention.unsigned_abs().div_ceil(2).max(1)
+        let span = self.retention.unsigned_abs().div_ceil(2).max(1);
+        time.max(0).unsigned_abs() / span
     }
 
     /// The first segment that is needed if the store has an entry at `time`.
@@ -129,13 +130,17 @@ impl Segments {
 
     /// Takes the key of a changelog record apart.
     pub fn split<'a>(&self, logged: &'a [u8]) -> Option<(&'a [u8], Slot)> {
-        let (key, slot) = logged.split_at(logged.len().checked_sub(8 + self.tail_bytes())?);
+        let key_len = logged.len().checked_sub(8 + self.tail_bytes())?;
+        let (key, slot) = logged.split_at(key_len);
         Some((key, self.read_slot(&mut Fields(slot))?))
     }
 
     /// `None` for the index.
     pub fn split_entry<'a>(&self, raw: &'a [u8]) -> Option<(&'a [u8], Slot)> {
-        self.split(raw.get(KEY_AT..).filter(|_| raw[8] == ENTRY)?)
+        if raw.len() < KEY_AT || raw[8] != ENTRY {
+            return None;
+        }
+        self.split(&raw[KEY_AT..])
     }
 
     pub fn split_index<'a>(&self, raw: &'a [u8]) -> Option<(&'a [u8], Slot)> {
@@ -157,9 +162,10 @@ impl Segments {
 
     /// The segments that can have live entries with a time from `from` to `to`.
     fn between(&self, newest: u64, from: i64, to: i64) -> impl Iterator<Item = u64> + use<> {
-        let segments = self.segment(from).max(newest.saturating_sub(LIVE_SEGMENTS))
-            ..=self.segment(to).min(newest);
-        segments.filter(move |_| from.max(0) <= to)
+        let first = self.segment(from).max(newest.saturating_sub(LIVE_SEGMENTS));
+        let last = self.segment(to).min(newest);
+        let has_times = from.max(0) <= to;
+        (first..=last).take_while(move |_| has_times)
     }
 
     /// The entries of `key` with a time from `from` to `to`, in the order of time.
@@ -170,42 +176,34 @@ impl Segments {
         key: &[u8],
         (from, to): (i64, i64),
     ) -> Result<Vec<(Slot, Bytes)>, StoreError> {
+        // A tail of -1 has every bit set, so it sorts last.
+        let first = Slot {
+            time: from.max(0),
+            tail: 0,
+        };
+        let last = Slot {
+            time: to.max(0),
+            tail: -1,
+        };
+        let mut low = self.entry(key, first);
+        let mut high = self.entry(key, last);
+
         let mut found = Vec::new();
-        let mut low = self.entry(
-            key,
-            Slot {
-                time: from.max(0),
-                tail: 0,
-            },
-        );
-
-        // a tail of -1 has every bit set
-        let mut high = self.entry(
-            key,
-            Slot {
-                time: to.max(0),
-                tail: -1,
-            },
-        );
-
         for segment in self.between(newest, from, to) {
             low[..8].copy_from_slice(&segment.to_be_bytes());
             high[..8].copy_from_slice(&segment.to_be_bytes());
 
             let mut cursor = None;
             loop {
-                let page = page_after(
-                    store,
-                    cursor.as_ref(),
-                    Bound::Included(&low),
-                    Bound::Included(&high),
-                );
-                let page = page.await?;
+                let start = Bound::Included(&low[..]);
+                let end = Bound::Included(&high[..]);
+                let page = page_after(store, cursor.as_ref(), start, end).await?;
                 cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
-                found.extend(
-                    page.into_iter()
-                        .filter_map(|(raw, value)| Some((self.split_entry(&raw)?.1, value))),
-                );
+                for (raw, value) in page {
+                    if let Some((_, slot)) = self.split_entry(&raw) {
+                        found.push((slot, value));
+                    }
+                }
                 if cursor.is_none() {
                     break;
                 }
@@ -229,19 +227,16 @@ impl Segments {
                 .is_some_and(|(_, slot)| (from..=to).contains(&slot.time))
         };
 
-        for segment in self.between(Segments::newest(store).await?, from, to) {
+        let newest = Segments::newest(store).await?;
+        for segment in self.between(newest, from, to) {
             let low = section(segment, ENTRY);
             let high = section(segment, INDEX);
 
             let mut cursor = None;
             while found.len() < limit {
-                let page = page_after(
-                    store,
-                    cursor.as_ref(),
-                    Bound::Included(&low),
-                    Bound::Excluded(&high),
-                );
-                let page = page.await?;
+                let start = Bound::Included(&low[..]);
+                let end = Bound::Excluded(&high[..]);
+                let page = page_after(store, cursor.as_ref(), start, end).await?;
                 cursor = page.get(PAGE - 1).map(|(key, _)| key.clone());
                 found.extend(page.into_iter().filter(|(raw, _)| wanted(raw)));
                 if cursor.is_none() {
@@ -272,18 +267,15 @@ impl Segments {
             low.put_i64(from);
             high.put_u64(to.unsigned_abs() + 1);
 
-            let page = page_after(
-                store,
-                cursor.take(),
-                Bound::Included(&low),
-                Bound::Excluded(&high),
-            )
-            .await?;
+            let start = Bound::Included(&low[..]);
+            let end = Bound::Excluded(&high[..]);
+            let page = page_after(store, cursor.take(), start, end).await?;
             if !page.is_empty() || segment == last {
                 return Ok(page.into_iter().map(|(key, _)| key).collect());
             }
 
-            // time may have jumped over any number of segments
+            // Time may have jumped over any number of segments, so look for the next that has
+            // entries.
             let next = section(segment + 1, ENTRY);
             let next = store
                 .scan(Bound::Included(&next), Bound::Unbounded, false, 1)
@@ -298,6 +290,7 @@ impl Segments {
     }
 }
 
+/// What the keys of the entries, or of the index, of a segment begin with.
 fn section(segment: u64, part: u8) -> Vec<u8> {
     [&segment.to_be_bytes()[..], &[part]].concat()
 }

@@ -113,7 +113,9 @@ impl StoreSpec {
             Layout::Buffer | Layout::KeyValue | Layout::Internal => {}
         }
 
-        if let Some(value) = value.filter(|_| self.timestamped) {
+        if self.timestamped
+            && let Some(value) = value
+        {
             record.timestamp = Some(Fields(value).long()?);
             record.value = Some(value.slice(8..));
         }
@@ -137,9 +139,13 @@ impl StoreSpec {
                 .parse(&self.topic, "value", record.value.as_deref())?;
         }
 
-        let stamped = record.value.as_ref().filter(|_| self.timestamped);
-        let stamped =
-            stamped.map(|value| [&record.timestamp.get().to_be_bytes()[..], value].concat());
+        let stamped = match &record.value {
+            Some(value) if self.timestamped => {
+                let timestamp = record.timestamp.get().to_be_bytes();
+                Some([&timestamp[..], value].concat())
+            }
+            _ => None,
+        };
         let value = stamped.as_deref().or(record.value.as_deref());
 
         match self.layout {
@@ -157,9 +163,8 @@ impl StoreSpec {
                 }
             }
             Layout::Buffer if value.is_some() && !record.headers.contains(&BUFFER_VERSION) => {
-                return Err(self
-                    .damaged("a record is not in version 3 of the format of buffers")
-                    .into());
+                let fault = self.damaged("a record is not in version 3 of the format of buffers");
+                return Err(fault.into());
             }
             Layout::Buffer | Layout::KeyValue | Layout::Internal => store.put(key, value),
         }
@@ -192,11 +197,12 @@ impl StoreSpec {
     pub(crate) fn value(&self, raw: &[u8]) -> Result<(Datum, i64), Fault> {
         let mut fields = Fields(raw);
         let timestamp = if self.timestamped {
-            fields.long()
+            fields
+                .long()
+                .ok_or_else(|| self.damaged("a value has no timestamp"))?
         } else {
-            Some(-1)
+            -1
         };
-        let timestamp = timestamp.ok_or_else(|| self.damaged("a value has no timestamp"))?;
         Ok((self.decode(&self.values, fields.0)?, timestamp))
     }
 
@@ -209,9 +215,7 @@ impl StoreSpec {
         let (key, slot) = segments
             .split_entry(raw)
             .ok_or_else(|| self.damaged("a key has no window"))?;
-        Ok((windowed.wrap)(
-            self.decode(&self.keys, key)?,
-            segments.window(slot),
-        ))
+        let key = self.decode(&self.keys, key)?;
+        Ok((windowed.wrap)(key, segments.window(slot)))
     }
 }

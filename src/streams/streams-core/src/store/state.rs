@@ -140,22 +140,27 @@ impl State {
 
     /// The earliest time within the retention.
     pub fn horizon(&self) -> i64 {
-        let kept = |segments: &Segments| {
-            self.observed
-                .saturating_sub(segments.retention.max(1))
-                .saturating_add(1)
+        let Some(segments) = self.spec.segments() else {
+            return 0;
         };
-        self.spec.segments().map_or(0, kept).max(0)
+
+        let last_expired = self.observed.saturating_sub(segments.retention.max(1));
+        last_expired.saturating_add(1).max(0)
     }
 
+    /// The value of the selected key.
     pub async fn read(&mut self) -> Result<Stored, Fault> {
         if self.slot.time < self.horizon() {
             return Ok((Datum::Null, -1));
         }
-        if let Some(update) = self.cache.as_mut().and_then(|cache| cache.get(&self.key)) {
+        if let Some(cache) = &mut self.cache
+            && let Some(update) = cache.get(&self.key)
+        {
             return stored(&self.spec, update.value);
         }
-        stored(&self.spec, self.raw.get(&self.key).await?.as_deref())
+
+        let raw = self.raw.get(&self.key).await?;
+        stored(&self.spec, raw.as_deref())
     }
 
     /// The entries of the selected key with a time from `from` to `to`, in the order of time.
@@ -170,19 +175,16 @@ impl State {
             None => *self.newest.insert(Segments::newest(&*self.raw).await?),
         };
 
+        let times = (from.max(self.horizon()), to);
         let found = segments
-            .fetch(
-                &*self.raw,
-                newest,
-                self.selected(),
-                (from.max(self.horizon()), to),
-            )
+            .fetch(&*self.raw, newest, self.selected(), times)
             .await?;
 
-        found
-            .into_iter()
-            .map(|(slot, value)| Ok((segments.window(slot), self.spec.value(&value)?)))
-            .collect()
+        let mut windows = Vec::new();
+        for (slot, value) in found {
+            windows.push((segments.window(slot), self.spec.value(&value)?));
+        }
+        Ok(windows)
     }
 
     /// Fails if the changelog would refuse the entry.
@@ -231,15 +233,13 @@ impl State {
 
         if let Some(segments) = self.spec.segments().copied() {
             self.observed = self.observed.max(self.slot.time);
-            self.newest = self
-                .newest
-                .map(|newest| newest.max(segments.segment(self.slot.time)));
+            if let Some(newest) = &mut self.newest {
+                *newest = segments.segment(self.slot.time).max(*newest);
+            }
 
             if segments.indexed {
-                self.raw.put(
-                    &segments.index(self.selected(), self.slot),
-                    value.map(|_| &[][..]),
-                );
+                let index_key = segments.index(self.selected(), self.slot);
+                self.raw.put(&index_key, value.map(|_| &[][..]));
             } else if self.cache.is_none() {
                 self.expire();
             }
@@ -313,10 +313,13 @@ impl State {
             return Ok(None);
         }
 
+        let key = self.spec.key(update.key)?;
+        let (value, _) = stored(&self.spec, update.value)?;
+        let (old, _) = stored(&self.spec, old.as_deref())?;
         Ok(Some(Message {
-            key: self.spec.key(update.key)?,
-            value: stored(&self.spec, update.value)?.0,
-            old: stored(&self.spec, old.as_deref())?.0,
+            key,
+            value,
+            old,
             timestamp: update.timestamp,
             headers: update.headers(),
             partition: None,
@@ -340,12 +343,12 @@ fn stored(spec: &StoreSpec, raw: Option<&[u8]>) -> Result<Stored, Fault> {
 }
 
 fn changelog(spec: &StoreSpec, key: &[u8], value: Option<&[u8]>) -> Option<ChangelogRecord> {
-    spec.to_changelog(
-        &Bytes::copy_from_slice(key),
-        value.map(Bytes::copy_from_slice).as_ref(),
-    )
+    let key = Bytes::copy_from_slice(key);
+    let value = value.map(Bytes::copy_from_slice);
+    spec.to_changelog(&key, value.as_ref())
 }
 
+/// Writes an entry to `raw`, and its changelog record to `log` if there is one.
 fn put(
     spec: &StoreSpec,
     raw: &mut dyn Store,

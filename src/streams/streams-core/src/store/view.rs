@@ -28,19 +28,24 @@ pub struct Entry<K, V> {
 }
 
 /// An entry without its types.
-pub(crate) struct Row(Datum, Datum, i64);
+pub(crate) struct Row {
+    key: Datum,
+    value: Datum,
+    /// -1 if it has none.
+    timestamp: i64,
+}
 
 impl Row {
     pub fn typed<K: Data, V: Data>(rows: Vec<Row>) -> Vec<Entry<K, V>> {
-        let typed = |Row(key, value, timestamp)| {
-            let timestamp = Some(timestamp).filter(|time| *time >= 0);
-            Some(Entry {
-                key: key.typed()?,
-                value: value.typed()?,
-                timestamp,
-            })
-        };
-        rows.into_iter().filter_map(typed).collect()
+        rows.into_iter().filter_map(Row::into_entry).collect()
+    }
+
+    fn into_entry<K: Data, V: Data>(self) -> Option<Entry<K, V>> {
+        Some(Entry {
+            key: self.key.typed()?,
+            value: self.value.typed()?,
+            timestamp: (self.timestamp >= 0).then_some(self.timestamp),
+        })
     }
 }
 
@@ -53,7 +58,11 @@ impl StoreSpec {
 
     fn row(&self, key: &[u8], value: &[u8]) -> Result<Row, Fault> {
         let (value, timestamp) = self.value(value)?;
-        Ok(Row(self.key(key)?, value, timestamp))
+        Ok(Row {
+            key: self.key(key)?,
+            value,
+            timestamp,
+        })
     }
 
     /// The bounds of a range of keys, serialised.
@@ -86,9 +95,8 @@ impl StoreSpec {
             return Ok(Vec::new());
         }
 
-        store
-            .scan(from, to, reverse, limit)
-            .await?
+        let found = store.scan(from, to, reverse, limit).await?;
+        found
             .iter()
             .map(|(key, value)| self.row(key, value))
             .collect()
@@ -104,9 +112,8 @@ impl StoreSpec {
             return Ok(Vec::new());
         };
 
-        let found = segments
-            .fetch(store, Segments::newest(store).await?, &key, times)
-            .await?;
+        let newest = Segments::newest(store).await?;
+        let found = segments.fetch(store, newest, &key, times).await?;
         found
             .iter()
             .map(|(slot, value)| self.row(&segments.entry(&key, *slot), value))
@@ -123,9 +130,8 @@ impl StoreSpec {
             return Ok(Vec::new());
         };
 
-        segments
-            .fetch_all(store, times, limit)
-            .await?
+        let found = segments.fetch_all(store, times, limit).await?;
+        found
             .iter()
             .map(|(key, value)| self.row(key, value))
             .collect()
@@ -158,13 +164,14 @@ impl StoreSpec {
             )));
         }
 
-        if (self.keys.type_id, self.values.type_id) != (TypeId::of::<K>(), TypeId::of::<V>()) {
-            let has = (self.keys.type_name, self.values.type_name);
-            let asked = (type_name::<K>(), type_name::<V>());
-            let name = &self.name;
+        if self.keys.type_id != TypeId::of::<K>() || self.values.type_id != TypeId::of::<V>() {
             return Err(QueryError(format!(
-                "the store {name} has keys of type {} and values of type {}, not {} and {}",
-                has.0, has.1, asked.0, asked.1
+                "the store {} has keys of type {} and values of type {}, not {} and {}",
+                self.name,
+                self.keys.type_name,
+                self.values.type_name,
+                type_name::<K>(),
+                type_name::<V>()
             )));
         }
 
@@ -234,7 +241,7 @@ impl<K: Data, V: Data> KeyValueView<K, V> {
         let Some(value) = store.get(&key).await.map_err(Fault::from)? else {
             return Ok(None);
         };
-        Ok(Row::typed(vec![self.spec.row(&key, &value)?]).pop())
+        Ok(self.spec.row(&key, &value)?.into_entry())
     }
 
     /// The first `limit` entries of a range, or the last ones if `reverse`, in the order of the
@@ -247,11 +254,9 @@ impl<K: Data, V: Data> KeyValueView<K, V> {
         reverse: bool,
         limit: usize,
     ) -> Result<Vec<Entry<K, V>>, QueryError> {
-        Ok(Row::typed(
-            self.spec
-                .range(store, self.spec.bounds(from, to)?, reverse, limit)
-                .await?,
-        ))
+        let bounds = self.spec.bounds(from, to)?;
+        let rows = self.spec.range(store, bounds, reverse, limit).await?;
+        Ok(Row::typed(rows))
     }
 }
 
@@ -264,11 +269,9 @@ impl<K: Data, V: Data> WindowView<K, V> {
         from: i64,
         to: i64,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, QueryError> {
-        Ok(Row::typed(
-            self.spec
-                .windows(store, self.spec.key_bytes(key)?, (from, to))
-                .await?,
-        ))
+        let key = self.spec.key_bytes(key)?;
+        let rows = self.spec.windows(store, key, (from, to)).await?;
+        Ok(Row::typed(rows))
     }
 
     /// At most `limit` windows of any key that start from `from` to `to`, both included, in no
@@ -280,9 +283,8 @@ impl<K: Data, V: Data> WindowView<K, V> {
         to: i64,
         limit: usize,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, QueryError> {
-        Ok(Row::typed(
-            self.spec.all_windows(store, (from, to), limit).await?,
-        ))
+        let rows = self.spec.all_windows(store, (from, to), limit).await?;
+        Ok(Row::typed(rows))
     }
 }
 
@@ -296,10 +298,9 @@ impl<K: Data, V: Data> SessionView<K, V> {
         from: i64,
         to: i64,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, QueryError> {
-        let rows = self
-            .spec
-            .windows(store, self.spec.key_bytes(key)?, (from, i64::MAX))
-            .await?;
+        let key = self.spec.key_bytes(key)?;
+        let rows = self.spec.windows(store, key, (from, i64::MAX)).await?;
+
         let mut sessions = Row::typed::<Windowed<K>, V>(rows);
         sessions.retain(|session| session.key.window.start <= to);
         Ok(sessions)
@@ -314,8 +315,7 @@ impl<K: Data, V: Data> SessionView<K, V> {
         to: i64,
         limit: usize,
     ) -> Result<Vec<Entry<Windowed<K>, V>>, QueryError> {
-        Ok(Row::typed(
-            self.spec.all_windows(store, (from, to), limit).await?,
-        ))
+        let rows = self.spec.all_windows(store, (from, to), limit).await?;
+        Ok(Row::typed(rows))
     }
 }

@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use bytes::BytesMut;
 use milena_batch::Record;
+use milena_probe::reachable;
+use milena_types::TopicName;
 
 pub use progress::Progress;
 
@@ -111,23 +113,29 @@ impl Task {
     ) -> Task {
         let plan = topology.plan.clone();
         let part = &plan.subtopologies[subtopology];
-        let unused =
-            |spec: &Arc<StoreSpec>| State::new(spec.clone(), Box::new(MemoryStore::default()));
-        let mut stores = Vec::from_iter(plan.stores.iter().map(unused));
-        let mut cached = Vec::new();
-        for spec in part.stores.iter().chain(&plan.global_stores) {
-            if let Some(at) = plan
-                .stores
-                .iter()
-                .position(|other| other.used && other.name == spec.name)
-            {
-                stores[at].raw = open(spec);
-                options.progress.apply(&mut stores[at]);
-                cached.extend(spec.cached_for.map(|node| (node, at)));
-            }
+
+        // Operators refer to stores by their position in the plan. The stores of other
+        // subtopologies stay empty.
+        let mut stores = Vec::new();
+        for spec in &plan.stores {
+            stores.push(State::new(spec.clone(), Box::new(MemoryStore::default())));
         }
 
+        let mut cached = Vec::new();
+        for spec in part.stores.iter().chain(&plan.global_stores) {
+            let is_same = |other: &Arc<StoreSpec>| other.used && other.name == spec.name;
+            let Some(index) = plan.stores.iter().position(is_same) else {
+                continue;
+            };
+
+            stores[index].raw = open(spec);
+            options.progress.apply(&mut stores[index]);
+            if let Some(node) = spec.cached_for {
+                cached.push((node, index));
+            }
+        }
         cached.sort_unstable();
+
         let mut context = Context {
             plan: plan.clone(),
             subtopology,
@@ -209,11 +217,10 @@ impl Task {
         context.counters.processed += 1;
 
         let source = &self.plan.subtopologies[context.subtopology].sources[input.source];
-        if let (Some(trace), Some(_), Ok(message)) = (
-            &self.plan.options.tracer,
-            &source.repartition,
-            &input.parsed,
-        ) {
+        if let Some(trace) = &self.plan.options.tracer
+            && source.repartition.is_some()
+            && let Ok(message) = &input.parsed
+        {
             context.traced = trace(&source.topic, message);
         }
 
@@ -265,33 +272,13 @@ impl Task {
                 return Ok(());
             }
 
-            let result = if let Some(Step {
-                node,
-                message,
-                resumed,
-            }) = self.context.stack.pop()
-            {
-                self.context.node = node;
-                let operator = &self.operators[node];
-                let prepared = if !resumed && operator.may_write_stores() {
-                    self.context.prepare_stores(message.timestamp)
-                } else {
-                    Ok(())
-                };
-
-                match operator {
-                    _ if prepared.is_err() => prepared,
-                    Operator::Processor(_) => self.call_processor(Ok(message)).await,
-                    operator if resumed => operator.resume(&mut self.context, message).await,
-                    operator => operator.process(&mut self.context, message).await,
-                }
+            // Records come first, then punctuations, and then the flush of the cache.
+            let result = if let Some(step) = self.context.stack.pop() {
+                self.run_step(step).await
             } else if let Some((timer, time)) = self.due_timer() {
-                self.call_processor(Err((timer, time))).await
+                self.run_punctuation(timer, time).await
             } else if let Some(store) = self.store_to_flush() {
-                let wants = !self.plan.nodes[self.context.node].children.is_empty();
-                let update = self.context.stores[store].flush_next(wants).await;
-                self.context.traced = self.context.stores[store].flushing_origin();
-                update.map(|message| self.context.emitted.extend(message))
+                self.flush_one_update(store).await
             } else {
                 return Ok(());
             };
@@ -303,28 +290,53 @@ impl Task {
         }
     }
 
-    /// Gives the processor of the current node a record, or else a punctuation.
-    async fn call_processor(&mut self, call: Result<Message, (Timer, i64)>) -> Result<(), Fault> {
-        let Some(processor) = self.processors.get_mut(&self.context.node) else {
-            return Ok(());
-        };
+    async fn run_step(&mut self, step: Step) -> Result<(), Fault> {
+        let context = &mut self.context;
+        context.node = step.node;
+        let operator = &self.operators[step.node];
+        if !step.resumed && operator.may_write_stores() {
+            context.prepare_stores(step.message.timestamp)?;
+        }
 
-        match call {
-            Ok(message) => processor.process(&mut self.context, message).await,
-            Err((timer, time)) => processor.punctuate(&mut self.context, timer, time).await,
+        match operator {
+            Operator::Processor(_) => match self.processors.get_mut(&step.node) {
+                Some(processor) => processor.process(context, step.message).await,
+                None => Ok(()),
+            },
+            _ if step.resumed => operator.resume(context, step.message).await,
+            _ => operator.process(context, step.message).await,
         }
     }
 
-    /// It is called when the stack is empty, so the current record is done.
+    async fn run_punctuation(&mut self, timer: Timer, time: i64) -> Result<(), Fault> {
+        let Some(processor) = self.processors.get_mut(&self.context.node) else {
+            return Ok(());
+        };
+        processor.punctuate(&mut self.context, timer, time).await
+    }
+
+    async fn flush_one_update(&mut self, store: usize) -> Result<(), Fault> {
+        let has_children = !self.plan.nodes[self.context.node].children.is_empty();
+        let state = &mut self.context.stores[store];
+        let update = state.flush_next(has_children).await;
+
+        // The origin is set first, so that an error names it too.
+        self.context.traced = state.flushing_origin();
+        self.context.emitted.extend(update?);
+        Ok(())
+    }
+
+    /// The next punctuation that is due, and its time. It is called when the stack is empty, so the
+    /// current record is done.
     fn due_timer(&mut self) -> Option<(Timer, i64)> {
         let context = &mut self.context;
         context.current = None;
         context.traced = None;
+
         let clock = self.punctuating.take()?;
-        let time = if clock == Clock::StreamTime {
-            context.stream_time
-        } else {
-            context.wall_clock
+        let time = match clock {
+            Clock::StreamTime => context.stream_time,
+            Clock::WallClock => context.wall_clock,
         };
         let (timer, node) = context.timers.take_due(clock, time)?;
         context.node = node;
@@ -332,6 +344,8 @@ impl Task {
         Some((timer, time))
     }
 
+    /// The first store with cached updates, if a flush is due. A flush goes on until all caches are
+    /// empty.
     fn store_to_flush(&mut self) -> Option<usize> {
         if !self.flushing && self.cache_bytes() <= self.options.cache_bytes {
             return None;
@@ -348,14 +362,14 @@ impl Task {
         Some(store)
     }
 
+    /// Counts an error, and applies the error policy.
     #[cold]
     fn handle(&mut self, fault: Fault) -> Result<(), TaskError> {
         let context = &mut self.context;
-        let operator = self.plan.nodes[context.node].name.clone();
         let error = TaskError {
             kind: fault.kind,
             message: fault.message.into(),
-            operator,
+            operator: self.plan.nodes[context.node].name.clone(),
             origin: context.origin(),
         };
 
@@ -370,45 +384,13 @@ impl Task {
             OnError::Fail => return Err(error),
             OnError::Continue => context.warn(format!("{error}; the record is skipped")),
             OnError::DeadLetter(topic) => {
-                let (key, value, timestamp, mut headers) = match context.current.clone() {
-                    // the topic for dead letters would probably refuse the record too
-                    _ if fault.is_refusal => (None, None, context.wall_clock, Vec::new()),
-                    Some((_, record)) => (
-                        record.key,
-                        record.value,
-                        record.timestamp.get(),
-                        record.headers,
-                    ),
-                    None => match context.stores.iter().find_map(State::flushing) {
-                        Some(update) => (
-                            Some(update.key),
-                            update.value,
-                            context.stream_time,
-                            Vec::new(),
-                        ),
-                        None => (None, None, context.wall_clock, Vec::new()),
-                    },
-                };
-                headers.extend(error.headers());
+                reachable!("streams: a record goes to the dead-letter topic");
+                let mut letter = dead_letter(context, topic.clone(), fault.is_refusal);
+                letter.headers.extend(error.headers());
 
-                let topic = topic.clone();
-                let timestamp = if timestamp < 0 {
-                    context.wall_clock
-                } else {
-                    timestamp
-                };
                 context.warn(format!("{error}; the record is sent to {topic}"));
                 context.counters.dead_letters += 1;
-
-                context.output(Output {
-                    topic,
-                    key,
-                    value,
-                    timestamp,
-                    headers,
-                    partition: None,
-                    partition_key: None,
-                });
+                context.output(letter);
             }
         }
 
@@ -426,11 +408,9 @@ impl Task {
     pub fn set_cache_limit(&mut self, bytes: usize) {
         self.options.cache_bytes = bytes;
         if bytes > 0 && !self.busy {
-            let stores = &mut self.context.stores;
-            let seed = self.options.hash_seed;
-            self.cached
-                .iter()
-                .for_each(|(_, store)| stores[*store].enable_cache(seed));
+            for &(_, store) in &self.cached {
+                self.context.stores[store].enable_cache(self.options.hash_seed);
+            }
         }
     }
 
@@ -455,13 +435,13 @@ impl Task {
     /// Ends the task, and returns its stores by name. Updates in the cache are lost unless `flush`
     /// came first.
     pub fn into_stores(self) -> BTreeMap<String, Box<dyn Store>> {
-        let used = self
-            .context
-            .stores
-            .into_iter()
-            .filter(|state| state.spec.used);
-        used.map(|state| (state.spec.name.clone(), state.raw))
-            .collect()
+        let mut stores = BTreeMap::new();
+        for state in self.context.stores {
+            if state.spec.used {
+                stores.insert(state.spec.name.clone(), state.raw);
+            }
+        }
+        stores
     }
 
     /// The memory that the cache holds.
@@ -491,4 +471,37 @@ impl Task {
     pub fn last_warning(&self) -> Option<&str> {
         self.context.last_warning.as_deref()
     }
+}
+
+/// A dead letter for the record that is processed, or else for the update that is flushed.
+fn dead_letter(context: &Context, topic: TopicName, is_refusal: bool) -> Output {
+    let mut letter = Output {
+        topic,
+        key: None,
+        value: None,
+        timestamp: context.wall_clock,
+        headers: Vec::new(),
+        partition: None,
+        partition_key: None,
+    };
+    if is_refusal {
+        // The topic for dead letters would probably refuse the record too.
+        return letter;
+    }
+
+    if let Some((_, record)) = context.current.clone() {
+        letter.key = record.key;
+        letter.value = record.value;
+        letter.timestamp = record.timestamp.get();
+        letter.headers = record.headers;
+    } else if let Some(update) = context.stores.iter().find_map(State::flushing) {
+        letter.key = Some(update.key);
+        letter.value = update.value;
+        letter.timestamp = context.stream_time;
+    }
+
+    if letter.timestamp < 0 {
+        letter.timestamp = context.wall_clock;
+    }
+    letter
 }

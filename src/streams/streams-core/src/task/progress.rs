@@ -35,16 +35,14 @@ impl Default for Progress {
 /// metadata of an offset to 4 KiB.
 fn marks(state: &State) -> Vec<(String, i64)> {
     let store = SipHasher13::new().hash(state.spec.name.as_bytes()) as u32;
-    let times = [state.observed, state.sequence]
-        .into_iter()
-        .chain(state.clocks.iter().copied());
-    let times = times
-        .enumerate()
-        .map(|(at, time)| (format!("{store:08x}{at}"), time));
-    [(state.spec.name.clone(), state.emitted)]
-        .into_iter()
-        .chain(times)
-        .collect()
+    let mut times = vec![state.observed, state.sequence];
+    times.extend(&state.clocks);
+
+    let mut marks = vec![(state.spec.name.clone(), state.emitted)];
+    for (index, time) in times.into_iter().enumerate() {
+        marks.push((format!("{store:08x}{index}"), time));
+    }
+    marks
 }
 
 impl Progress {
@@ -59,16 +57,16 @@ impl Progress {
         }
     }
 
+    /// Sets the numbers of a store to those that were committed.
     pub(crate) fn apply(&self, state: &mut State) {
-        let times = marks(state)
-            .into_iter()
-            .map(|(name, _)| self.marks.get(&name).map_or(-1, |at| (*at).max(-1)));
-        let fields = [&mut state.emitted, &mut state.observed, &mut state.sequence];
-        fields
-            .into_iter()
-            .chain(&mut state.clocks)
-            .zip(times)
-            .for_each(|(field, time)| *field = time);
+        let marks = marks(state);
+
+        // The fields are in the order of `marks`.
+        let mut fields = vec![&mut state.emitted, &mut state.observed, &mut state.sequence];
+        fields.extend(&mut state.clocks);
+        for (field, (name, _)) in fields.into_iter().zip(marks) {
+            *field = self.get(&name).unwrap_or(-1).max(-1);
+        }
     }
 
     /// Adds a number of the caller's own. The name must not be that of a store.
@@ -83,11 +81,12 @@ impl Progress {
 
     /// Combines the progress that was committed with the offsets of different topics of one task.
     pub fn merge(&mut self, other: Progress) {
-        let newer = other.stream_time > self.stream_time;
+        let is_newer = other.stream_time > self.stream_time;
         self.stream_time = self.stream_time.max(other.stream_time);
         for (name, time) in other.marks {
-            let mark = self.marks.entry(name).or_insert(time);
-            *mark = if newer { time } else { *mark };
+            if is_newer || !self.marks.contains_key(&name) {
+                self.marks.insert(name, time);
+            }
         }
     }
 
@@ -109,28 +108,29 @@ impl Progress {
     /// Reads the metadata of a committed offset. Any other text gives the progress of a new task,
     /// as in Kafka Streams.
     pub fn decode(metadata: &str) -> Progress {
-        STANDARD
-            .decode(metadata)
-            .ok()
-            .and_then(|bytes| read(Fields(&bytes)))
-            .unwrap_or_default()
+        let Ok(bytes) = STANDARD.decode(metadata) else {
+            return Progress::default();
+        };
+        read(Fields(&bytes)).unwrap_or_default()
     }
 }
 
 fn read(mut fields: Fields<'_>) -> Option<Progress> {
-    fields
-        .byte()
-        .filter(|version| (1..=VERSION).contains(version))?;
+    let version = fields.byte()?;
+    if !(1..=VERSION).contains(&version) {
+        return None;
+    }
+
     let mut progress = Progress {
         stream_time: fields.long()?.max(-1),
         marks: BTreeMap::new(),
     };
 
-    for _ in 0..fields.int().unwrap_or(0) {
-        progress.marks.insert(
-            String::from_utf8_lossy(fields.sized()?).into_owned(),
-            fields.long()?,
-        );
+    // Without marks, their count is left out too.
+    let count = fields.int().unwrap_or(0);
+    for _ in 0..count {
+        let name = String::from_utf8_lossy(fields.sized()?).into_owned();
+        progress.marks.insert(name, fields.long()?);
     }
 
     Some(progress)

@@ -39,7 +39,7 @@ fn run(builder: &Builder) -> Result<(), Box<dyn Error>> {
     let host = Host::new(HostOptions::default())?;
     let mut signals = host.shutdown_signal()?;
     host.block_on(async {
-        // a tokio application passes `milena_host::current()`
+        // A tokio application passes `milena_host::current()` as the runtime.
         let client = Client::new(&host.runtime(), vec![server], ClientConfig::default());
         let streams = Streams::start(&client, builder.build()?, config).await?;
         milena_runtime::select! {

@@ -50,7 +50,8 @@ pub(super) struct Blocks {
     /// The batches after the current one.
     rest: Bytes,
     batch: Bytes,
-    at: usize,
+    /// The next byte of `batch` to read.
+    position: usize,
     key: Range<usize>,
     value: Option<Range<usize>>,
 }
@@ -66,21 +67,21 @@ impl Blocks {
 
     /// Goes to the next entry, if there is one.
     pub(super) fn advance(&mut self) -> Result<bool, Damaged> {
-        while self.at >= self.batch.len() {
+        while self.position >= self.batch.len() {
             if self.rest.is_empty() {
                 return Ok(false);
             }
 
-            let batch = Batch::split_first(&mut self.rest)
-                .ok()
-                .flatten()
-                .ok_or(Damaged)?;
+            let Ok(Some(batch)) = Batch::split_first(&mut self.rest) else {
+                return Err(Damaged);
+            };
             batch.check_crc().map_err(|_| Damaged)?;
             self.batch = batch.bytes;
-            self.at = HEADER_LEN;
+            self.position = HEADER_LEN;
         }
 
-        self.read_record().map(|()| true).ok_or(Damaged)
+        self.read_record()?;
+        Ok(true)
     }
 
     pub(super) fn key(&self) -> &[u8] {
@@ -91,46 +92,56 @@ impl Blocks {
         self.value.clone().map(|value| &self.batch[value])
     }
 
-    fn read_record(&mut self) -> Option<()> {
-        let size = usize::try_from(self.number()?).ok()?;
-        let end = self.at.checked_add(size)?;
+    fn read_record(&mut self) -> Result<(), Damaged> {
+        let size = usize::try_from(self.read_varint()?).map_err(|_| Damaged)?;
+        let end = self.position.checked_add(size).ok_or(Damaged)?;
 
-        // the attributes, the timestamp and the offset
+        // Skip the attributes, the timestamp and the offset.
         for _ in 0..3 {
-            self.number()?;
+            self.read_varint()?;
         }
 
-        (self.key, self.value) = (self.field()??, self.field()?);
-        (self.at <= end).then(|| self.at = end)
+        let key = self.read_field()?.ok_or(Damaged)?;
+        self.value = self.read_field()?;
+        self.key = key;
+        if self.position > end {
+            return Err(Damaged);
+        }
+
+        self.position = end;
+        Ok(())
     }
 
-    fn field(&mut self) -> Option<Option<Range<usize>>> {
-        let Ok(len) = usize::try_from(self.number()?) else {
-            return Some(None);
+    /// The place of a key or a value, or `None` if it is null.
+    fn read_field(&mut self) -> Result<Option<Range<usize>>, Damaged> {
+        let Ok(len) = usize::try_from(self.read_varint()?) else {
+            return Ok(None);
         };
 
-        let field = self.at
-            ..self
-                .at
-                .checked_add(len)
-                .filter(|end| *end <= self.batch.len())?;
-        self.at = field.end;
-        Some(Some(field))
+        let start = self.position;
+        let end = start.checked_add(len).ok_or(Damaged)?;
+        if end > self.batch.len() {
+            return Err(Damaged);
+        }
+
+        self.position = end;
+        Ok(Some(start..end))
     }
 
+    /// Reads a zigzag varint of at most five bytes.
     #[inline]
-    fn number(&mut self) -> Option<i64> {
+    fn read_varint(&mut self) -> Result<i64, Damaged> {
         let mut raw = 0_i64;
         for shift in [0, 7, 14, 21, 28] {
-            let byte = *self.batch.get(self.at)?;
-            self.at += 1;
+            let byte = *self.batch.get(self.position).ok_or(Damaged)?;
+            self.position += 1;
             raw |= i64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
-                return Some((raw >> 1) ^ -(raw & 1));
+                return Ok((raw >> 1) ^ -(raw & 1));
             }
         }
 
-        None
+        Err(Damaged)
     }
 }
 
@@ -145,13 +156,14 @@ impl KeyHash {
 
     /// The bytes and bits of this key in a Bloom filter of `len` bytes.
     fn probes(self, len: usize) -> impl Iterator<Item = (usize, u8)> {
-        // the keys of a partition agree in the low bits of their hash
+        // The keys of a partition agree in the low bits of their hash, so it is mixed first.
         let mixed = u64::from(self.0).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let step = (mixed ^ (mixed >> 29)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let bit_count = len as u128 * 8;
         (0..FILTER_PROBES).map(move |probe| {
-            let bit = (u128::from(mixed.wrapping_add(step.wrapping_mul(probe)))
-                * (len as u128 * 8))
-                >> 64;
+            // Scale the 64-bit hash to the number of bits, without a division.
+            let hash = mixed.wrapping_add(step.wrapping_mul(probe));
+            let bit = (u128::from(hash) * bit_count) >> 64;
             ((bit / 8) as usize, 1 << (bit % 8))
         })
     }

@@ -45,14 +45,14 @@ impl<K: Ord, V: Clone> Cache<K, V> {
         }
 
         if self.young_bytes + bytes > self.limit - self.limit / 4 {
-            (self.old, self.old_bytes) = (take(&mut self.young), take(&mut self.young_bytes));
+            self.old = take(&mut self.young);
+            self.old_bytes = take(&mut self.young_bytes);
         }
 
         self.young_bytes += bytes;
-        self.young_bytes -= self
-            .young
-            .insert(key, (value, bytes))
-            .map_or(0, |(_, bytes)| bytes);
+        if let Some((_, replaced_bytes)) = self.young.insert(key, (value, bytes)) {
+            self.young_bytes -= replaced_bytes;
+        }
 
         while self.bytes() > self.limit
             && let Some((_, (_, bytes))) = self.old.pop_first()

@@ -8,6 +8,7 @@ use milena_log::checkpoint::{read_bytes, replace};
 use milena_log::deletion::delete_dir;
 use milena_log::names::is_deleted_dir;
 use milena_log::{Deletion, Log, RecoveryPoints};
+use milena_probe::reachable;
 use milena_runtime::{Disk, Runtime, io};
 use milena_types::Uuid;
 
@@ -35,19 +36,17 @@ impl Directory {
         path: &str,
         cache_bytes: usize,
     ) -> Result<Directory, DiskError> {
-        let disk = runtime
-            .storage
-            .mount(path)
-            .await
-            .map_err(|error| match error.kind() {
-                io::ErrorKind::ResourceBusy => DiskError::Log(
-                    "another instance uses it; give each instance its own state.dir".to_owned(),
-                ),
-                _ => error.into(),
-            })?;
+        let disk = match runtime.storage.mount(path).await {
+            Ok(disk) => disk,
+            Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
+                let reason = "another instance uses it; give each instance its own state.dir";
+                return Err(DiskError::Log(reason.to_owned()));
+            }
+            Err(error) => return Err(error.into()),
+        };
         let points = RecoveryPoints::load(runtime, &disk).await?;
 
-        // a manifest lists only logs that were closed
+        // A manifest lists only logs that were closed.
         points.trust_clean_shutdown();
         Ok(Directory {
             runtime: runtime.clone(),
@@ -63,14 +62,16 @@ impl Directory {
     }
 
     fn run_id(name: &str) -> Option<u64> {
-        let id = u64::from_str_radix(name.strip_prefix("run.")?.strip_suffix("-0")?, 16).ok()?;
+        let digits = name.strip_prefix("run.")?.strip_suffix("-0")?;
+        let id = u64::from_str_radix(digits, 16).ok()?;
         (Directory::run_name(id) == name).then_some(id)
     }
 
     /// The id that this process shares with earlier ones in the directory.
     pub(super) async fn process_id(&self) -> Result<Uuid, DiskError> {
-        let stored = read_bytes(&self.disk, PROCESS_ID).await?;
-        if let Some(id) = stored.and_then(|bytes| str::from_utf8(&bytes).ok()?.trim().parse().ok())
+        if let Some(bytes) = read_bytes(&self.disk, PROCESS_ID).await?
+            && let Ok(text) = str::from_utf8(&bytes)
+            && let Ok(id) = text.trim().parse()
         {
             return Ok(id);
         }
@@ -84,13 +85,17 @@ impl Directory {
     pub(super) async fn load(&self) -> Result<Saved, DiskError> {
         let mut saved = Saved::new();
         let entries = self.disk.list("").await?;
-        for name in entries
-            .iter()
-            .filter_map(|entry| entry.name.strip_suffix(MANIFEST_SUFFIX))
-        {
+        for entry in &entries {
+            let Some(name) = entry.name.strip_suffix(MANIFEST_SUFFIX) else {
+                continue;
+            };
+
             match self.load_store(name).await {
-                Ok(store) => drop(saved.insert(name.to_owned(), store)),
+                Ok(store) => {
+                    saved.insert(name.to_owned(), store);
+                }
                 Err(error) => {
+                    reachable!("streams: a saved store cannot be read");
                     tracing::warn!(
                         store = name,
                         "the local state is discarded, because it cannot be read: {error}"
@@ -112,11 +117,11 @@ impl Directory {
                 .delete_later(Deletion::Directory(entry.name.clone()), 0);
         }
 
-        let all = entries
+        let unused = entries
             .iter()
-            .filter_map(|entry| Directory::run_id(&entry.name));
-        self.remove_runs(all.filter(|id| !used.contains(id)).collect())
-            .await?;
+            .filter_map(|entry| Directory::run_id(&entry.name))
+            .filter(|id| !used.contains(id));
+        self.remove_runs(unused.collect()).await?;
         Ok(saved)
     }
 
@@ -161,14 +166,8 @@ impl Directory {
     /// Removes runs that no manifest lists. Readers that have one open can continue.
     pub(super) async fn remove_runs(&self, ids: Vec<u64>) -> Result<(), DiskError> {
         for id in ids {
-            delete_dir(
-                &self.disk,
-                &self.points,
-                &Directory::run_name(id),
-                self.random_id(),
-                0,
-            )
-            .await?;
+            let name = Directory::run_name(id);
+            delete_dir(&self.disk, &self.points, &name, self.random_id(), 0).await?;
         }
 
         self.points.deletion_queue().remove_due().await;

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use milena_runtime::Lane;
 
 use super::directory::Directory;
 use super::layers::Layers;
-use super::merge::Merged;
+use super::merge::{Merge, Merged};
 use super::run::DiskError;
 use super::run_writer::RunWriter;
 use super::store::LocalStore;
@@ -26,21 +27,30 @@ pub(super) struct Keeper {
     pub(super) options: StateOptions,
 }
 
+/// A merge that is due in a store.
+struct PlannedMerge {
+    store: Arc<LocalStore>,
+    merge: Merge,
+    run_count: usize,
+    generation: u64,
+}
+
 impl Keeper {
     /// Runs until the state is closed or the disk fails.
     pub(super) async fn run(self) {
         let keeper = Arc::new(self);
         let merger = keeper.clone();
-        let common = &keeper.state.common;
-        let merges =
-            common
-                .runtime
-                .spawn(milena_runtime::Lane::Data, "streams-merge", async move {
-                    merger.report(merger.merge_all().await);
-                });
+        let merge_all = async move { merger.report(merger.merge_all().await) };
+        let merges = keeper
+            .state
+            .common
+            .runtime
+            .spawn(Lane::Data, "streams-merge", merge_all);
+
         let saved = keeper.save_all().await;
         let has_failed = saved.is_err();
         keeper.report(saved);
+
         merges.join().await;
         if !has_failed {
             keeper.report(keeper.save_for_exit().await);
@@ -64,11 +74,9 @@ impl Keeper {
                 !due.is_empty() || common.is_closed()
             });
 
-            // the end of the wait only makes it look again
-            _ = common
-                .runtime
-                .timeout(TICK.min(self.options.save_interval), work)
-                .await;
+            // Time alone can make a store due, so after a timeout the loop looks again.
+            let tick = TICK.min(self.options.save_interval);
+            _ = common.runtime.timeout(tick, work).await;
 
             for stores in due.chunks(SAVES_MAX) {
                 let saves = stores
@@ -89,44 +97,49 @@ impl Keeper {
         let stores = self.state.all();
         let now = common.runtime.clock.now();
 
-        // early enough that writers seldom wait
+        // When memory gets short, the large tables are saved: early enough that writers seldom
+        // wait.
         let is_full = common.used.with_now(|used| *used) > common.limit / 3 * 2;
-        let size = |store: &&Arc<LocalStore>| {
+        let savable_bytes = |store: &Arc<LocalStore>| {
             store
                 .layers
-                .with_now(|all| all.can_save().then(|| all.table.bytes()))
+                .with_now(|layers| layers.can_save().then(|| layers.table.bytes()))
         };
-        let largest = stores
-            .iter()
-            .filter(|_| is_full)
-            .filter_map(|store| size(&store))
-            .max();
+        let largest = if is_full {
+            stores.iter().filter_map(savable_bytes).max()
+        } else {
+            None
+        };
 
-        let due = |store: &Arc<LocalStore>| {
-            let is_large = largest.is_some_and(|largest| size(&store) > Some(largest / 2));
+        let mut due = Vec::new();
+        for store in &stores {
+            let is_large = largest.is_some_and(|largest| savable_bytes(store) > Some(largest / 2));
             store.layers.with_now(|layers| {
                 let with_table = is_large || layers.is_save_due(now, self.options.save_interval);
-                let is_due = with_table || layers.is_manifest_stale || self.is_abandoned(layers);
-                is_due.then(|| (store.clone(), with_table))
-            })
-        };
-        stores.iter().filter_map(due).collect()
+                if with_table || layers.is_manifest_stale || self.is_abandoned(layers) {
+                    due.push((store.clone(), with_table));
+                }
+            });
+        }
+        due
     }
 
+    /// Whether no task has used the store for `state.cleanup.delay.ms`.
     fn is_abandoned(&self, layers: &Layers) -> bool {
-        let unused = self
-            .directory
-            .runtime
-            .clock
-            .now()
-            .since(layers.unused_since);
+        let now = self.directory.runtime.clock.now();
+        let unused = now.since(layers.unused_since);
         layers.role.is_none() && unused >= self.options.cleanup_delay && !layers.is_empty()
     }
 
     async fn save_for_exit(&self) -> Result<(), DiskError> {
         for store in self.state.all() {
-            store.change(|layers| layers.is_damaged.then(|| layers.wipe()));
-            self.remove(self.save(&store, true).await?).await?;
+            store.change(|layers| {
+                if layers.is_damaged {
+                    layers.wipe();
+                }
+            });
+            let garbage = self.save(&store, true).await?;
+            self.remove(garbage).await?;
         }
         Ok(())
     }
@@ -142,7 +155,7 @@ impl Keeper {
                 layers.wipe();
             }
 
-            with_table.then(|| layers.freeze()).flatten()
+            if with_table { layers.freeze() } else { None }
         });
 
         if let Some(frozen) = frozen {
@@ -175,31 +188,47 @@ impl Keeper {
         }
     }
 
+    /// The merge that is due in the store with the most runs.
+    fn next_merge(&self) -> Option<PlannedMerge> {
+        let mut planned = Vec::new();
+        for store in self.state.all() {
+            store.layers.with_now(|layers| {
+                let run_count = layers.runs.len();
+                if let Some(merge) = layers.plan_merge() {
+                    planned.push(PlannedMerge {
+                        store: store.clone(),
+                        merge,
+                        run_count,
+                        generation: layers.generation,
+                    });
+                }
+            });
+        }
+        planned.into_iter().max_by_key(|planned| planned.run_count)
+    }
+
     async fn merge_all(&self) -> Result<(), DiskError> {
         let common = &self.state.common;
         loop {
             let mut next = None;
-            let plan = |store: Arc<LocalStore>| {
-                let planned = store.layers.with_now(|layers| {
-                    Some((layers.runs.len(), layers.plan_merge()?, layers.generation))
-                });
-                Some((planned?, store))
-            };
-
             let work = common.changed.until(|| {
-                next = self
-                    .state
-                    .all()
-                    .into_iter()
-                    .filter_map(plan)
-                    .max_by_key(|((runs, ..), _)| *runs);
+                next = self.next_merge();
                 next.is_some() || common.is_closed()
             });
             work.await;
 
-            let Some(((_, merge, generation), store)) = next.filter(|_| !common.is_closed()) else {
+            let Some(PlannedMerge {
+                store,
+                merge,
+                generation,
+                ..
+            }) = next
+            else {
                 return Ok(());
             };
+            if common.is_closed() {
+                return Ok(());
+            }
 
             match merge.run(&self.directory, || common.is_closed()).await {
                 Ok(Merged::Run(run)) => {

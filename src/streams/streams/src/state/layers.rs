@@ -5,6 +5,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
+use milena_probe::reachable;
 use milena_types::Instant;
 
 use super::manifest::{Manifest, Position};
@@ -88,18 +89,12 @@ impl Layers {
 
     /// Empties the store. It stays with its user.
     pub(super) fn wipe(&mut self) {
-        let garbage = self
-            .garbage
-            .iter()
-            .copied()
-            .chain(self.runs.iter().map(|run| run.id))
-            .collect();
+        let mut garbage = take(&mut self.garbage);
+        garbage.extend(self.runs.iter().map(|run| run.id));
 
-        let role = self.role;
-        let generation = self.generation + 1;
         *self = Layers {
-            role,
-            generation,
+            role: self.role,
+            generation: self.generation + 1,
             garbage,
             is_manifest_stale: true,
             ..Layers::default()
@@ -113,16 +108,20 @@ impl Layers {
 
     /// Whether a restart would have to replay too much.
     pub(super) fn is_save_due(&self, now: Instant, interval: Duration) -> bool {
-        let is_long = |(since, count)| {
-            now.since(since) >= interval || count >= REPLAY_MAX.max(8 * self.table.len())
+        let Some((since, count)) = self.unsaved else {
+            return false;
         };
-        self.can_save() && self.unsaved.is_some_and(is_long)
+
+        let is_old = now.since(since) >= interval;
+        let is_mostly_replaced = count >= REPLAY_MAX.max(8 * self.table.len());
+        self.can_save() && (is_old || is_mostly_replaced)
     }
 
     /// Starts a save. `None` if nothing has changed.
     pub(super) fn freeze(&mut self) -> Option<Frozen> {
         self.unsaved.take()?;
-        let table = self.saving.insert(Arc::new(take(&mut self.table))).clone();
+        let table = Arc::new(take(&mut self.table));
+        self.saving = Some(table.clone());
         Some(Frozen {
             table,
             expired: self.expired,
@@ -142,12 +141,11 @@ impl Layers {
 
     /// The next merge, if one is due. Drops the runs that have expired as a whole.
     pub(super) fn plan_merge(&mut self) -> Option<Merge> {
-        if let Some(run) = self
+        let expired_run = self
             .runs
             .iter()
-            .find(|run| is_expired(&run.last, self.expired))
-            .cloned()
-        {
+            .find(|run| is_expired(&run.last, self.expired));
+        if let Some(run) = expired_run.cloned() {
             self.replace(self.generation, &[run], None);
         }
 
@@ -164,32 +162,31 @@ impl Layers {
     pub(super) fn replace(&mut self, generation: u64, old: &[Arc<Run>], new: Option<Run>) {
         self.is_manifest_stale = true;
         if generation != self.generation {
-            return self.garbage.extend(new.map(|run| run.id));
+            reachable!("streams: a store was emptied during a save or merge");
+            self.garbage.extend(new.map(|run| run.id));
+            return;
         }
 
         let mut runs = self.runs.to_vec();
-        let at = old
+        let start = old
             .first()
             .and_then(|first| runs.iter().position(|run| run.id == first.id))
             .unwrap_or(0);
-        self.garbage.extend(
-            runs.splice(at..at + old.len(), new.map(Arc::new))
-                .map(|run| run.id),
-        );
+        let replaced = runs.splice(start..start + old.len(), new.map(Arc::new));
+        self.garbage.extend(replaced.map(|run| run.id));
         self.runs = runs.into();
     }
 
     /// The manifest to write, and the runs to remove after that.
     pub(super) fn take_manifest(&mut self) -> Option<(Manifest, Vec<u64>)> {
-        take(&mut self.is_manifest_stale).then(|| {
-            let runs = self.runs.iter().map(|run| run.id).collect();
-            (
-                Manifest {
-                    position: self.saved.clone(),
-                    runs,
-                },
-                take(&mut self.garbage),
-            )
-        })
+        if !take(&mut self.is_manifest_stale) {
+            return None;
+        }
+
+        let manifest = Manifest {
+            position: self.saved.clone(),
+            runs: self.runs.iter().map(|run| run.id).collect(),
+        };
+        Some((manifest, take(&mut self.garbage)))
     }
 }

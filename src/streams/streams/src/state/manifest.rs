@@ -35,9 +35,10 @@ impl Manifest {
     /// `None` if the file is damaged or has another version.
     pub(super) fn decode(bytes: &[u8]) -> Option<Manifest> {
         let (first, json) = str::from_utf8(bytes).ok()?.split_once('\n')?;
-        serde_json::from_str(json)
-            .ok()
-            .filter(|_| first == first_line(json))
+        if first != first_line(json) {
+            return None;
+        }
+        serde_json::from_str(json).ok()
     }
 }
 

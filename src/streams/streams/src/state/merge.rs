@@ -15,6 +15,8 @@ const GROWTH_IN_RESTORE: u64 = 40;
 const WIDTH_MAX: usize = 48;
 /// A store with this many runs gets no further one before a merge.
 pub(super) const RUNS_MAX: usize = 2 * WIDTH_MAX;
+/// A merge yields to other tasks, and checks for cancellation, after this many entries.
+const ENTRIES_PER_YIELD: u64 = 4096;
 
 /// How many of the newest runs to merge, if any. `sizes` starts with the newest. Pure.
 pub(super) fn due(sizes: &[u64], is_restoring: bool) -> Option<usize> {
@@ -28,13 +30,13 @@ pub(super) fn due(sizes: &[u64], is_restoring: bool) -> Option<usize> {
         GROWTH
     };
 
-    let mut newer = 0;
+    let mut newer_bytes = 0;
     let mut count = None;
     for (index, size) in sizes.iter().enumerate() {
-        if index > 0 && newer >= size * growth {
+        if index > 0 && newer_bytes >= size * growth {
             count = Some(index + 1);
         }
-        newer += size;
+        newer_bytes += size;
     }
 
     count
@@ -57,24 +59,40 @@ pub(super) enum Merged {
     Cancelled,
 }
 
+/// A run that is being merged.
+struct Source {
+    /// The newest run has age 0.
+    age: usize,
+    cursor: Cursor,
+}
+
+impl Source {
+    /// Entries are merged by key, and the newest version of a key comes first.
+    fn rank(&self) -> (&[u8], usize) {
+        (self.cursor.entries.key(), self.age)
+    }
+}
+
 impl Merge {
     pub(super) async fn run(
         &self,
         directory: &Directory,
         is_cancelled: impl Fn() -> bool,
     ) -> Result<Merged, DiskError> {
-        // sorted so that the lowest key, in its newest version, is last
-        let mut cursors: Vec<Box<(usize, Cursor)>> = Vec::new();
+        // The sources are sorted so that the lowest key, in its newest version, is last.
+        let mut sources = Vec::new();
         for (age, run) in self.runs.iter().enumerate() {
-            advance(Box::new((age, Cursor::new(run.clone()))), &mut cursors).await?;
+            let cursor = Cursor::new(run.clone());
+            advance(Box::new(Source { age, cursor }), &mut sources).await?;
         }
 
         let mut writer = RunWriter::new(directory);
+        // The last deleted key that got no entry. Its older versions must be dropped too.
         let mut deleted = None::<Vec<u8>>;
         let mut steps = 0_u64;
-        while let Some(cursor) = cursors.pop() {
-            let key = cursor.1.entries.key();
-            let value = cursor.1.entries.value();
+        while let Some(source) = sources.pop() {
+            let key = source.cursor.entries.key();
+            let value = source.cursor.entries.value();
 
             let is_replaced = writer.has_just_written(key) || deleted.as_deref() == Some(key);
             if !is_replaced && !is_expired(key, self.expired) {
@@ -85,10 +103,10 @@ impl Merge {
                 }
             }
 
-            advance(cursor, &mut cursors).await?;
-            steps += 1;
+            advance(source, &mut sources).await?;
 
-            if steps.is_multiple_of(4096) {
+            steps += 1;
+            if steps.is_multiple_of(ENTRIES_PER_YIELD) {
                 directory.runtime.tasks.yield_now().await;
                 if is_cancelled() {
                     return Ok(Merged::Cancelled);
@@ -100,15 +118,13 @@ impl Merge {
     }
 }
 
+/// Moves `source` to its next entry, and puts it back into `sorted` unless it has ended.
 #[expect(clippy::vec_box, reason = "each entry moves a cursor within the list")]
-async fn advance(
-    mut cursor: Box<(usize, Cursor)>,
-    sorted: &mut Vec<Box<(usize, Cursor)>>,
-) -> Result<(), DiskError> {
-    if cursor.1.advance().await? {
-        let rank = (cursor.1.entries.key(), cursor.0);
-        let at = sorted.partition_point(|other| (other.1.entries.key(), other.0) > rank);
-        sorted.insert(at, cursor);
+async fn advance(mut source: Box<Source>, sorted: &mut Vec<Box<Source>>) -> Result<(), DiskError> {
+    if source.cursor.advance().await? {
+        let rank = source.rank();
+        let index = sorted.partition_point(|other| other.rank() > rank);
+        sorted.insert(index, source);
     }
     Ok(())
 }

@@ -117,33 +117,26 @@ impl State {
             changed: Signal::new(),
         });
 
-        let stores = runtime.shared(BTreeMap::new());
-        let keeper = runtime.shared(None);
         let state = Arc::new(State {
             process_id,
             common,
-            stores,
+            stores: runtime.shared(BTreeMap::new()),
             cache: directory.cache.clone(),
-            keeper,
+            keeper: runtime.shared(None),
         });
 
         for (name, (position, runs)) in saved {
-            state
-                .store(&name)
-                .change(|layers| *layers = Layers::new(position, runs, runtime.clock.now()));
+            let store = state.store(&name);
+            store.change(|layers| *layers = Layers::new(position, runs, runtime.clock.now()));
         }
 
-        let keeper = runtime.spawn(
-            Lane::Data,
-            "streams-save",
-            Keeper {
-                state: state.clone(),
-                directory,
-                options,
-            }
-            .run(),
-        );
-        state.keeper.with_now(|slot| *slot = Some(keeper));
+        let keeper = Keeper {
+            state: state.clone(),
+            directory,
+            options,
+        };
+        let task = runtime.spawn(Lane::Data, "streams-save", keeper.run());
+        state.keeper.with_now(|slot| *slot = Some(task));
         Ok(state)
     }
 
@@ -173,17 +166,17 @@ impl State {
     /// Waits until no other task uses store `name`. The wait can be cancelled.
     pub(crate) async fn claim(&self, name: &str, role: Role) -> Claim {
         let store = self.store(name);
-        let take = |layers: &mut Layers| {
-            layers
-                .role
-                .is_none()
-                .then(|| layers.role = Some(role))
-                .is_some()
+        let try_claim = |layers: &mut Layers| {
+            let is_free = layers.role.is_none();
+            if is_free {
+                layers.role = Some(role);
+            }
+            is_free
         };
 
         self.common
             .changed
-            .until(|| store.layers.with_now(take))
+            .until(|| store.layers.with_now(try_claim))
             .await;
         Claim(store)
     }
@@ -192,9 +185,10 @@ impl State {
     /// changes.
     pub(crate) async fn until_room(&self) {
         let common = &self.common;
+        let has_room = || common.used.with_now(|used| *used <= common.limit);
         common
             .changed
-            .until(|| common.used.with_now(|used| *used <= common.limit) || common.is_closed())
+            .until(|| has_room() || common.is_closed())
             .await;
     }
 
@@ -205,20 +199,22 @@ impl State {
 
     /// The stores that are in use, by name.
     pub(crate) fn metrics(&self) -> BTreeMap<String, StoreMetrics> {
-        let metrics = |layers: &mut Layers| {
-            let disk_bytes = layers.runs.iter().map(|run| run.bytes).sum();
-            Some(StoreMetrics {
-                role: layers.role?,
-                memory_bytes: layers.memory(),
-                disk_bytes,
-                lag: layers.lag,
-            })
-        };
-
-        self.all()
-            .iter()
-            .filter_map(|store| Some((store.name.clone(), store.layers.with_now(metrics)?)))
-            .collect()
+        let mut metrics = BTreeMap::new();
+        for store in self.all() {
+            store.layers.with_now(|layers| {
+                let Some(role) = layers.role else {
+                    return;
+                };
+                let of_store = StoreMetrics {
+                    role,
+                    memory_bytes: layers.memory(),
+                    disk_bytes: layers.runs.iter().map(|run| run.bytes).sum(),
+                    lag: layers.lag,
+                };
+                metrics.insert(store.name.clone(), of_store);
+            });
+        }
+        metrics
     }
 
     /// Saves all stores and releases the directory.

@@ -5,6 +5,7 @@
 //! its filter and the first key of each block. The last batch of the log lists the sections. Only
 //! that list stays in memory.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -45,7 +46,7 @@ impl From<Damaged> for DiskError {
 impl From<milena_log::LogError> for DiskError {
     fn from(error: milena_log::LogError) -> DiskError {
         match error {
-            // the log's own sentence is about a broker
+            // The log's own message is about a broker.
             milena_log::LogError::Io { error, .. } => DiskError::Io(error),
             other => DiskError::Log(other.to_string()),
         }
@@ -106,17 +107,16 @@ impl Index {
         };
 
         while entries.advance()? {
+            let mut value = entries.value().ok_or(Damaged)?;
+            let block_end = value.try_get_u64().map_err(|_| Damaged)?;
             index.firsts.push(Small::new(entries.key()));
-            index.starts.push(
-                entries
-                    .value()
-                    .ok_or(Damaged)?
-                    .try_get_u64()
-                    .map_err(|_| Damaged)?,
-            );
+            index.starts.push(block_end);
         }
 
-        index.starts.is_sorted().then_some(index).ok_or(Damaged)
+        if !index.starts.is_sorted() {
+            return Err(Damaged);
+        }
+        Ok(index)
     }
 
     fn bytes(&self) -> usize {
@@ -146,14 +146,15 @@ impl Run {
     /// Reads the list of sections at the end of a complete log.
     pub(super) async fn read(cache: &IndexCache, id: u64, log: &LogView) -> Result<Run, DiskError> {
         let end = log.log_end_offset.offset();
-        let batch_at = |at| async move {
-            log.read(at, 1, end, true)
+        let batch_at = |offset| async move {
+            log.read(offset, 1, end, true)
                 .await
                 .map_err(|error| DiskError::Log(error.to_string()))
         };
-        let mut list = Blocks::new(batch_at(Offset(end.get() - 1)).await?.bytes().await?);
+        let last_batch = batch_at(Offset(end.get() - 1)).await?;
+        let mut list = Blocks::new(last_batch.bytes().await?);
 
-        // the first entry has the highest key, and the id shows that this batch is the list
+        // The first entry has the highest key, and the id shows that this batch is the list.
         if !list.advance()? || list.value() != Some(&id.to_be_bytes()) {
             return Err(DiskError::Damaged);
         }
@@ -171,8 +172,8 @@ impl Run {
         while list.advance()? {
             let place = Place::decode(list.value().ok_or(Damaged)?)?;
             if place.position == 0 {
-                run.segments
-                    .insert(place.segment, batch_at(place.segment).await?.file);
+                let file = batch_at(place.segment).await?.file;
+                run.segments.insert(place.segment, file);
             }
 
             run.firsts.push(Small::new(list.key()));
@@ -188,8 +189,10 @@ impl Run {
         key: &Small,
         hash: KeyHash,
     ) -> Result<Option<Option<Bytes>>, DiskError> {
-        let part = |firsts: &[Small]| firsts.partition_point(|first| first <= key).checked_sub(1);
-        let Some(section) = part(&self.firsts).filter(|_| *key <= self.last) else {
+        if *key > self.last {
+            return Ok(None);
+        }
+        let Some(section) = part_with(&self.firsts, key) else {
             return Ok(None);
         };
 
@@ -197,16 +200,16 @@ impl Run {
         if !hash.may_be_in(&index.filter) {
             return Ok(None);
         }
-        let Some(block) = part(&index.firsts) else {
+        let Some(block) = part_with(&index.firsts, key) else {
             return Ok(None);
         };
 
         let mut entries = self.blocks(section, &index, block, block + 1).await?;
         while entries.advance()? {
-            if entries.key() >= &**key {
-                return Ok(
-                    (entries.key() == &**key).then(|| entries.value().map(Bytes::copy_from_slice))
-                );
+            match entries.key().cmp(key) {
+                Ordering::Less => {}
+                Ordering::Equal => return Ok(Some(entries.value().map(Bytes::copy_from_slice))),
+                Ordering::Greater => break,
             }
         }
 
@@ -254,10 +257,10 @@ impl Run {
 
     async fn index(&self, section: usize) -> Result<Index, DiskError> {
         let place = self.places[section];
-        Ok(Index::decode(
-            self.bytes_of(place, place.blocks_len, place.index_len)
-                .await?,
-        )?)
+        let bytes = self
+            .bytes_of(place, place.blocks_len, place.index_len)
+            .await?;
+        Ok(Index::decode(bytes)?)
     }
 
     async fn blocks(
@@ -269,23 +272,29 @@ impl Run {
     ) -> Result<Blocks, DiskError> {
         let start = index.starts[from];
         let end = index.starts[to];
-        Ok(Blocks::new(
-            self.bytes_of(self.places[section], start, end - start)
-                .await?,
-        ))
+        let bytes = self
+            .bytes_of(self.places[section], start, end - start)
+            .await?;
+        Ok(Blocks::new(bytes))
     }
 
     async fn bytes_of(&self, place: Place, start: u64, len: u64) -> Result<Bytes, DiskError> {
-        let file = self
-            .segments
-            .get(&place.segment)
-            .filter(|_| len <= self.bytes)
-            .ok_or(Damaged)?;
+        // A damaged length must not cause a huge allocation.
+        if len > self.bytes {
+            return Err(DiskError::Damaged);
+        }
+
+        let file = self.segments.get(&place.segment).ok_or(Damaged)?;
         let mut bytes = BytesMut::zeroed(len as usize);
         file.read_exact_at(place.position.saturating_add(start), &mut bytes)
             .await?;
         Ok(bytes.freeze())
     }
+}
+
+/// The section or block that may hold `key`, given the first key of each.
+fn part_with(firsts: &[Small], key: &Small) -> Option<usize> {
+    firsts.partition_point(|first| first <= key).checked_sub(1)
 }
 
 /// Reads all entries of a run in order, past the cache.
@@ -316,8 +325,8 @@ impl Cursor {
             match &self.index {
                 Some(index) if self.next_block < index.firsts.len() => {
                     let limit = index.starts[self.next_block].saturating_add(READ_AHEAD_BYTES);
-                    let to = (index.starts.partition_point(|start| *start <= limit) - 1)
-                        .max(self.next_block + 1);
+                    let fitting = index.starts.partition_point(|start| *start <= limit) - 1;
+                    let to = fitting.max(self.next_block + 1);
                     self.entries = self
                         .run
                         .blocks(self.section, index, self.next_block, to)

@@ -58,17 +58,11 @@ impl RunWriter<'_> {
     /// Adds an entry whose key is above all earlier ones.
     pub(super) async fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), DiskError> {
         if self.block.is_empty() {
-            // the shortest prefix that is above the key before
-            let shared = |last: &Vec<u8>| {
-                last.iter()
-                    .zip(key)
-                    .take_while(|(one, other)| one == other)
-                    .count()
+            // The index needs only the shortest prefix that is above the previous key.
+            let len = match &self.last_key {
+                Some(last) => common_prefix_len(last, key) + 1,
+                None => FIRST_KEY_MAX,
             };
-            let len = self
-                .last_key
-                .as_ref()
-                .map_or(FIRST_KEY_MAX, |last| shared(last) + 1);
             self.section.firsts.push(key[..len.min(key.len())].to_vec());
         }
 
@@ -112,9 +106,9 @@ impl RunWriter<'_> {
         let view = log.view();
         log.close().await?;
         self.directory.points.flush().await?;
-        Run::read(&self.directory.cache, self.id, &view)
-            .await
-            .map(Some)
+
+        let run = Run::read(&self.directory.cache, self.id, &view).await?;
+        Ok(Some(run))
     }
 
     fn end_block(&mut self) {
@@ -130,10 +124,10 @@ impl RunWriter<'_> {
             hashes,
             bytes,
         } = take(&mut self.section);
-        let mut index = BlockBuilder::default();
-        let mut end = 0;
-        index.push(&[], Some(&filter(&hashes)));
 
+        let mut index = BlockBuilder::default();
+        index.push(&[], Some(&filter(&hashes)));
+        let mut end = 0;
         for (first, block) in firsts.iter().zip(&blocks) {
             end += block.bytes.len() as u64;
             index.push(first, Some(&end.to_be_bytes()));
@@ -142,24 +136,21 @@ impl RunWriter<'_> {
         let index_len = index.bytes() as u64;
         blocks.push(index.build());
         let segment = self.append(blocks).await?;
-        let before = self
-            .sections
-            .last()
-            .map(|(_, place)| place)
-            .filter(|place| place.segment == segment);
 
-        let position = before.map_or(0, |place| {
-            place.position + place.blocks_len + place.index_len
-        });
-        self.sections.push((
-            firsts.swap_remove(0),
-            Place {
-                segment,
-                position,
-                blocks_len: bytes,
-                index_len,
-            },
-        ));
+        // A section follows the previous one, unless it starts a new segment.
+        let position = match self.sections.last() {
+            Some((_, previous)) if previous.segment == segment => {
+                previous.position + previous.blocks_len + previous.index_len
+            }
+            _ => 0,
+        };
+        let place = Place {
+            segment,
+            position,
+            blocks_len: bytes,
+            index_len,
+        };
+        self.sections.push((firsts.swap_remove(0), place));
 
         Ok(())
     }
@@ -191,9 +182,11 @@ impl RunWriter<'_> {
                 other => DiskError::Log(other.to_string()),
             })?;
 
-        Ok(log
-            .segment_bases()
-            .pop()
-            .expect("a log has an active segment"))
+        let active_segment = log.segment_bases().pop();
+        Ok(active_segment.expect("a log has an active segment"))
     }
+}
+
+fn common_prefix_len(left: &[u8], right: &[u8]) -> usize {
+    left.iter().zip(right).take_while(|(a, b)| a == b).count()
 }

@@ -19,6 +19,13 @@ use crate::{Role, StreamsError};
 /// A scan takes at most this many entries from each layer at once.
 const PAGE_MAX: usize = 1024;
 
+/// What the layers in memory know about a key.
+enum Lookup {
+    Known(Option<Bytes>),
+    /// These runs must be read.
+    OnDisk(Arc<[Arc<Run>]>),
+}
+
 /// The committed state of a store.
 pub(crate) struct LocalStore {
     pub(super) name: String,
@@ -48,18 +55,23 @@ impl LocalStore {
 
     fn get(&self, key: Small) -> Read<'_, Option<Bytes>> {
         let found = self.layers.with_now(|layers| {
-            let in_memory = layers
-                .table
-                .get(&key)
-                .or_else(|| layers.saving.as_ref()?.get(&key));
-            in_memory
-                .or_else(|| layers.runs.is_empty().then_some(None))
-                .ok_or_else(|| layers.runs.clone())
+            if let Some(value) = layers.table.get(&key) {
+                return Lookup::Known(value);
+            }
+            if let Some(saving) = &layers.saving
+                && let Some(value) = saving.get(&key)
+            {
+                return Lookup::Known(value);
+            }
+            if layers.runs.is_empty() {
+                return Lookup::Known(None);
+            }
+            Lookup::OnDisk(layers.runs.clone())
         });
 
         match found {
-            Ok(value) => Read::Ready(Ok(value)),
-            Err(runs) => Read::Wait(Box::pin(async move {
+            Lookup::Known(value) => Read::Ready(Ok(value)),
+            Lookup::OnDisk(runs) => Read::Wait(Box::pin(async move {
                 get_from_runs(&runs, &key)
                     .await
                     .map_err(|error| self.read_failed(error))
@@ -75,10 +87,14 @@ impl LocalStore {
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         let mut found = Vec::new();
         let mut size = limit.min(PAGE_MAX);
-        while let Some(span) = rest.filter(|_| found.len() < limit) {
-            let mut pages = Vec::from_iter(
-                uncommitted.map(|all| all.with_now(|all| all.table.page(&span, size))),
-            );
+        while let Some(span) = rest
+            && found.len() < limit
+        {
+            // Take a page from each layer, the newest layer first.
+            let mut pages = Vec::new();
+            if let Some(changes) = uncommitted {
+                pages.push(changes.with_now(|changes| changes.table.page(&span, size)));
+            }
             let runs = self.layers.with_now(|layers| {
                 pages.push(layers.table.page(&span, size));
                 pages.extend(layers.saving.as_ref().map(|table| table.page(&span, size)));
@@ -86,16 +102,13 @@ impl LocalStore {
             });
 
             for run in runs.iter() {
-                pages.push(
-                    run.page(&span, size)
-                        .await
-                        .map_err(|error| self.read_failed(error))?,
-                );
+                let page = run.page(&span, size).await;
+                pages.push(page.map_err(|error| self.read_failed(error))?);
             }
 
             rest = span.overlay(pages, size, &mut found);
 
-            // the pages had deleted keys
+            // If another round is needed, the pages had deleted keys. So it reads more.
             size = PAGE_MAX.min(2 * size);
         }
 
@@ -104,14 +117,17 @@ impl LocalStore {
     }
 
     fn read_failed(&self, error: DiskError) -> StoreError {
-        let is_damaged =
-            !matches!(&error, DiskError::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof);
+        let is_damaged = match &error {
+            DiskError::Io(error) => error.kind() == io::ErrorKind::UnexpectedEof,
+            DiskError::Damaged | DiskError::Log(_) => true,
+        };
         let advice = if is_damaged {
             "; the next start restores it from its changelog"
         } else {
             ""
         };
         let reason = format!("store {} cannot be read: {error}{advice}", self.name);
+
         self.layers
             .with_now(|layers| layers.is_damaged |= is_damaged);
         self.common.control.fail(StreamsError::State {
@@ -174,10 +190,8 @@ impl View {
 impl Store for View {
     fn get(&self, key: &[u8]) -> Read<'_, Option<Bytes>> {
         let key = Small::new(key);
-        match self
-            .with_changes(|changes| changes.table.get(&key))
-            .flatten()
-        {
+        let uncommitted = self.with_changes(|changes| changes.table.get(&key));
+        match uncommitted.flatten() {
             Some(value) => Read::Ready(Ok(value)),
             None => self.store.get(key),
         }
@@ -190,11 +204,9 @@ impl Store for View {
         reverse: bool,
         limit: usize,
     ) -> Read<'_, Vec<(Bytes, Bytes)>> {
-        Read::Wait(Box::pin(self.store.scan(
-            self.uncommitted.as_ref(),
-            Span::new(from, to, reverse),
-            limit,
-        )))
+        let span = Span::new(from, to, reverse);
+        let scan = self.store.scan(self.uncommitted.as_ref(), span, limit);
+        Read::Wait(Box::pin(scan))
     }
 
     fn put(&mut self, key: &[u8], value: Option<&[u8]>) {
@@ -223,8 +235,10 @@ impl Claim {
     }
 
     pub(crate) fn set_role(&self, role: Role) {
-        self.0
-            .change(|layers| (layers.role, layers.lag) = (Some(role), 0));
+        self.0.change(|layers| {
+            layers.role = Some(role);
+            layers.lag = 0;
+        });
     }
 
     pub(crate) fn set_lag(&self, lag: u64) {
@@ -268,7 +282,9 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         let now = self.0.common.runtime.clock.now();
-        self.0
-            .change(|layers| (layers.role, layers.unused_since) = (None, now));
+        self.0.change(|layers| {
+            layers.role = None;
+            layers.unused_since = now;
+        });
     }
 }

@@ -26,11 +26,12 @@ pub(crate) enum Small {
 
 impl Small {
     pub(crate) fn new(bytes: &[u8]) -> Small {
-        let mut inline = [0; INLINE_MAX];
-        match inline.get_mut(..bytes.len()) {
-            Some(place) => place.copy_from_slice(bytes),
-            None => return Small::Boxed(bytes.into()),
+        if bytes.len() > INLINE_MAX {
+            return Small::Boxed(bytes.into());
         }
+
+        let mut inline = [0; INLINE_MAX];
+        inline[..bytes.len()].copy_from_slice(bytes);
         Small::Inline(bytes.len() as u8, inline)
     }
 
@@ -67,13 +68,13 @@ impl Borrow<[u8]> for Small {
 impl Ord for Small {
     #[inline]
     fn cmp(&self, other: &Small) -> Ordering {
-        // the padding is zero, so that most comparisons are one of two numbers
+        // The padding is zero, so the first 16 bytes can be compared as one number.
         let head =
             |bytes: &[u8; INLINE_MAX]| bytes.first_chunk().map(|head| u128::from_be_bytes(*head));
-        if let (Small::Inline(_, one), Small::Inline(_, other)) = (self, other)
-            && head(one) != head(other)
+        if let (Small::Inline(_, left), Small::Inline(_, right)) = (self, other)
+            && head(left) != head(right)
         {
-            return head(one).cmp(&head(other));
+            return head(left).cmp(&head(right));
         }
         (**self).cmp(other)
     }
@@ -251,32 +252,45 @@ impl Span {
         size: usize,
         found: &mut Vec<(Bytes, Bytes)>,
     ) -> Option<Span> {
-        // beyond the end of a full page, its layer may hide entries of the others
-        let ends = pages
+        // Beyond the end of a full page, its layer may hide entries of the others. So only the keys
+        // up to the nearest such end, the horizon, are certain.
+        let full_page_ends = pages
             .iter()
             .filter(|page| page.len() >= size)
-            .filter_map(|page| Some(&page.last()?.0));
-        let horizon = if self.reverse { ends.max() } else { ends.min() }.cloned();
+            .filter_map(|page| page.last())
+            .map(|(key, _)| key);
+        let horizon = if self.reverse {
+            full_page_ends.max().cloned()
+        } else {
+            full_page_ends.min().cloned()
+        };
+
+        // Newer layers come later, and replace the entries of older ones.
         let mut newest = BTreeMap::new();
         newest.extend(pages.into_iter().rev().flatten());
 
         for (key, value) in self.ordered(newest.into_iter()) {
-            found.extend(value.map(|value| (key.to_bytes(), value.to_bytes())));
+            if let Some(value) = value {
+                found.push((key.to_bytes(), value.to_bytes()));
+            }
             if horizon.as_ref() == Some(&key) {
                 break;
             }
         }
 
+        // Without a full page, every layer was read to the end of the span.
+        let horizon = horizon?;
         if self.reverse {
-            self.to = Some(horizon?.to_vec());
+            self.to = Some(horizon.to_vec());
         } else {
-            self.from = successor(&horizon?);
+            self.from = successor(&horizon);
         }
 
         self.unless_empty()
     }
 }
 
+/// The lowest key above `key`.
 fn successor(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
 }

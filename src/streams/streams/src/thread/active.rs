@@ -8,21 +8,22 @@ use milena_batch::Codecs;
 use milena_client::{
     CommittedOffset, CommittedOffsets, Delivery, Offset, Payload, TaskId, Timestamp, TopicPartition,
 };
+use milena_probe::reachable;
 use milena_runtime::sync::Notify;
 use milena_streams_core::{
     Counters, ErrorKind, Origin, Output, Store, StoreSpec, Task, TaskError, TaskOptions,
 };
 use milena_types::{ErrorCode, Instant};
 
-use super::choice::{Choice, choose};
+use super::choice::{Choice, choose, earliest};
 use super::input::Reader;
 use super::outbox::Outbox;
 use super::upstream::Upstream;
-use super::writer::Unit;
-use crate::error::Setback;
+use super::writer::CommitUnit;
+use crate::error::RetriableError;
 use crate::fetcher::Fetcher;
 use crate::instance::{Instance, store_name};
-use crate::restore::{Prepared, reset_offset};
+use crate::restore::{InputStart, Prepared, reset_offset};
 use crate::state::{Changes, Claim, View};
 use crate::{Handler, Role, StreamsError};
 
@@ -33,7 +34,7 @@ pub(super) const SLICE_RECORDS_MAX: usize = 2048;
 const METADATA_MAX: usize = 4096;
 
 /// What a thread lends its tasks.
-pub(super) struct Tools {
+pub(super) struct ThreadContext {
     pub(super) instance: Arc<Instance>,
     pub(super) fetcher: Fetcher,
     /// Wakes the thread.
@@ -47,10 +48,11 @@ struct OwnStore {
     spec: StoreSpec,
     claim: Claim,
     view: View,
-    /// During a commit: the changes, the result of their last changelog record, and the offset
-    /// after it.
+    /// During a commit: the changes that it covers.
     committing: Changes,
+    /// During a commit: the result of the last changelog record.
     delivery: Option<Delivery>,
+    /// During a commit: the offset after that record.
     end: Option<i64>,
 }
 
@@ -70,35 +72,33 @@ pub(super) struct ActiveTask {
 
 impl ActiveTask {
     pub(super) fn start(
-        tools: &Tools,
+        context: &ThreadContext,
         id: TaskId,
         prepared: Prepared,
     ) -> Result<ActiveTask, StreamsError> {
-        let instance = &tools.instance;
+        let instance = &context.instance;
         let (subtopology, part) = instance.subtopology(&id)?;
 
-        let own = |(spec, claim): (&StoreSpec, Claim)| {
+        let mut stores = Vec::new();
+        for (spec, claim) in part.stores.iter().zip(prepared.claims) {
             claim.set_role(Role::Active);
-            let view = claim.working_view();
-            let committing = Changes::default();
-            OwnStore {
+            stores.push(OwnStore {
                 spec: spec.clone(),
+                view: claim.working_view(),
                 claim,
-                view,
-                committing,
+                committing: Changes::default(),
                 delivery: None,
                 end: None,
-            }
-        };
+            });
+        }
 
-        let stores: Vec<OwnStore> = part.stores.iter().zip(prepared.claims).map(own).collect();
         let mut open = |spec: &StoreSpec| -> Box<dyn Store> {
-            Box::new(
-                match stores.iter().find(|store| store.spec.name == spec.name) {
-                    Some(store) => store.view.clone(),
-                    None => View::committed(instance.state.store(&store_name(None, spec))),
-                },
-            )
+            let view = match stores.iter().find(|store| store.spec.name == spec.name) {
+                Some(store) => store.view.clone(),
+                // Any other store is global.
+                None => View::committed(instance.state.store(&store_name(None, spec))),
+            };
+            Box::new(view)
         };
 
         let options = TaskOptions {
@@ -106,7 +106,7 @@ impl ActiveTask {
             hash_seed: instance.runtime.entropy.next_u64(),
             progress: prepared.progress,
             wall_clock: instance.runtime.clock.wall().get(),
-            output_bytes: tools.outbox.limit(),
+            output_bytes: context.outbox.limit(),
             ..TaskOptions::default()
         };
 
@@ -118,29 +118,32 @@ impl ActiveTask {
             options,
         );
 
-        let reader = |(source, at, offset): (usize, TopicPartition, Offset)| {
-            Reader::new(
-                source,
-                at.clone(),
-                tools.fetcher.open(at, offset, &tools.wake),
-                offset,
-            )
-        };
+        // An input without a committed offset may start at the end of its log. Commit that position
+        // soon: after a crash the task would start at a later end, and skip the records in between.
+        let has_uncommitted_start = prepared.committed.len() < prepared.inputs.len();
 
-        // a start at the latest offset must not be repeated later
-        let is_dirty = prepared.committed.len() < prepared.inputs.len();
-        let started_from = Some(prepared.committed);
-        let readers = prepared.inputs.into_iter().map(reader).collect();
-        let refused = Counters::default();
+        let mut readers = Vec::new();
+        for InputStart {
+            source,
+            partition,
+            offset,
+        } in prepared.inputs
+        {
+            let feed = context
+                .fetcher
+                .open(partition.clone(), offset, &context.wake);
+            readers.push(Reader::new(source, partition, feed, offset));
+        }
+
         Ok(ActiveTask {
             id,
             subtopology,
             task,
             readers,
             stores,
-            is_dirty,
-            started_from,
-            refused,
+            is_dirty: has_uncommitted_start,
+            started_from: Some(prepared.committed),
+            refused: Counters::default(),
         })
     }
 
@@ -173,31 +176,30 @@ impl ActiveTask {
     /// is more to do without new records, if ever.
     pub(super) async fn work(
         &mut self,
-        tools: &mut Tools,
-        unit: &mut Unit<'_>,
+        context: &mut ThreadContext,
+        unit: &mut CommitUnit<'_>,
         room: usize,
-    ) -> Result<Option<Instant>, Setback> {
-        let start = tools.instance.runtime.now();
+    ) -> Result<Option<Instant>, RetriableError> {
+        let start = context.instance.runtime.now();
         let now = start.monotonic;
         let wall = start.wall.get();
-        self.begin_turn(tools, unit, wall).await?;
-        let full = self.uncommitted_bytes() + room;
-        let until = now.after(SLICE_TIME);
+        self.begin_turn(context, unit, wall).await?;
 
+        let bytes_max = self.uncommitted_bytes() + room;
+        let slice_end = now.after(SLICE_TIME);
         for _ in 0..SLICE_RECORDS_MAX {
-            self.fill(tools).await?;
+            self.fill(context).await?;
             let heads = self.readers.iter_mut().map(|reader| reader.head(now));
-            match choose(heads, tools.instance.config.max_task_idle, now) {
-                Choice::Input(index) => self.process_next(index, tools, unit, wall).await?,
+            match choose(heads, context.instance.config.max_task_idle, now) {
+                Choice::Input(index) => self.process_next(index, context, unit, wall).await?,
                 Choice::Wait(until) => {
-                    return Ok(until
-                        .into_iter()
-                        .chain(self.next_punctuation(now, wall))
-                        .min());
+                    return Ok(earliest(until, self.next_punctuation(now, wall)));
                 }
             }
 
-            if self.uncommitted_bytes() >= full || tools.instance.runtime.clock.now() >= until {
+            if self.uncommitted_bytes() >= bytes_max
+                || context.instance.runtime.clock.now() >= slice_end
+            {
                 break;
             }
         }
@@ -208,15 +210,15 @@ impl ActiveTask {
     /// Takes over new limits, and runs the wall-clock punctuations that are due.
     pub(super) async fn begin_turn(
         &mut self,
-        tools: &mut Tools,
-        unit: &mut Unit<'_>,
+        context: &mut ThreadContext,
+        unit: &mut CommitUnit<'_>,
         wall: i64,
-    ) -> Result<(), Setback> {
-        self.task.set_limits(&tools.instance.limits());
+    ) -> Result<(), RetriableError> {
+        self.task.set_limits(&context.instance.limits());
         if self.task.next_punctuation().is_some_and(|due| due <= wall) {
             self.is_dirty = true;
             self.task.punctuate(wall).await.map_err(failed)?;
-            self.pass_on(tools, unit, None).await?;
+            self.pass_on(context, unit, None).await?;
         }
         Ok(())
     }
@@ -224,30 +226,30 @@ impl ActiveTask {
     /// `wall` is the wall clock at the time `now`.
     pub(super) fn next_punctuation(&self, now: Instant, wall: i64) -> Option<Instant> {
         let due = self.task.next_punctuation()?;
-        Some(now.after(Duration::from_millis(
-            due.saturating_sub(wall).max(0).cast_unsigned(),
-        )))
+        let delay_ms = due.saturating_sub(wall).max(0).cast_unsigned();
+        Some(now.after(Duration::from_millis(delay_ms)))
     }
 
     /// Processes the next record of the reader at `index`.
     pub(super) async fn process_next(
         &mut self,
         index: usize,
-        tools: &mut Tools,
-        unit: &mut Unit<'_>,
+        context: &mut ThreadContext,
+        unit: &mut CommitUnit<'_>,
         wall: i64,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), RetriableError> {
         let Some(input) = self.readers[index].take() else {
             return Ok(());
         };
         self.is_dirty = true;
         self.task.process(input, wall).await.map_err(failed)?;
-        self.pass_on(tools, unit, Some(index)).await
+        self.pass_on(context, unit, Some(index)).await
     }
 
-    pub(super) async fn fill(&mut self, tools: &mut Tools) -> Result<(), Setback> {
+    /// Lets each reader parse its next record.
+    pub(super) async fn fill(&mut self, context: &mut ThreadContext) -> Result<(), RetriableError> {
         for index in 0..self.readers.len() {
-            self.fill_reader(index, tools).await?;
+            self.fill_reader(index, context).await?;
         }
         Ok(())
     }
@@ -255,31 +257,33 @@ impl ActiveTask {
     pub(super) async fn fill_reader(
         &mut self,
         index: usize,
-        tools: &mut Tools,
-    ) -> Result<(), Setback> {
+        context: &mut ThreadContext,
+    ) -> Result<(), RetriableError> {
         let reader = &mut self.readers[index];
         let before = reader.position();
 
-        match reader.fill(&self.task, &mut tools.codecs) {
-            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                let source = &tools.instance.topology.subtopologies()[self.subtopology].sources
-                    [reader.source];
-                let at = reader.at.clone();
-                let why = format!("no longer has offset {}", reader.position());
-                let offset = Box::pin(reset_offset(&tools.instance, source, &at, &why)).await?;
-                tracing::warn!(
-                    "{at} {why}, so task {} continues at offset {offset}",
-                    self.id
-                );
-                *reader = Reader::new(
-                    reader.source,
-                    at.clone(),
-                    tools.fetcher.open(at, offset, &tools.wake),
-                    offset,
-                );
+        if let Err(error) = reader.fill(&self.task, &mut context.codecs) {
+            if error.code() != Some(ErrorCode::OffsetOutOfRange) {
+                let error = StreamsError::unreadable(&reader.partition, reader.position(), error);
+                return Err(error.into());
             }
-            result => result
-                .map_err(|error| StreamsError::unreadable(&reader.at, reader.position(), error))?,
+
+            reachable!("streams: the position of a running task is out of range");
+            let instance = &context.instance;
+            let sources = &instance.topology.subtopologies()[self.subtopology].sources;
+            let source = &sources[reader.source];
+            let partition = reader.partition.clone();
+            let why = format!("no longer has offset {}", reader.position());
+            let offset = Box::pin(reset_offset(instance, source, &partition, &why)).await?;
+            tracing::warn!(
+                "{partition} {why}, so task {} continues at offset {offset}",
+                self.id
+            );
+
+            let feed = context
+                .fetcher
+                .open(partition.clone(), offset, &context.wake);
+            *reader = Reader::new(reader.source, partition, feed, offset);
         }
 
         self.is_dirty |= reader.position() != before;
@@ -290,22 +294,23 @@ impl ActiveTask {
     /// record.
     async fn pass_on(
         &mut self,
-        tools: &mut Tools,
-        unit: &mut Unit<'_>,
+        context: &mut ThreadContext,
+        unit: &mut CommitUnit<'_>,
         reader: Option<usize>,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), RetriableError> {
         loop {
-            let refused: Vec<String> = self
-                .task
-                .drain()
-                .filter_map(|output| tools.outbox.push(&tools.instance, output).err())
-                .collect();
+            let mut refused = Vec::new();
+            for output in self.task.drain() {
+                if let Err(message) = context.outbox.push(&context.instance, output) {
+                    refused.push(message);
+                }
+            }
             for message in refused {
-                self.refuse(tools, message, reader)?;
+                self.refuse(context, message, reader)?;
             }
 
-            if tools.outbox.is_full() {
-                Box::pin(tools.outbox.send(unit)).await?;
+            if context.outbox.is_full() {
+                Box::pin(context.outbox.send(unit)).await?;
             }
 
             if !self.task.is_busy() {
@@ -320,17 +325,18 @@ impl ActiveTask {
     /// may be too large.
     fn refuse(
         &mut self,
-        tools: &mut Tools,
+        context: &mut ThreadContext,
         message: String,
         reader: Option<usize>,
-    ) -> Result<(), Setback> {
-        let origin = reader
-            .map(|index| &self.readers[index])
-            .map(|reader| Origin {
-                topic: reader.at.topic.clone(),
-                partition: reader.at.partition.get(),
+    ) -> Result<(), RetriableError> {
+        let origin = reader.map(|index| {
+            let reader = &self.readers[index];
+            Origin {
+                topic: reader.partition.topic.clone(),
+                partition: reader.partition.partition.get(),
                 offset: reader.position().get() - 1,
-            });
+            }
+        });
 
         let error = TaskError {
             kind: ErrorKind::Serialization,
@@ -338,9 +344,8 @@ impl ActiveTask {
             operator: format!("task {}", self.id),
             origin,
         };
-        let Tools {
-            instance, outbox, ..
-        } = tools;
+
+        let instance = &context.instance;
         if instance.config.on_production_error == Handler::Fail {
             return Err(failed(error));
         }
@@ -351,18 +356,17 @@ impl ActiveTask {
         self.refused.serialization_errors += 1;
 
         if let Some(topic) = instance.config.dead_letter_topic.clone() {
-            let timestamp = instance.runtime.clock.wall().get();
-            let headers = error.headers();
             let letter = Output {
                 topic,
                 key: None,
                 value: None,
-                timestamp,
-                headers,
+                timestamp: instance.runtime.clock.wall().get(),
+                headers: error.headers(),
                 partition: None,
                 partition_key: None,
             };
-            outbox
+            context
+                .outbox
                 .push(instance, letter)
                 .map_err(StreamsError::Record)?;
             self.refused.dead_letters += 1;
@@ -374,11 +378,11 @@ impl ActiveTask {
     /// The first step of a commit: empties the cache.
     pub(super) async fn flush(
         &mut self,
-        tools: &mut Tools,
-        unit: &mut Unit<'_>,
-    ) -> Result<(), Setback> {
+        context: &mut ThreadContext,
+        unit: &mut CommitUnit<'_>,
+    ) -> Result<(), RetriableError> {
         self.task.flush().await.map_err(failed)?;
-        self.pass_on(tools, unit, None).await
+        self.pass_on(context, unit, None).await
     }
 
     /// The second step, for the store at `index` if there is one: sends a changelog record for each
@@ -386,64 +390,59 @@ impl ActiveTask {
     pub(super) async fn send_changes(
         &mut self,
         index: usize,
-        tools: &mut Tools,
-        unit: &mut Unit<'_>,
-    ) -> Result<(), Setback> {
+        context: &mut ThreadContext,
+        unit: &mut CommitUnit<'_>,
+    ) -> Result<(), RetriableError> {
         let stream_time = self.task.stream_time();
-        let max = tools.instance.config.max_request_bytes;
-        let wall = tools.instance.runtime.clock.wall().get();
-        let Some(OwnStore {
-            spec,
-            view,
-            committing,
-            delivery,
-            ..
-        }) = self.stores.get_mut(index)
-        else {
+        let size_max = context.instance.config.max_request_bytes;
+        let wall = context.instance.runtime.clock.wall().get();
+
+        let Some(store) = self.stores.get_mut(index) else {
             return Ok(());
         };
-        *committing = view.take_changes();
-        let Some(changelog) = &spec.changelog else {
+        store.committing = store.view.take_changes();
+        let Some(changelog) = &store.spec.changelog else {
             return Ok(());
         };
-        let at = TopicPartition {
+        let partition = TopicPartition {
             topic: changelog.topic.clone(),
             partition: self.id.partition,
         };
 
-        // for entries without a time of their own; the stream time also follows records that were
-        // skipped for theirs
-        let limits = tools
-            .instance
-            .limits()
-            .get(&changelog.topic)
-            .copied()
-            .unwrap_or_default();
-        let time = match limits.nearest_timestamp(stream_time, wall) {
-            accepted if accepted == stream_time && stream_time >= 0 => stream_time,
-            _ => wall,
+        // Entries without a time of their own get the stream time if the changelog accepts it. It
+        // may not, since the stream time also follows records that were skipped for their
+        // timestamps.
+        let limits = context.instance.limits().get(&changelog.topic).copied();
+        let nearest = limits
+            .unwrap_or_default()
+            .nearest_timestamp(stream_time, wall);
+        let default_time = if nearest == stream_time && stream_time >= 0 {
+            stream_time
+        } else {
+            wall
         };
 
         let mut records = Vec::new();
         let mut bytes = 0;
-        for (key, value) in committing.table.shared_entries() {
-            let Some(record) = spec.to_changelog(&key, value.as_ref()) else {
+        for (key, value) in store.committing.table.shared_entries() {
+            let Some(record) = store.spec.to_changelog(&key, value.as_ref()) else {
                 continue;
             };
 
-            let timestamp = Timestamp(record.timestamp.filter(|time| *time >= 0).unwrap_or(time));
+            let own_time = record.timestamp.filter(|time| *time >= 0);
             let payload = Payload {
-                timestamp,
+                timestamp: Timestamp(own_time.unwrap_or(default_time)),
                 key: Some(record.key),
                 value: record.value,
                 headers: record.headers,
             };
 
             let size = payload.size_max();
-            if size > max {
+            if size > size_max {
                 let message = format!(
-                    "an entry of store {} in task {} has {size} bytes, but max.request.size is {max}",
-                    spec.name, self.id
+                    "an entry of store {} in task {} has {size} bytes, \
+                     but max.request.size is {size_max}",
+                    store.spec.name, self.id
                 );
                 return Err(StreamsError::Record(message).into());
             }
@@ -451,12 +450,15 @@ impl ActiveTask {
             records.push(payload);
             bytes += size + size_of::<Payload>();
 
-            if bytes >= tools.outbox.limit() {
-                *delivery = unit.send(&at, take(&mut records)).await?;
+            if bytes >= context.outbox.limit() {
+                store.delivery = unit.send(&partition, take(&mut records)).await?;
                 bytes = 0;
             }
         }
-        *delivery = unit.send(&at, records).await?.or(delivery.take());
+
+        if let Some(delivery) = unit.send(&partition, records).await? {
+            store.delivery = Some(delivery);
+        }
         Ok(())
     }
 
@@ -464,9 +466,9 @@ impl ActiveTask {
     pub(super) async fn add_offsets(
         &mut self,
         offsets: &mut CommittedOffsets,
-    ) -> Result<(), Setback> {
+    ) -> Result<(), RetriableError> {
         let mut progress = self.task.progress();
-        let plain = progress.encode();
+        let without_stores = progress.encode();
 
         for store in &mut self.stores {
             if let Some(delivery) = store.delivery.take() {
@@ -474,24 +476,24 @@ impl ActiveTask {
             }
 
             let position = store.claim.position();
-            if let Some(end) = store
-                .end
-                .or(position.offsets.get(&self.id.partition.get()).copied())
-            {
+            let known_end = position.offsets.get(&self.id.partition.get()).copied();
+            if let Some(end) = store.end.or(known_end) {
                 progress.set(&position.topic_id, end);
             }
         }
 
-        let metadata = Some(progress.encode())
-            .filter(|text| text.len() <= METADATA_MAX)
-            .unwrap_or(plain);
+        // A broker refuses a commit whose metadata is too long.
+        let mut metadata = progress.encode();
+        if metadata.len() > METADATA_MAX {
+            metadata = without_stores;
+        }
 
         for reader in &self.readers {
             let offset = CommittedOffset {
                 metadata: metadata.clone(),
                 ..CommittedOffset::new(reader.position())
             };
-            offsets.insert(reader.at.clone(), offset);
+            offsets.insert(reader.partition.clone(), offset);
         }
 
         Ok(())
@@ -501,11 +503,9 @@ impl ActiveTask {
     /// have.
     pub(super) fn assumed_offsets(&self) -> impl Iterator<Item = (TopicPartition, Option<Offset>)> {
         self.readers.iter().filter_map(|reader| {
-            let committed = self.started_from.as_ref()?.get(&reader.at);
-            Some((
-                reader.at.clone(),
-                committed.map(|committed| committed.offset),
-            ))
+            let committed = self.started_from.as_ref()?.get(&reader.partition);
+            let offset = committed.map(|committed| committed.offset);
+            Some((reader.partition.clone(), offset))
         })
     }
 
@@ -521,19 +521,21 @@ impl ActiveTask {
             }
         }
 
+        // What is committed of a repartition topic is never read again.
         let sources = &instance.topology.subtopologies()[self.subtopology].sources;
-        let repartitioned = self
-            .readers
-            .iter()
-            .filter(|reader| sources[reader.source].repartition.is_some());
-        instance.purgeable.with_now(|all| {
-            all.extend(repartitioned.map(|reader| (reader.at.clone(), reader.position())))
+        instance.purgeable.with_now(|purgeable| {
+            for reader in &self.readers {
+                if sources[reader.source].repartition.is_some() {
+                    purgeable.insert(reader.partition.clone(), reader.position());
+                }
+            }
         });
+
         self.is_dirty = false;
         self.started_from = None;
     }
 }
 
-fn failed(error: TaskError) -> Setback {
+fn failed(error: TaskError) -> RetriableError {
     StreamsError::Record(error.to_string()).into()
 }

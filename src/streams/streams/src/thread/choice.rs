@@ -23,6 +23,11 @@ pub(super) enum Choice {
     Wait(Option<Instant>),
 }
 
+/// The earlier of two deadlines, either of which may be absent.
+pub(super) fn earliest(first: Option<Instant>, second: Option<Instant>) -> Option<Instant> {
+    first.into_iter().chain(second).min()
+}
+
 /// `max_idle` is `max.task.idle.ms`.
 pub(super) fn choose(
     heads: impl Iterator<Item = Head>,

@@ -14,7 +14,7 @@ use crate::fetcher::Feed;
 pub(super) struct Reader {
     /// The index of its topic among the sources of the subtopology.
     pub(super) source: usize,
-    pub(super) at: TopicPartition,
+    pub(super) partition: TopicPartition,
     feed: Feed,
     batches: VecDeque<Batch>,
     records: Option<Records>,
@@ -30,13 +30,17 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) fn new(source: usize, at: TopicPartition, feed: Feed, position: Offset) -> Reader {
-        let batches = VecDeque::new();
+    pub(super) fn new(
+        source: usize,
+        partition: TopicPartition,
+        feed: Feed,
+        position: Offset,
+    ) -> Reader {
         Reader {
             source,
-            at,
+            partition,
             feed,
-            batches,
+            batches: VecDeque::new(),
             records: None,
             head: None,
             position,
@@ -52,14 +56,9 @@ impl Reader {
     }
 
     pub(super) fn lag(&self) -> Option<u64> {
-        Some(
-            self.feed
-                .end()?
-                .get()
-                .saturating_sub(self.position.get())
-                .max(0)
-                .cast_unsigned(),
-        )
+        let end = self.feed.end()?;
+        let lag = end.get().saturating_sub(self.position.get());
+        Some(lag.max(0).cast_unsigned())
     }
 
     /// Parses the next record, if one is fetched.
@@ -75,23 +74,31 @@ impl Reader {
 
     fn next_record(&mut self, codecs: &mut Codecs) -> Result<Option<Record>, ClientError> {
         loop {
-            if let Some(record) = self.records.as_mut().and_then(Iterator::next).transpose()? {
+            if let Some(records) = &mut self.records
+                && let Some(record) = records.next()
+            {
+                // The first batch may begin before the position.
+                let record = record?;
                 if record.offset >= self.position {
                     return Ok(Some(record));
                 }
-            } else if let Some(batch) = self.batches.pop_front() {
-                self.records = Some(codecs.records(&batch, &Limits::default())?);
-            } else {
-                // this skips markers and aborted records
-                self.position = self.fetched_to;
-                self.records = None;
-                let Some(fetched) = self.feed.take().transpose()? else {
-                    return Ok(None);
-                };
-
-                self.batches = fetched.batches.into();
-                self.fetched_to = fetched.next_offset;
+                continue;
             }
+
+            if let Some(batch) = self.batches.pop_front() {
+                self.records = Some(codecs.records(&batch, &Limits::default())?);
+                continue;
+            }
+
+            // Everything that was fetched is processed. Move past markers and aborted records.
+            self.position = self.fetched_to;
+            self.records = None;
+            let Some(fetched) = self.feed.take().transpose()? else {
+                return Ok(None);
+            };
+
+            self.batches = fetched.batches.into();
+            self.fetched_to = fetched.next_offset;
         }
     }
 
@@ -112,10 +119,8 @@ impl Reader {
     /// backlog.
     pub(super) fn next_existed_at(&mut self, runtime: &Runtime) -> Instant {
         if let Some((end, time)) = self.known_end
-            && self
-                .head
-                .as_ref()
-                .is_some_and(|head| head.offset() < end.get())
+            && let Some(head) = &self.head
+            && head.offset() < end.get()
         {
             return time;
         }

@@ -16,11 +16,11 @@ use std::collections::BinaryHeap;
 use milena_streams_core::Subtopology;
 use milena_types::Instant;
 
-use super::active::{ActiveTask, SLICE_RECORDS_MAX, SLICE_TIME, Tools};
-use super::choice::{Choice, choose};
+use super::active::{ActiveTask, SLICE_RECORDS_MAX, SLICE_TIME, ThreadContext};
+use super::choice::{Choice, choose, earliest};
 use super::input::Reader;
-use super::writer::Unit;
-use crate::error::Setback;
+use super::writer::CommitUnit;
+use crate::error::RetriableError;
 
 /// The next record of a reader. The fields are in the order in which they decide.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -42,14 +42,14 @@ struct Ranking<'a> {
 
 impl Ranking<'_> {
     fn next_of(&self, input: &Reader, task: usize, reader: usize) -> Option<Reverse<Next>> {
-        let timestamp = input.next_timestamp()?;
+        let mut timestamp = input.next_timestamp()?;
+        if timestamp > self.latest_timestamp {
+            // A record that will be skipped must not hold back those behind it.
+            timestamp = i64::MIN;
+        }
+
         Some(Reverse(Next {
-            // a record that will be skipped must not hold back those behind it
-            timestamp: if timestamp > self.latest_timestamp {
-                i64::MIN
-            } else {
-                timestamp
-            },
+            timestamp,
             looks_up: !self.part.sources[input.source].is_looked_up,
             source: input.source,
             task,
@@ -61,19 +61,20 @@ impl Ranking<'_> {
 /// As [`ActiveTask::work`], for tasks of one subtopology together.
 pub(super) async fn work_in_order(
     tasks: &mut [&mut ActiveTask],
-    tools: &mut Tools,
-    unit: &mut Unit<'_>,
+    context: &mut ThreadContext,
+    unit: &mut CommitUnit<'_>,
     mut room: usize,
-) -> Result<Option<Instant>, Setback> {
-    let instance = tools.instance.clone();
+) -> Result<Option<Instant>, RetriableError> {
+    let instance = context.instance.clone();
     let start = instance.runtime.now();
     let now = start.monotonic;
     let wall = start.wall.get();
 
     for task in tasks.iter_mut() {
-        task.begin_turn(tools, unit, wall).await?;
-        task.fill(tools).await?;
+        task.begin_turn(context, unit, wall).await?;
+        task.fill(context).await?;
     }
+
     let punctuation = tasks
         .iter()
         .filter_map(|task| task.next_punctuation(now, wall))
@@ -83,7 +84,7 @@ pub(super) async fn work_in_order(
         .flat_map(|task| &mut task.readers)
         .map(|reader| reader.head(now));
     if let Choice::Wait(until) = choose(heads, instance.config.max_task_idle, now) {
-        return Ok(until.into_iter().chain(punctuation).min());
+        return Ok(earliest(until, punctuation));
     }
 
     let part = &instance.topology.subtopologies()[tasks[0].subtopology];
@@ -106,11 +107,11 @@ pub(super) async fn work_in_order(
         for (reader_index, reader) in task.readers.iter().enumerate() {
             if let Some(next) = ranking.next_of(reader, task_index, reader_index) {
                 oldest_first.push(next);
-            } else if tools.upstream.covers(&reader.at.topic) {
-                let complete_before = tools
+            } else if context.upstream.covers(&reader.partition.topic) {
+                let complete_before = context
                     .upstream
-                    .complete_before(&reader.at, reader.position());
-                drained.push((complete_before, reader.at.topic.clone()));
+                    .complete_before(&reader.partition, reader.position());
+                drained.push((complete_before, reader.partition.topic.clone()));
             }
         }
     }
@@ -122,27 +123,29 @@ pub(super) async fn work_in_order(
         };
         let task = &mut *tasks[next.task];
 
+        // Older records may still be on their way to a drained repartition topic. Wait until a
+        // check that began after this record existed has ruled that out.
         if let Some((complete_before, _)) = drained.first() {
             let existed_at = task.readers[next.reader].next_existed_at(&instance.runtime);
             if *complete_before <= Some(existed_at) {
-                drained
-                    .iter()
-                    .for_each(|(_, topic)| tools.upstream.request(topic, existed_at));
+                for (_, topic) in &drained {
+                    context.upstream.request(topic, existed_at);
+                }
                 return Ok(punctuation);
             }
         }
 
         let before = task.uncommitted_bytes();
-        task.process_next(next.reader, tools, unit, wall).await?;
+        task.process_next(next.reader, context, unit, wall).await?;
         room = room.saturating_sub(task.uncommitted_bytes().saturating_sub(before));
         if room == 0 || instance.runtime.clock.now() >= now.after(SLICE_TIME) {
             break;
         }
 
-        task.fill_reader(next.reader, tools).await?;
+        task.fill_reader(next.reader, context).await?;
         match ranking.next_of(&task.readers[next.reader], next.task, next.reader) {
             Some(following) => oldest_first.push(following),
-            // the next turn decides whether to wait for this reader
+            // The next turn decides whether to wait for this reader.
             None => break,
         }
     }

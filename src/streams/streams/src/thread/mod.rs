@@ -19,35 +19,44 @@ use std::time::Duration;
 
 use milena_batch::Codecs;
 use milena_client::{Client, CommittedOffsets, StreamsMemberConfig, TaskId, Tasks};
+use milena_probe::{always, reachable};
 use milena_runtime::sync::{Notify, oneshot};
 use milena_streams_core::Counters;
 use milena_types::Instant;
 
 use crate::control::Orders;
-use crate::error::Setback;
+use crate::error::RetriableError;
 use crate::fetcher::Fetcher;
 use crate::instance::{Instance, Job};
 use crate::membership::Membership;
 use crate::metrics::ThreadReport;
 use crate::restore::{Prepared, prepare, stand_by};
 use crate::{Role, StreamsError, TaskMetrics, topics};
-use active::{ActiveTask, Tools};
+use active::{ActiveTask, ThreadContext};
+use choice::earliest;
 use outbox::Outbox;
 use upstream::Upstream;
-use writer::{Unit, Writer};
+use writer::{CommitUnit, Writer};
 
 /// The longest time between commits while a task waits for the commit of the tasks before it.
 const AWAITED_COMMIT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A task whose stores are being restored.
+struct StartingTask {
+    /// The restore ends when this is dropped.
+    _job: Job,
+    prepared: oneshot::Receiver<Prepared>,
+}
 
 struct Thread {
     /// From 1.
     number: usize,
     client: Client,
-    tools: Tools,
+    context: ThreadContext,
     membership: Membership,
     is_assigned: bool,
     running: BTreeMap<TaskId, ActiveTask>,
-    starting: BTreeMap<TaskId, (Job, oneshot::Receiver<Prepared>)>,
+    starting: BTreeMap<TaskId, StartingTask>,
     standby: BTreeMap<TaskId, Job>,
     /// The version of the topics with which the tasks were started.
     topics_version: u64,
@@ -62,8 +71,8 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
     let client = instance.client.with_own_connections();
     let control = &instance.control;
 
-    // a restart uses the same ids, so it fences the transaction of the earlier process and takes
-    // its place
+    // A restart uses the same ids, so it fences the transaction of the earlier process and takes
+    // its place.
     let member_id = format!("{}-{number}", instance.state.process_id);
     let transactional_id = format!("{}-{member_id}", instance.topology.application_id());
     let mut writer = milena_runtime::select! {
@@ -76,31 +85,35 @@ pub(crate) async fn run(instance: Arc<Instance>, number: usize) {
         thread.reassign();
         let limits = instance.limits();
 
-        if let Err(mut setback) = thread.cycle(&mut writer).await {
-            if let Setback::Fatal(error) = &setback
-                && instance.learn_from_refusal(error, &limits).await
-            {
-                setback = Setback::Retry(error.to_string());
-            }
+        let Err(mut failure) = thread.cycle(&mut writer).await else {
+            continue;
+        };
 
-            let is_last =
-                control.orders().is_stopping && thread.running.values().any(|task| task.is_dirty);
-            let setback = match setback {
-                Setback::Retry(reason) if is_last => StreamsError::LastCommit(reason).into(),
-                setback => setback,
-            };
-            thread.report.aborts += 1;
-            thread.drop_active_tasks();
+        // A record that a broker has refused can be skipped once the limits of its topic are known.
+        if let RetriableError::Fatal(error) = &failure
+            && instance.learn_from_refusal(error, &limits).await
+        {
+            reachable!("streams: a refused record has taught a thread new limits");
+            failure = RetriableError::Retry(error.to_string());
+        }
 
-            if instance
-                .may_retry(
-                    &format!("the work of thread {number} since its last commit"),
-                    setback,
-                )
-                .await
-            {
-                writer.recover(&thread.client).await;
+        // An instance that stops will not repeat the work, so its user must learn of the failure.
+        let is_last_commit =
+            control.orders().is_stopping && thread.running.values().any(|task| task.is_dirty);
+        let failure = match failure {
+            RetriableError::Retry(reason) if is_last_commit => {
+                StreamsError::LastCommit(reason).into()
             }
+            failure => failure,
+        };
+
+        thread.report.aborts += 1;
+        thread.drop_active_tasks();
+
+        let what = format!("the work of thread {number} since its last commit");
+        if instance.may_retry(&what, failure).await {
+            reachable!("streams: a thread starts again from its last commit");
+            writer.recover(&thread.client).await;
         }
     }
 
@@ -117,23 +130,21 @@ async fn start_writer(
     transactional_id: &str,
 ) -> Option<Writer> {
     let globals = instance.topology.global_stores().len();
-    instance
-        .control
-        .changed
-        .until(|| {
-            instance
-                .reports
-                .with_now(|reports| reports.loaded_globals == globals)
-        })
-        .await;
+    let has_globals = || {
+        instance
+            .reports
+            .with_now(|reports| reports.loaded_globals == globals)
+    };
+    instance.control.changed.until(has_globals).await;
 
     loop {
         match Writer::start(client, &instance.config, transactional_id).await {
             Ok(writer) => return Some(writer),
-            Err(setback) => instance
-                .may_retry("the producer", setback)
-                .await
-                .then_some(())?,
+            Err(failure) => {
+                if !instance.may_retry("the producer", failure).await {
+                    return None;
+                }
+            }
         }
     }
 }
@@ -145,6 +156,7 @@ impl Thread {
         } = &**instance;
         let process = instance.state.process_id.to_string();
         let wake = Arc::new(Notify::new());
+
         let mut member = StreamsMemberConfig::new(
             topology.application_id(),
             &process,
@@ -157,7 +169,7 @@ impl Thread {
         Thread {
             number,
             membership: Membership::join(instance, &client, member, &wake),
-            tools: Tools {
+            context: ThreadContext {
                 instance: instance.clone(),
                 fetcher: Fetcher::start(&client, instance.budget.inputs),
                 upstream: Upstream::start(instance, &wake),
@@ -179,9 +191,10 @@ impl Thread {
 
     /// Makes the tasks those that the group has assigned. Nothing is uncommitted.
     fn reassign(&mut self) {
-        let instance = self.tools.instance.clone();
+        let instance = self.context.instance.clone();
         let version = instance.control.orders().topics_version;
-        if std::mem::replace(&mut self.topics_version, version) != version {
+        if self.topics_version != version {
+            self.topics_version = version;
             self.drop_active_tasks();
         }
 
@@ -193,20 +206,8 @@ impl Thread {
 
         for id in tasks.active {
             if !self.running.contains_key(&id) && !self.starting.contains_key(&id) {
-                let (sender, receiver) = oneshot::channel();
-                let owner = instance.clone();
-                let task = id.clone();
-                let wake = self.tools.wake.clone();
-                let client = self.client.clone();
-                let job = instance.job("streams-restore", async move {
-                    if prepare(&owner, &client, &task)
-                        .await
-                        .is_some_and(|prepared| sender.send(prepared).is_ok())
-                    {
-                        wake.notify_one();
-                    }
-                });
-                self.starting.insert(id, (job, receiver));
+                let starting = self.begin_restore(id.clone());
+                self.starting.insert(id, starting);
             }
         }
 
@@ -219,6 +220,28 @@ impl Thread {
         self.publish();
     }
 
+    /// Restores the stores of a task in the background, and then wakes the thread.
+    fn begin_restore(&self, id: TaskId) -> StartingTask {
+        let (sender, prepared) = oneshot::channel();
+        let instance = self.context.instance.clone();
+        let wake = self.context.wake.clone();
+        let client = self.client.clone();
+
+        let job = self.context.instance.job("streams-restore", async move {
+            let Some(prepared) = prepare(&instance, &client, &id).await else {
+                return;
+            };
+            if sender.send(prepared).is_ok() {
+                wake.notify_one();
+            }
+        });
+        StartingTask {
+            _job: job,
+            prepared,
+        }
+    }
+
+    /// Stops every task that is not among `tasks`.
     fn keep_only(&mut self, tasks: &Tasks) {
         for (id, task) in self
             .running
@@ -239,7 +262,7 @@ impl Thread {
             standby: self.standby.keys().cloned().collect(),
             ..Tasks::default()
         });
-        self.tools.outbox = Outbox::new(&self.tools.instance);
+        self.context.outbox = Outbox::new(&self.context.instance);
         self.membership.set_busy(None);
         self.is_assigned = false;
         self.publish();
@@ -251,21 +274,30 @@ impl Thread {
             .values()
             .filter(|task| task.store_count() > 0)
             .count();
-        let bytes = self.tools.instance.budget.caches / stateful.max(1);
-        self.running
-            .values_mut()
-            .for_each(|task| task.set_cache_limit(bytes));
+        let bytes = self.context.instance.budget.caches / stateful.max(1);
+        for task in self.running.values_mut() {
+            task.set_cache_limit(bytes);
+        }
     }
 
-    fn start_restored_tasks(&mut self) -> Result<(), Setback> {
-        let done = |(id, (_, receiver)): (&TaskId, &mut (Job, oneshot::Receiver<Prepared>))| {
-            Some((id.clone(), receiver.try_recv().ok()?))
-        };
-        for (id, prepared) in Vec::from_iter(self.starting.iter_mut().filter_map(done)) {
+    fn start_restored_tasks(&mut self) -> Result<(), RetriableError> {
+        let mut restored = Vec::new();
+        for (id, starting) in &mut self.starting {
+            if let Ok(prepared) = starting.prepared.try_recv() {
+                restored.push((id.clone(), prepared));
+            }
+        }
+
+        for (id, prepared) in restored {
             tracing::info!("task {id} runs on thread {}", self.number);
             self.starting.remove(&id);
-            self.running
-                .insert(id.clone(), ActiveTask::start(&self.tools, id, prepared)?);
+            let task = ActiveTask::start(&self.context, id.clone(), prepared)?;
+            let replaced = self.running.insert(id, task);
+            always!(
+                replaced.is_none(),
+                "a task is restored only while it does not run"
+            );
+
             self.share_cache();
             self.publish();
         }
@@ -274,8 +306,8 @@ impl Thread {
     }
 
     /// Works until a commit is due or the tasks change, and commits.
-    async fn cycle(&mut self, writer: &mut Writer) -> Result<(), Setback> {
-        let instance = self.tools.instance.clone();
+    async fn cycle(&mut self, writer: &mut Writer) -> Result<(), RetriableError> {
+        let instance = self.context.instance.clone();
         let runtime = &instance.runtime;
 
         let mut unit = writer.begin().await?;
@@ -294,23 +326,20 @@ impl Thread {
             } else {
                 self.work(&mut unit).await?
             };
-            let commit_at = self
-                .running
-                .values()
-                .any(|task| task.is_dirty)
-                .then(|| self.next_commit());
+
+            let is_dirty = self.running.values().any(|task| task.is_dirty);
+            let commit_at = is_dirty.then(|| self.next_commit());
             let now = runtime.clock.now();
-            if commit_at.is_some_and(|at| at <= now) || self.has_too_many_changes() {
+            if commit_at.is_some_and(|due| due <= now) || self.has_too_many_changes() {
                 break;
             }
 
-            if more_at.is_some_and(|at| at <= now) {
+            if more_at.is_some_and(|due| due <= now) {
                 runtime.tasks.yield_now().await;
             } else {
-                self.tools.outbox.send(&mut unit).await?;
+                self.context.outbox.send(&mut unit).await?;
                 self.publish();
-                self.wait(orders, more_at.into_iter().chain(commit_at).min())
-                    .await;
+                self.wait(orders, earliest(more_at, commit_at)).await;
             }
         }
 
@@ -320,18 +349,16 @@ impl Thread {
     }
 
     fn next_commit(&self) -> Instant {
-        let interval = self.tools.instance.config.commit_after();
-        if self.tools.upstream.is_awaited() {
-            return self
-                .last_commit
-                .after(interval.min(AWAITED_COMMIT_INTERVAL));
+        let mut interval = self.context.instance.config.commit_after();
+        if self.context.upstream.is_awaited() {
+            interval = interval.min(AWAITED_COMMIT_INTERVAL);
         }
         self.last_commit.after(interval)
     }
 
     /// Gives each task a turn, unless a commit has to come first. Returns when there is more to do.
-    async fn work(&mut self, unit: &mut Unit<'_>) -> Result<Option<Instant>, Setback> {
-        let instance = self.tools.instance.clone();
+    async fn work(&mut self, unit: &mut CommitUnit<'_>) -> Result<Option<Instant>, RetriableError> {
+        let instance = self.context.instance.clone();
         let commit_at = self.next_commit();
         let mut room = instance
             .budget
@@ -341,25 +368,24 @@ impl Thread {
         // To keep the order of time, tasks that write the same repartition topics share one turn.
         // They wait for those of them that are still being restored.
         let is_ordered = instance.keeps_time_order();
+        let subtopologies = instance.topology.subtopologies();
         let shares_turn = |subtopology: usize| {
-            is_ordered
-                && !instance.topology.subtopologies()[subtopology]
-                    .repartition_sinks
-                    .is_empty()
+            is_ordered && !subtopologies[subtopology].repartition_sinks.is_empty()
         };
+
         let mut tasks = Vec::new();
         for (id, task) in &mut self.running {
-            let is_incomplete = || {
-                self.starting
+            let waits_for_restore = shares_turn(task.subtopology)
+                && self
+                    .starting
                     .keys()
-                    .any(|other| other.subtopology == id.subtopology)
-            };
-            if !(shares_turn(task.subtopology) && is_incomplete()) {
+                    .any(|other| other.subtopology == id.subtopology);
+            if !waits_for_restore {
                 tasks.push(task);
             }
         }
-        let mut turns = Vec::from_iter(tasks.chunk_by_mut(|one, other| {
-            one.subtopology == other.subtopology && shares_turn(one.subtopology)
+        let mut turns = Vec::from_iter(tasks.chunk_by_mut(|task, next| {
+            task.subtopology == next.subtopology && shares_turn(task.subtopology)
         }));
 
         let uncommitted = |turn: &[&mut ActiveTask]| {
@@ -375,17 +401,19 @@ impl Thread {
 
             self.membership.set_busy(Some(instance.runtime.clock.now()));
             let turn_more_at = if is_ordered {
-                merge::work_in_order(turn, &mut self.tools, unit, room).await?
+                merge::work_in_order(turn, &mut self.context, unit, room).await?
             } else {
-                turn[0].work(&mut self.tools, unit, room).await?
+                turn[0].work(&mut self.context, unit, room).await?
             };
             self.membership.set_busy(None);
 
-            more_at = turn_more_at.into_iter().chain(more_at).min();
+            more_at = earliest(turn_more_at, more_at);
             room = room.saturating_sub(uncommitted(turn).saturating_sub(before));
+
             let now = instance.runtime.clock.now();
             let is_dirty = turn.iter().any(|task| task.is_dirty);
-            if is_dirty && (now >= commit_at || room == 0) && more_at.is_some_and(|at| at <= now) {
+            let is_commit_due = is_dirty && (now >= commit_at || room == 0);
+            if is_commit_due && more_at.is_some_and(|due| due <= now) {
                 break;
             }
         }
@@ -400,26 +428,27 @@ impl Thread {
     }
 
     fn has_too_many_changes(&self) -> bool {
-        self.uncommitted_bytes() >= self.tools.instance.budget.uncommitted
+        self.uncommitted_bytes() >= self.context.instance.budget.uncommitted
     }
 
+    /// Waits until the thread is woken, `orders` are replaced, or the time is `until`.
     async fn wait(&mut self, orders: Orders, until: Option<Instant>) {
         let Instance {
             runtime, control, ..
-        } = &*self.tools.instance;
-        let timer = until.map_or_else(
-            || Box::pin(std::future::pending()) as _,
-            |at| runtime.sleep_until(at),
-        );
+        } = &*self.context.instance;
+        let timer = match until {
+            Some(deadline) => runtime.sleep_until(deadline),
+            None => Box::pin(std::future::pending()),
+        };
         milena_runtime::select! {
-            () = self.tools.wake.notified() => {}
+            () = self.context.wake.notified() => {}
             () = control.changed.until(|| control.orders() != orders) => {}
             () = timer => {}
         }
     }
 
-    async fn commit(&mut self, mut unit: Unit<'_>) -> Result<(), Setback> {
-        let instance = self.tools.instance.clone();
+    async fn commit(&mut self, mut unit: CommitUnit<'_>) -> Result<(), RetriableError> {
+        let instance = self.context.instance.clone();
         let mut dirty: Vec<&mut ActiveTask> = self
             .running
             .values_mut()
@@ -429,34 +458,33 @@ impl Thread {
             return Ok(());
         }
 
+        // The instance must not have failed and the member must be in the group, now and again when
+        // the offsets are sent.
         let member = || {
             instance.control.outcome()?;
-            self.membership
-                .member()
-                .ok_or_else(|| Setback::Retry("the group has removed this member".to_owned()))
+            self.membership.member().ok_or_else(|| {
+                RetriableError::Retry("the group has removed this member".to_owned())
+            })
         };
         member()?;
 
         for task in &mut dirty {
             self.membership.set_busy(Some(instance.runtime.clock.now()));
-            task.flush(&mut self.tools, &mut unit).await?;
+            task.flush(&mut self.context, &mut unit).await?;
             self.membership.set_busy(None);
         }
 
-        self.tools.outbox.send(&mut unit).await?;
+        self.context.outbox.send(&mut unit).await?;
 
-        // a store forgets what it has passed on, so that comes first: the output, then the stores
-        // further down
-        for index in (0..dirty
-            .iter()
-            .map(|task| task.store_count())
-            .max()
-            .unwrap_or(0))
-            .rev()
-        {
+        // A store forgets what it has passed on, so that must be written first: the output, and
+        // then the stores from the last to the first.
+        let store_counts = dirty.iter().map(|task| task.store_count());
+        let most_stores = store_counts.max().unwrap_or(0);
+        for index in (0..most_stores).rev() {
             unit.barrier().await?;
             for task in &mut dirty {
-                task.send_changes(index, &mut self.tools, &mut unit).await?;
+                task.send_changes(index, &mut self.context, &mut unit)
+                    .await?;
             }
         }
 
@@ -472,7 +500,10 @@ impl Thread {
             .collect();
         unit.commit(&self.client, &member()?, &offsets, &assumed)
             .await?;
-        dirty.iter_mut().for_each(|task| task.committed(&instance));
+
+        for task in &mut dirty {
+            task.committed(&instance);
+        }
         self.report.commits += 1;
         self.last_commit = instance.runtime.clock.now();
         Ok(())
@@ -485,26 +516,35 @@ impl Thread {
             records,
             lag,
         };
-        let waiting = self
-            .starting
-            .keys()
-            .map(|id| (id, Role::Restoring))
-            .chain(self.standby.keys().map(|id| (id, Role::Standby)));
-        let waiting =
-            waiting.map(|(id, role)| (id.clone(), metrics(role, Counters::default(), None)));
-        let running = self.running.iter().map(|(id, task)| {
-            (
+
+        let mut tasks = BTreeMap::new();
+        for id in self.starting.keys() {
+            tasks.insert(
+                id.clone(),
+                metrics(Role::Restoring, Counters::default(), None),
+            );
+        }
+        for id in self.standby.keys() {
+            tasks.insert(
+                id.clone(),
+                metrics(Role::Standby, Counters::default(), None),
+            );
+        }
+        for (id, task) in &self.running {
+            tasks.insert(
                 id.clone(),
                 metrics(Role::Active, task.counters(), task.lag()),
-            )
-        });
+            );
+        }
+
         let is_running = self.is_assigned && self.starting.is_empty();
         let report = ThreadReport {
             is_running,
-            tasks: waiting.chain(running).collect(),
+            tasks,
             ..self.report.clone()
         };
-        let instance = &self.tools.instance;
+
+        let instance = &self.context.instance;
         let old = instance
             .reports
             .with_now(|reports| std::mem::replace(&mut reports.threads[self.number - 1], report));

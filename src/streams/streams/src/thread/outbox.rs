@@ -9,8 +9,8 @@ use milena_client::{
 };
 use milena_streams_core::Output;
 
-use super::writer::Unit;
-use crate::error::Setback;
+use super::writer::CommitUnit;
+use crate::error::RetriableError;
 use crate::instance::Instance;
 
 /// More records than this are not worth collecting.
@@ -74,7 +74,7 @@ impl Outbox {
         let queues = match self.topics.get_mut(&topic) {
             Some(queues) => queues,
             None => {
-                // a task describes its sinks before it starts
+                // A task describes its sinks before it starts.
                 let count = instance
                     .partition_count(&topic)
                     .ok_or_else(|| format!("topic {topic} has no partitions"))?;
@@ -89,30 +89,32 @@ impl Outbox {
             (None, Some(key)) => partition_of_key(key, queues.len() as i32).get(),
             (None, None) => (self.round % queues.len()) as i32,
         };
-        let queue = usize::try_from(index)
+        let Some(queue) = usize::try_from(index)
             .ok()
-            .and_then(|index| queues.get_mut(index));
-        queue
-            .ok_or_else(|| format!("topic {topic} has no partition {index}"))?
-            .push(payload);
+            .and_then(|index| queues.get_mut(index))
+        else {
+            return Err(format!("topic {topic} has no partition {index}"));
+        };
+
+        queue.push(payload);
         self.bytes += size + size_of::<Payload>();
         Ok(())
     }
 
-    pub(super) async fn send(&mut self, unit: &mut Unit<'_>) -> Result<(), Setback> {
+    pub(super) async fn send(&mut self, unit: &mut CommitUnit<'_>) -> Result<(), RetriableError> {
         if take(&mut self.bytes) == 0 {
             return Ok(());
         }
 
         self.round += 1;
         for (topic, queues) in &mut self.topics {
-            for (partition, queue) in (0..).zip(queues) {
+            for (index, queue) in (0..).zip(queues) {
                 if !queue.is_empty() {
-                    let at = TopicPartition {
+                    let partition = TopicPartition {
                         topic: topic.clone(),
-                        partition: PartitionIndex(partition),
+                        partition: PartitionIndex(index),
                     };
-                    unit.send(&at, take(queue)).await?;
+                    unit.send(&partition, take(queue)).await?;
                 }
             }
         }

@@ -15,7 +15,7 @@ use milena_streams_core::Source;
 use milena_types::Instant;
 
 use crate::backlog::{ends_of, until_processed, upstream_of};
-use crate::error::Setback;
+use crate::error::RetriableError;
 use crate::instance::{Instance, Job};
 
 /// The checks of one thread.
@@ -58,15 +58,14 @@ impl Upstream {
             .subtopologies()
             .iter()
             .filter(|part| part.sources.len() > 1);
-        for source in joins
-            .flat_map(|part| &part.sources)
-            .filter(|source| source.repartition.is_some())
-        {
-            // the task would wait for itself
-            if upstream_of(&instance.topology, &source.topic)
-                .iter()
-                .any(|other| other.topic == source.topic)
-            {
+        for source in joins.flat_map(|part| &part.sources) {
+            if source.repartition.is_none() {
+                continue;
+            }
+
+            // In a cycle, the task would wait for itself.
+            let upstream = upstream_of(&instance.topology, &source.topic);
+            if upstream.iter().any(|other| other.topic == source.topic) {
                 continue;
             }
 
@@ -77,10 +76,8 @@ impl Upstream {
             let run = checker
                 .clone()
                 .run(instance.clone(), source.clone(), wake.clone());
-            by_topic.insert(
-                source.topic.clone(),
-                (checker, instance.job("streams-upstream", run)),
-            );
+            let job = instance.job("streams-upstream", run);
+            by_topic.insert(source.topic.clone(), (checker, job));
         }
         Upstream { by_topic }
     }
@@ -91,14 +88,17 @@ impl Upstream {
         self.by_topic.contains_key(topic)
     }
 
-    /// A reader of `at` that is at `position` has the output for all records that existed before
-    /// the returned time.
-    pub(super) fn complete_before(&self, at: &TopicPartition, position: Offset) -> Option<Instant> {
-        let (checker, _) = self.by_topic.get(&at.topic)?;
+    /// A reader of `partition` that is at `position` has the output for all records that existed
+    /// before the returned time.
+    pub(super) fn complete_before(
+        &self,
+        partition: &TopicPartition,
+        position: Offset,
+    ) -> Option<Instant> {
+        let (checker, _) = self.by_topic.get(&partition.topic)?;
         checker.checks.with_now(|checks| {
-            checks
-                .began
-                .filter(|_| checks.ends.get(at).is_some_and(|end| position >= *end))
+            let end = *checks.ends.get(partition)?;
+            if position >= end { checks.began } else { None }
         })
     }
 
@@ -136,9 +136,9 @@ impl Checker {
                     });
                     wake.notify_one();
                 }
-                Err(setback) => {
+                Err(failure) => {
                     let what = format!("the wait for the writers of {}", source.topic);
-                    if !instance.may_retry(&what, setback).await {
+                    if !instance.may_retry(&what, failure).await {
                         return;
                     }
                 }
@@ -150,20 +150,16 @@ impl Checker {
 async fn check(
     instance: &Instance,
     source: &Source,
-) -> Result<BTreeMap<TopicPartition, Offset>, Setback> {
+) -> Result<BTreeMap<TopicPartition, Offset>, RetriableError> {
     let Instance {
         client, topology, ..
     } = instance;
-    until_processed(
-        client,
-        topology.application_id(),
-        &upstream_of(topology, &source.topic),
-    )
-    .await?;
+    let upstream = upstream_of(topology, &source.topic);
+    until_processed(client, topology.application_id(), &upstream).await?;
 
     let ends = ends_of(client, source).await?;
     if ends.is_empty() {
-        return Err(Setback::Retry(
+        return Err(RetriableError::Retry(
             "the broker does not know the topic yet".to_owned(),
         ));
     }

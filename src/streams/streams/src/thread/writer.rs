@@ -6,8 +6,9 @@ use milena_client::{
     Client, CommittedOffsets, Delivery, GroupMetadata, Offset, Payload, Producer, ProducerConfig,
     TopicPartition, Transaction, TransactionConfig, TransactionError, TransactionalProducer,
 };
+use milena_probe::reachable;
 
-use crate::error::Setback;
+use crate::error::RetriableError;
 use crate::{Guarantee, StreamsConfig};
 
 /// How long a thread that stops tries to abort its transaction.
@@ -20,7 +21,7 @@ pub(super) enum Writer {
 }
 
 /// The output up to the next commit.
-pub(super) enum Unit<'w> {
+pub(super) enum CommitUnit<'w> {
     Transaction(Box<Transaction<'w>>),
     Plain(&'w Producer),
 }
@@ -32,29 +33,25 @@ impl Writer {
         client: &Client,
         config: &StreamsConfig,
         transactional_id: &str,
-    ) -> Result<Writer, Setback> {
+    ) -> Result<Writer, RetriableError> {
         if config.guarantee == Guarantee::AtLeastOnce {
-            return Ok(Writer::Plain(
-                Producer::new(client, config.producer()),
-                config.producer(),
-            ));
+            let producer = Producer::new(client, config.producer());
+            return Ok(Writer::Plain(producer, config.producer()));
         }
 
         let mut settings = TransactionConfig::new(transactional_id);
         settings.timeout = config.transaction_timeout;
         settings.producer = config.producer();
-        Ok(Writer::Transactional(
-            TransactionalProducer::init(client, settings.clone()).await?,
-            settings,
-        ))
+        let producer = TransactionalProducer::init(client, settings.clone()).await?;
+        Ok(Writer::Transactional(producer, settings))
     }
 
-    pub(super) async fn begin(&mut self) -> Result<Unit<'_>, Setback> {
+    pub(super) async fn begin(&mut self) -> Result<CommitUnit<'_>, RetriableError> {
         Ok(match self {
             Writer::Transactional(producer, _) => {
-                Unit::Transaction(Box::new(producer.begin().await?))
+                CommitUnit::Transaction(Box::new(producer.begin().await?))
             }
-            Writer::Plain(producer, _) => Unit::Plain(producer),
+            Writer::Plain(producer, _) => CommitUnit::Plain(producer),
         })
     }
 
@@ -63,17 +60,18 @@ impl Writer {
     pub(super) async fn recover(&mut self, client: &Client) {
         match self {
             Writer::Transactional(producer, config) => {
-                // by an administrator, or by a late request of an earlier process
+                // An administrator, or a late request of an earlier process, may have fenced it.
                 let is_fenced =
                     matches!(producer.begin().await, Err(TransactionError::Fenced { .. }));
                 if is_fenced
                     && let Ok(new) = TransactionalProducer::init(client, config.clone()).await
                 {
+                    reachable!("streams: a fenced producer is replaced");
                     *producer = new;
                 }
             }
             Writer::Plain(producer, config) => {
-                // its changelog records must not arrive after newer ones
+                // The old producer's changelog records must not arrive after newer ones.
                 producer.close().await;
                 *producer = Producer::new(client, config.clone());
             }
@@ -81,44 +79,46 @@ impl Writer {
     }
 
     pub(super) async fn close(self, client: &Client) {
-        if let Writer::Transactional(producer, _) = self
-            && let Ok(Err(error)) = client
-                .runtime()
-                .timeout(ABORT_TIMEOUT, producer.close())
-                .await
-        {
+        let Writer::Transactional(producer, _) = self else {
+            return;
+        };
+
+        let closed = client.runtime().timeout(ABORT_TIMEOUT, producer.close());
+        if let Ok(Err(error)) = closed.await {
             tracing::warn!("the last transaction stays open until its timeout: {error}");
         }
     }
 }
 
-impl Unit<'_> {
+impl CommitUnit<'_> {
     /// Returns the result of the last record.
     pub(super) async fn send(
         &mut self,
-        at: &TopicPartition,
+        partition: &TopicPartition,
         records: Vec<Payload>,
-    ) -> Result<Option<Delivery>, Setback> {
+    ) -> Result<Option<Delivery>, RetriableError> {
         Ok(match self {
-            Unit::Transaction(transaction) => transaction.send_all(at, records).await?,
-            Unit::Plain(producer) => producer.send_all(at, records).await?,
+            CommitUnit::Transaction(transaction) => {
+                transaction.send_all(partition, records).await?
+            }
+            CommitUnit::Plain(producer) => producer.send_all(partition, records).await?,
         })
     }
 
     /// Waits until all records are acknowledged.
-    pub(super) async fn flush(&mut self) -> Result<(), Setback> {
+    pub(super) async fn flush(&mut self) -> Result<(), RetriableError> {
         match self {
-            Unit::Transaction(transaction) => transaction.flush().await?,
-            Unit::Plain(producer) => producer.flush_all().await?,
+            CommitUnit::Transaction(transaction) => transaction.flush().await?,
+            CommitUnit::Plain(producer) => producer.flush_all().await?,
         }
         Ok(())
     }
 
     /// Makes sure that a crash cannot keep later records and lose earlier ones.
-    pub(super) async fn barrier(&mut self) -> Result<(), Setback> {
+    pub(super) async fn barrier(&mut self) -> Result<(), RetriableError> {
         match self {
-            Unit::Transaction(_) => Ok(()),
-            Unit::Plain(_) => self.flush().await,
+            CommitUnit::Transaction(_) => Ok(()),
+            CommitUnit::Plain(_) => self.flush().await,
         }
     }
 
@@ -130,16 +130,16 @@ impl Unit<'_> {
         member: &GroupMetadata,
         offsets: &CommittedOffsets,
         assumed: &[(TopicPartition, Option<Offset>)],
-    ) -> Result<(), Setback> {
+    ) -> Result<(), RetriableError> {
         match self {
-            Unit::Transaction(mut transaction) => {
+            CommitUnit::Transaction(mut transaction) => {
                 transaction.send_offsets(member, offsets).await?;
                 if !assumed.is_empty() {
                     check_start(client, &member.group, assumed).await?;
                 }
                 transaction.commit().await?;
             }
-            Unit::Plain(_) => client.commit_as_member(member, offsets).await?,
+            CommitUnit::Plain(_) => client.commit_as_member(member, offsets).await?,
         }
 
         Ok(())
@@ -153,21 +153,17 @@ async fn check_start(
     client: &Client,
     group: &str,
     assumed: &[(TopicPartition, Option<Offset>)],
-) -> Result<(), Setback> {
-    let committed = client
-        .committed_offsets(&[group])
-        .await?
-        .remove(group)
-        .transpose()?
-        .unwrap_or_default();
+) -> Result<(), RetriableError> {
+    let mut by_group = client.committed_offsets(&[group]).await?;
+    let committed = by_group.remove(group).transpose()?.unwrap_or_default();
 
-    match assumed
-        .iter()
-        .find(|(at, offset)| committed.get(at).map(|committed| committed.offset) != *offset)
-    {
-        Some((at, _)) => Err(Setback::Retry(format!(
-            "the task of {at} has started from an outdated offset"
-        ))),
-        None => Ok(()),
+    for (partition, assumed_offset) in assumed {
+        let offset = committed.get(partition).map(|committed| committed.offset);
+        if offset != *assumed_offset {
+            return Err(RetriableError::Retry(format!(
+                "the task of {partition} has started from an outdated offset"
+            )));
+        }
     }
+    Ok(())
 }
