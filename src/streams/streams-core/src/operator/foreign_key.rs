@@ -5,7 +5,8 @@
 //! response counts only if the left value still has the hash for which it was asked.
 //!
 //! ```text
-//! subscription: version 1, +0x80 without hash | instruction | hash (16) | primary key | its partition (4)
+//! subscription: version 1, +0x80 without hash | instruction | hash (16) | primary key
+//!               | its partition (4)
 //! response:     version 0, +0x80 without hash | hash (16) | foreign value, empty for null
 //! store key:    length of foreign key (4) | foreign key | primary key
 //! ```

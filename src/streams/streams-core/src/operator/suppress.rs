@@ -4,7 +4,8 @@
 //! from the store.
 //!
 //! ```text
-//! timestamp (8) | offset (8) | topic | partition (4) | headers | prior value | old value | new value | time (8)
+//! timestamp (8) | offset (8) | topic | partition (4) | headers
+//! | prior value | old value | new value | time (8)
 //! ```
 
 use std::ops::Bound;

@@ -19,7 +19,7 @@ impl Format<i64> for Even {
         out.push(
             u8::try_from(*value)
                 .ok()
-                .filter(|it| it % 2 == 0)
+                .filter(|number| number % 2 == 0)
                 .ok_or(format!("{value} is odd in {topic}"))?,
         );
         Ok(())
@@ -34,11 +34,11 @@ impl Format<i64> for Even {
 fn fragile() -> Topology {
     topology(|b| {
         let numbers = b.stream("a", Serde::string(), Serde::<i64>::json());
-        let checked = numbers.try_map_values(|it| {
-            if it < 0 {
+        let checked = numbers.try_map_values(|number| {
+            if number < 0 {
                 Err("negative".into())
             } else {
-                Ok(it)
+                Ok(number)
             }
         });
         checked.with_value_serde(Serde::new(Even)).to("out");
@@ -133,13 +133,13 @@ fn a_dead_letter_is_the_record_as_it_was_read_and_processing_goes_on() {
         let header = |name| {
             headers
                 .iter()
-                .find(|it| it.key == format!("__streams.errors.{name}"))?
+                .find(|header| header.key == format!("__streams.errors.{name}"))?
                 .value
                 .clone()
         };
 
         let expected = [kind.to_string(), "a".into(), "0".into(), offset.to_string()]
-            .map(|it| Some(Bytes::from(it)));
+            .map(|text| Some(Bytes::from(text)));
         assert_eq!(
             ["exception", "topic", "partition", "offset"].map(header),
             expected
@@ -218,7 +218,7 @@ fn sessions_stay_if_their_merger_cannot_be_written() {
         .sessions::<String, i64>("s", &"k".to_owned())
         .unwrap();
     assert_eq!(
-        Vec::from_iter(left.iter().map(|it| (it.key.window.end, it.value))),
+        Vec::from_iter(left.iter().map(|entry| (entry.key.window.end, entry.value))),
         [(1, 2)]
     );
 }
@@ -230,7 +230,7 @@ fn skipped_records_are_counted_and_named() {
         timed
             .group_by_key()
             .windowed_by(TimeWindows::tumbling(ms(10)))
-            .reduce(|it, _| it, "w");
+            .reduce(|first, _| first, "w");
     });
     let (mut task, _) = task(&topology, TaskOptions::default());
     process(&mut task, 0, record("k", "v", 50)).unwrap();

@@ -157,7 +157,12 @@ fn a_processor_passes_on_only_changes() -> Result<(), BoxError> {
     }
 
     assert_eq!(
-        Vec::from_iter(driver.read_raw("changes").iter().map(|it| it.timestamp)),
+        Vec::from_iter(
+            driver
+                .read_raw("changes")
+                .iter()
+                .map(|record| record.timestamp)
+        ),
         [0, 2]
     );
     Ok(())
@@ -166,10 +171,8 @@ fn a_processor_passes_on_only_changes() -> Result<(), BoxError> {
 #[test]
 fn every_example_of_the_manual_is_in_this_file() {
     let squeeze = |text: &str| text.split_whitespace().collect::<String>();
-    let (manual, here) = (
-        include_str!("../../../../../docs/use/streams.md"),
-        squeeze(include_str!("manual.rs")),
-    );
+    let manual = include_str!("../../../../../docs/use/streams.md");
+    let here = squeeze(include_str!("manual.rs"));
     let examples = Vec::from_iter(
         manual
             .split("```rust\n")

@@ -144,11 +144,11 @@ fn invalid_and_repeated_names_are_refused() {
         "the topic a is read twice",
     );
     says(
-        mistake(|b| _ = ["a", "b"].map(|it| stream(b, it).group_by_key().count("n"))),
+        mistake(|b| _ = ["a", "b"].map(|topic| stream(b, topic).group_by_key().count("n"))),
         "two stores have the name n",
     );
     says(
-        mistake(|b| _ = ["a", "b"].map(|it| stream(b, it).repartition("r"))),
+        mistake(|b| _ = ["a", "b"].map(|topic| stream(b, topic).repartition("r"))),
         "app-r-repartition: give each a name",
     );
     says(

@@ -49,7 +49,7 @@ fn windowed_keys_are_partitioned_by_the_key_alone() {
 
     let keys = Vec::from_iter(
         task.drain()
-            .map(|it| (it.key.unwrap().len(), it.partition_key)),
+            .map(|output| (output.key.unwrap().len(), output.partition_key)),
     );
 
     assert_eq!(
@@ -87,7 +87,7 @@ fn the_response_of_a_foreign_key_join_goes_to_the_partition_that_subscribed() {
     process(&mut right, 1, input).unwrap();
     process(&mut right, 0, record("foreign", "v", 2)).unwrap();
     assert_eq!(
-        Vec::from_iter(right.drain().map(|it| it.partition)),
+        Vec::from_iter(right.drain().map(|output| output.partition)),
         [Some(3), Some(3)]
     );
 }
@@ -178,7 +178,7 @@ fn a_cached_count_allocates_only_the_key_and_the_value_of_each_record() {
     let mut run = |records: Vec<_>| {
         records
             .into_iter()
-            .for_each(|it| process(&mut task, 0, it).unwrap())
+            .for_each(|record| process(&mut task, 0, record).unwrap())
     };
     run(records());
     let records = records();
@@ -297,7 +297,7 @@ fn views_read_keys_ranges_windows_and_sessions() {
             block_on(view.range(store("n"), from, to, reverse, limit))
                 .unwrap()
                 .into_iter()
-                .map(|it| it.key),
+                .map(|entry| entry.key),
         )
     };
     assert_eq!(keys(Excluded(&a), Included(&c), false, 9), ["b", "bb", "c"]);
@@ -309,7 +309,7 @@ fn views_read_keys_ranges_windows_and_sessions() {
             found
                 .unwrap()
                 .iter()
-                .map(|it| (it.key.window.start, it.key.window.end, it.value)),
+                .map(|entry| (entry.key.window.start, entry.key.window.end, entry.value)),
         )
     };
 

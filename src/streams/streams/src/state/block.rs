@@ -206,12 +206,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_read_without_a_panic(bytes in prop::collection::vec(prop_oneof![0..8_u8, any::<u8>()], 0..80)) {
+        fn any_bytes_are_read_without_a_panic(
+            bytes in prop::collection::vec(prop_oneof![0..8_u8, any::<u8>()], 0..80)
+        ) {
             // as the records of a batch whose checksum is right, and as batches
             let records = Blocks { batch: bytes.clone().into(), ..Blocks::default() };
             for mut blocks in [records, Blocks::new(bytes.clone().into())] {
                 while let Ok(true) = blocks.advance() {
-                    prop_assert!(blocks.key().len() + blocks.value().map_or(0, <[u8]>::len) < bytes.len());
+                    let len = blocks.key().len() + blocks.value().map_or(0, <[u8]>::len);
+                    prop_assert!(len < bytes.len());
                 }
             }
         }

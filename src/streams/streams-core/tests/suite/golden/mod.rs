@@ -135,12 +135,12 @@ fn check_all(cases: &[Case], check: impl Fn(&Recording, &Topology) -> Result<(),
     let all = &*ALL;
     let mut failures = Vec::new();
     assert_eq!(
-        BTreeSet::from_iter(all.iter().map(|it| &*it.name)),
-        all_cases().iter().map(|it| it.0).collect()
+        BTreeSet::from_iter(all.iter().map(|recording| &*recording.name)),
+        all_cases().iter().map(|case| case.0).collect()
     );
 
     for (name, build) in cases {
-        for recording in all.iter().filter(|it| it.name == *name) {
+        for recording in all.iter().filter(|recording| recording.name == *name) {
             let result = check(recording, &topology(*build));
             failures.extend(
                 result
@@ -188,9 +188,13 @@ fn comparable(case: &str, topic: &str, mut records: Vec<Raw>) -> Vec<Raw> {
     let buffer = changelog && (topic.contains("SUPPRESS") || topic.contains("held"));
     if buffer {
         // Java logs the last state of each changed key at the commit, in the order of a hash table
-        records = BTreeMap::from_iter(records.into_iter().map(|it| (it.key.clone(), it)))
-            .into_values()
-            .collect();
+        records = BTreeMap::from_iter(
+            records
+                .into_iter()
+                .map(|record| (record.key.clone(), record)),
+        )
+        .into_values()
+        .collect();
     }
 
     for record in &mut records {
@@ -214,7 +218,7 @@ fn comparable(case: &str, topic: &str, mut records: Vec<Raw>) -> Vec<Raw> {
         let java = |key: &Bytes| {
             ["exception", "message", "stacktrace"]
                 .iter()
-                .any(|it| key.ends_with(it.as_bytes()))
+                .any(|suffix| key.ends_with(suffix.as_bytes()))
         };
         record
             .headers
@@ -311,7 +315,7 @@ fn restarts_and_pauses_change_no_output() {
 #[test]
 fn internal_topics_and_joined_topics_equal_those_of_kafka_streams() {
     let list = |topics: BTreeSet<&TopicName>| {
-        Vec::from_iter(topics.iter().map(|it| it.as_str())).join(", ")
+        Vec::from_iter(topics.iter().map(|topic| topic.as_str())).join(", ")
     };
     let topic = |name: &TopicName, configs: &BTreeMap<String, String>| {
         let configs = Vec::from_iter(configs.iter().map(|(key, value)| format!("{key}={value}")));
@@ -323,23 +327,21 @@ fn internal_topics_and_joined_topics_equal_those_of_kafka_streams() {
         for part in topology.subtopologies() {
             layout.insert(format!(
                 "sources [{}]",
-                list(part.sources.iter().map(|it| &it.topic).collect())
+                list(part.sources.iter().map(|source| &source.topic).collect())
             ));
             layout.extend(
                 part.copartitioned
                     .iter()
-                    .map(|it| format!("joined [{}]", list(it.iter().collect()))),
+                    .map(|topics| format!("joined [{}]", list(topics.iter().collect()))),
             );
-            layout.extend(
-                part.sources
-                    .iter()
-                    .filter_map(|it| Some(topic(&it.topic, &it.repartition.as_ref()?.configs))),
-            );
+            layout.extend(part.sources.iter().filter_map(|source| {
+                Some(topic(&source.topic, &source.repartition.as_ref()?.configs))
+            }));
             layout.extend(
                 part.stores
                     .iter()
-                    .flat_map(|it| &it.changelog)
-                    .map(|it| topic(&it.topic, &it.configs)),
+                    .flat_map(|store| &store.changelog)
+                    .map(|changelog| topic(&changelog.topic, &changelog.configs)),
             );
         }
 
@@ -378,7 +380,7 @@ fn a_cache_changes_no_final_row_of_a_table() {
         [AGGREGATES, TABLES]
             .concat()
             .into_iter()
-            .filter(|it| it.0 != "table_reduce"),
+            .filter(|case| case.0 != "table_reduce"),
     );
 
     check_all(&cases, |recording, topology| {
