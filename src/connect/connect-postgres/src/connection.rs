@@ -18,11 +18,23 @@ pub const READ_BYTES: usize = 128 << 10;
 /// The most that the server may send while it does not read.
 const MAX_EARLY_BYTES: usize = 64 << 20;
 
+/// The SQLSTATE for a connection that no line of pg_hba.conf allows.
+const NOT_AUTHORIZED: &str = "28000";
+
+// The kinds of the server's Authentication message.
+const AUTHENTICATION_OK: u32 = 0;
+const AUTHENTICATION_CLEARTEXT: u32 = 3;
+const AUTHENTICATION_MD5: u32 = 5;
+const AUTHENTICATION_SASL: u32 = 10;
+
 /// Values travel as text, so their format must not depend on the settings of the server.
 /// It is one statement, since older servers take no more on a replication connection.
-const FORMATS: &str = "SELECT set_config('DateStyle', 'ISO', false), set_config('IntervalStyle', 'postgres', false), \
-    set_config('TimeZone', 'UTC', false), set_config('extra_float_digits', '3', false), \
-    set_config('bytea_output', 'hex', false), set_config('standard_conforming_strings', 'on', false)";
+const FORMATS: &str = "SELECT set_config('DateStyle', 'ISO', false), \
+    set_config('IntervalStyle', 'postgres', false), \
+    set_config('TimeZone', 'UTC', false), \
+    set_config('extra_float_digits', '3', false), \
+    set_config('bytea_output', 'hex', false), \
+    set_config('standard_conforming_strings', 'on', false)";
 
 /// Where to connect, and as which user. It has no `Debug`, since it holds a password.
 #[derive(Clone, PartialEq)]
@@ -89,7 +101,7 @@ async fn connect(
     frontend::ssl_request(&mut request);
     socket.write.write_all(&request).await.map_err(broken)?;
 
-    // only one byte, so that nothing from before the handshake counts as encrypted
+    // Read only one byte, so that nothing from before the handshake counts as encrypted.
     match socket.read.read_u8().await.map_err(broken)? {
         b'S' => {}
         b'N' if login.tls.mode < Mode::Require => return Ok(socket),
@@ -102,56 +114,46 @@ async fn connect(
         _ => return Err(Failure::malformed()),
     }
 
-    login
-        .tls
-        .connector(runtime)
-        .await?
-        .connect(runtime, socket, &login.host)
-        .await
-        .map_err(|error| match error {
-            HandshakeError::Io(error) => broken(error),
-            other => tls::unusable(other),
-        })
+    let connector = login.tls.connector(runtime).await?;
+    match connector.connect(runtime, socket, &login.host).await {
+        Ok(socket) => Ok(socket),
+        Err(HandshakeError::Io(error)) => Err(broken(error)),
+        Err(other) => Err(tls::unusable(other)),
+    }
 }
 
 impl Connection {
     pub async fn open(runtime: &Runtime, login: &Login) -> Result<Connection> {
         let mode = login.tls.mode;
-        let asks_tls = login.tls.mode >= Mode::Prefer;
-        match Connection::attempt(runtime, login, asks_tls).await {
-            // pg_hba.conf may have a line for only one of the two
-            Err(failure)
-                if matches!(mode, Mode::Allow | Mode::Prefer) && failure.is_one_of(&["28000"]) =>
-            {
-                let other = Connection::attempt(runtime, login, !asks_tls).await;
-                other.map_err(|second| {
-                    if second.is_one_of(&["28000"]) {
-                        failure
-                    } else {
-                        second
-                    }
-                })
-            }
-            first => first,
+        let asks_tls = mode >= Mode::Prefer;
+        let allows_both = matches!(mode, Mode::Allow | Mode::Prefer);
+
+        let refusal = match Connection::attempt(runtime, login, asks_tls).await {
+            Err(failure) if allows_both && failure.is_one_of(&[NOT_AUTHORIZED]) => failure,
+            result => return result,
+        };
+
+        // pg_hba.conf may allow only connections with TLS, or only those without.
+        match Connection::attempt(runtime, login, !asks_tls).await {
+            Err(failure) if failure.is_one_of(&[NOT_AUTHORIZED]) => Err(refusal),
+            result => result,
         }
     }
 
     async fn attempt(runtime: &Runtime, login: &Login, asks_tls: bool) -> Result<Connection> {
         let address = format!("{}:{}", login.host, login.port);
-        let socket = runtime
-            .timeout(LOGIN_TIMEOUT, connect(runtime, login, &address, asks_tls))
-            .await;
-        let socket = socket.map_err(|_| unreachable(&address, "the connection timed out"))??;
-        let runtime = runtime.clone();
-        let input = BytesMut::new();
-        let output = BytesMut::new();
+        let connecting = connect(runtime, login, &address, asks_tls);
+        let Ok(connected) = runtime.timeout(LOGIN_TIMEOUT, connecting).await else {
+            return Err(unreachable(&address, "the connection timed out"));
+        };
+
         let mut connection = Connection {
-            runtime,
-            socket,
+            runtime: runtime.clone(),
+            socket: connected?,
             address,
             timeout: LOGIN_TIMEOUT,
-            input,
-            output,
+            input: BytesMut::new(),
+            output: BytesMut::new(),
             version: 0,
             returns_notices: false,
         };
@@ -180,22 +182,27 @@ impl Connection {
         loop {
             let (method, body) = self.challenge().await?;
             match method {
-                0 => return self.finish().await.map(drop),
-                3 => frontend::password_message(password, &mut self.output).map_err(unsendable)?,
-                5 => {
+                AUTHENTICATION_OK => return self.finish().await.map(drop),
+                AUTHENTICATION_CLEARTEXT => {
+                    frontend::password_message(password, &mut self.output).map_err(unsendable)?
+                }
+                AUTHENTICATION_MD5 => {
                     let hash = md5_hash(user.as_bytes(), password, Fields(&body).array()?);
                     frontend::password_message(hash.as_bytes(), &mut self.output)
                         .map_err(unsendable)?;
                 }
-                10 => self.scram(password).await?,
+                AUTHENTICATION_SASL => self.scram(password).await?,
                 _ => {
-                    let text = "Postgres asks for a login method other than trust, password, md5 and scram-sha-256";
+                    let text = "Postgres asks for a login method other than trust, password, md5 \
+                                and scram-sha-256";
                     return Err(Failure::Unusable(text.to_owned()));
                 }
             }
         }
     }
 
+    /// Sends `output`, and returns the kind and the data of the Authentication message that
+    /// answers.
     async fn challenge(&mut self) -> Result<(u32, Vec<u8>)> {
         self.send().await?;
         let frame = self.next().await?;
@@ -213,9 +220,13 @@ impl Connection {
         let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
         frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), &mut self.output)
             .map_err(failed)?;
-        scram.update(&self.challenge().await?.1).map_err(failed)?;
+
+        let (_, server_first) = self.challenge().await?;
+        scram.update(&server_first).map_err(failed)?;
         frontend::sasl_response(scram.message(), &mut self.output).map_err(failed)?;
-        scram.finish(&self.challenge().await?.1).map_err(failed)
+
+        let (_, server_final) = self.challenge().await?;
+        scram.finish(&server_final).map_err(failed)
     }
 
     /// Writes `output`. It reads meanwhile, since a server whose answers are not read stops
@@ -228,17 +239,15 @@ impl Connection {
             let socket = &mut self.socket.write;
             let output = &mut self.output;
 
-            // TLS buffers, so the flush can block like a write
+            // TLS buffers, so the flush can block like a write. `None` says that all is flushed.
             let write = async {
                 if output.is_empty() {
                     return socket.flush().await.map(|()| None);
                 }
 
-                socket
-                    .write(output)
-                    .await
-                    .inspect(|&count| output.advance(count))
-                    .map(Some)
+                let count = socket.write(output).await?;
+                output.advance(count);
+                Ok(Some(count))
             };
 
             let moved = select! {
@@ -251,6 +260,7 @@ impl Connection {
         }
     }
 
+    /// The number of bytes that a read or a write has moved. Zero means a closed connection.
     fn count(&self, moved: std::io::Result<usize>) -> Result<usize> {
         match moved {
             Ok(0) => Err(unreachable(&self.address, "it closed the connection")),
@@ -272,11 +282,8 @@ impl Connection {
             self.input.reserve(READ_BYTES);
         }
 
-        match self
-            .runtime
-            .timeout(wait, self.socket.read.read_buf(&mut self.input))
-            .await
-        {
+        let reading = self.socket.read.read_buf(&mut self.input);
+        match self.runtime.timeout(wait, reading).await {
             Ok(read) => self.count(read),
             Err(_) => Ok(0),
         }
@@ -329,12 +336,9 @@ impl Connection {
             match self.next().await {
                 Ok(Frame { tag: b'Z', .. }) => return refusal.map_or(Ok(rows), Err),
                 Ok(Frame { tag: b'D', body }) => {
-                    rows.push(
-                        frame::data_row(&body)?
-                            .into_iter()
-                            .map(|value| value.unwrap_or("").to_owned())
-                            .collect(),
-                    );
+                    let values = frame::data_row(&body)?.into_iter();
+                    let row = values.map(|value| value.unwrap_or("").to_owned()).collect();
+                    rows.push(row);
                 }
                 Ok(_) => {}
                 Err(failure @ Failure::Refused { .. }) => refusal = refusal.or(Some(failure)),

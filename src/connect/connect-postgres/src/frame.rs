@@ -6,6 +6,22 @@ use milena_connect_api::Error;
 
 /// The largest message, and so the largest row.
 const MAX_MESSAGE_BYTES: usize = 256 << 20;
+/// The tag and the length of a message.
+const HEADER_BYTES: usize = 5;
+/// What follows each name in a RowDescription: the table, the column, the type and the format.
+const COLUMN_DETAIL_BYTES: usize = 18;
+
+/// The SQLSTATEs, or their classes, after which another attempt may succeed.
+const TRANSIENT_STATES: &[&str] = &[
+    "08",    // connection; PgBouncer reports its outages as 08P01, a violation of the protocol
+    "25006", // read-only server
+    "40",    // deadlock
+    "53",    // resources
+    "55006", // object in use
+    "55P03", // lock
+    "57",    // shutdown
+    "58",    // system error
+];
 
 /// What went wrong in a conversation with the server.
 #[derive(Clone, PartialEq, Debug)]
@@ -37,21 +53,22 @@ impl Failure {
 
     /// Whether the SQLSTATE starts with one of `prefixes`.
     pub fn is_one_of(&self, prefixes: &[&str]) -> bool {
-        matches!(self, Failure::Refused { code, .. } if prefixes.iter().any(|prefix| code.starts_with(prefix)))
+        match self {
+            Failure::Refused { code, .. } => prefixes.iter().any(|prefix| code.starts_with(prefix)),
+            _ => false,
+        }
     }
 }
 
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Error {
-        // connection, read-only server, deadlock, resources, object in use, lock, shutdown, system
-        // error; PgBouncer reports its outages as 08P01, a violation of the protocol
-        let passes = failure.is_one_of(&["08", "25006", "40", "53", "55006", "55P03", "57", "58"]);
+        let is_transient = failure.is_one_of(TRANSIENT_STATES);
         match failure {
             Failure::Unreachable(text) => Error::Retriable(text),
             Failure::Unusable(text) => Error::Fatal(text),
             Failure::Refused { code, message } => {
                 let text = format!("Postgres answered: {message} (SQLSTATE {code})");
-                if passes {
+                if is_transient {
                     Error::Retriable(text)
                 } else {
                     Error::Fatal(text)
@@ -81,6 +98,7 @@ pub fn cut(input: &mut BytesMut) -> Result<Option<Frame>> {
         return Ok(None);
     };
 
+    // The length counts its own four bytes.
     let length = (u32::from_be_bytes([a, b, c, d]) as usize)
         .checked_sub(4)
         .ok_or_else(Failure::malformed)?;
@@ -91,11 +109,11 @@ pub fn cut(input: &mut BytesMut) -> Result<Option<Frame>> {
         )));
     }
 
-    if input.len() - 5 < length {
+    if input.len() - HEADER_BYTES < length {
         return Ok(None);
     }
 
-    input.advance(5);
+    input.advance(HEADER_BYTES);
     Ok(Some(Frame {
         tag,
         body: input.split_to(length).freeze(),
@@ -164,11 +182,10 @@ pub fn data_row(body: &[u8]) -> Result<Vec<Option<&str>>> {
 /// The names in the body of a RowDescription.
 pub fn column_names(body: &[u8]) -> Result<Vec<&str>> {
     let mut fields = Fields(body);
-    (0..fields.u16()?)
-        .map(|_| {
-            fields
-                .name()
-                .and_then(|name| fields.bytes(18).map(|_| name))
-        })
-        .collect()
+    let mut names = Vec::new();
+    for _ in 0..fields.u16()? {
+        names.push(fields.name()?);
+        fields.bytes(COLUMN_DETAIL_BYTES)?;
+    }
+    Ok(names)
 }

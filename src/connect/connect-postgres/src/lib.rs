@@ -35,25 +35,30 @@ pub fn validators() -> Vec<Arc<dyn Validator>> {
 
 /// The problems of `keys` that must be empty or have the given value.
 fn unsupported(config: &Config, keys: &[(&str, &str)]) -> Vec<Problem> {
-    let problem = |&(key, harmless): &(&str, &str)| {
-        let value = config
-            .get(key)
-            .filter(|value| !value.is_empty() && !value.eq_ignore_ascii_case(harmless))?;
+    let mut problems = Vec::new();
+    for &(key, harmless) in keys {
+        let Some(value) = config.get(key) else {
+            continue;
+        };
+        if value.is_empty() || value.eq_ignore_ascii_case(harmless) {
+            continue;
+        }
+
         let reason = if harmless.is_empty() {
             "this key is not supported".to_owned()
         } else {
             format!("only {harmless} is supported")
         };
-        Some(Problem::invalid(key, value, reason))
-    };
-    keys.iter().filter_map(problem).collect()
+        problems.push(Problem::invalid(key, value, reason));
+    }
+    problems
 }
 
 fn invalid(problems: Vec<Problem>) -> Error {
-    problems.into_iter().next().map_or_else(
-        || Error::Fatal("The configuration is incomplete".to_owned()),
-        Error::from,
-    )
+    match problems.into_iter().next() {
+        Some(first) => Error::from(first),
+        None => Error::Fatal("The configuration is incomplete".to_owned()),
+    }
 }
 
 fn qualified(schema: &str, table: &str) -> String {

@@ -63,12 +63,16 @@ impl Tls {
             return Err(("channelBinding", "channelBinding=require is not supported"));
         }
 
-        let factory = factory
-            .as_ref()
-            .map(|class| class.strip_prefix("org.postgresql.ssl."));
+        let has_factory = |name: &str| {
+            let class = factory.as_deref().unwrap_or("");
+            class.strip_prefix("org.postgresql.ssl.") == Some(name)
+        };
+        let is_non_validating = has_factory("NonValidatingFactory");
+        let is_java_default = has_factory("DefaultJavaSSLFactory");
+
         let is_demanded = ssl.is_some_and(|flag| !flag.eq_ignore_ascii_case("false"));
         let mode = match mode.map(|mode| mode.to_lowercase()).as_deref() {
-            None if is_demanded && factory == Some(Some("NonValidatingFactory")) => Mode::Require,
+            None if is_demanded && is_non_validating => Mode::Require,
             None if is_demanded => Mode::VerifyFull,
             Some("disable") => Mode::Disable,
             Some("allow") => Mode::Allow,
@@ -84,15 +88,15 @@ impl Tls {
             }
         };
 
-        match factory {
-            None | Some(Some("LibPQFactory" | "DefaultJavaSSLFactory")) => {}
-            Some(Some("NonValidatingFactory")) if mode <= Mode::Require => {}
-            _ => {
-                return Err((
-                    "sslfactory",
-                    "this sslfactory is not supported; choose an sslmode instead",
-                ));
-            }
+        let is_supported = factory.is_none()
+            || has_factory("LibPQFactory")
+            || is_java_default
+            || (is_non_validating && mode <= Mode::Require);
+        if !is_supported {
+            return Err((
+                "sslfactory",
+                "this sslfactory is not supported; choose an sslmode instead",
+            ));
         }
 
         if mode == Mode::VerifyCa && roots.is_none() {
@@ -104,7 +108,7 @@ impl Tls {
         }
 
         // Java's own factory checks the certificate in every mode
-        let verifies = mode >= Mode::VerifyCa || factory == Some(Some("DefaultJavaSSLFactory"));
+        let verifies = mode >= Mode::VerifyCa || is_java_default;
         Ok(Tls {
             mode,
             verifies,
@@ -120,7 +124,7 @@ impl Tls {
         let verifies = self.verifies;
         let password = self.password.clone().map(Secret::new);
         let mut settings = TlsSettings {
-            truststore_location: self.roots.clone().filter(|_| verifies),
+            truststore_location: if verifies { self.roots.clone() } else { None },
             checks_host_name: self.mode == Mode::VerifyFull,
             key_password: password.clone(),
             ..TlsSettings::default()
@@ -154,10 +158,11 @@ pub fn unusable(reason: impl std::fmt::Display) -> Failure {
 fn key_label(der: &[u8]) -> &'static str {
     const INTEGER: u8 = 2;
 
-    let length_bytes = der
-        .get(1)
-        .and_then(|length| length.checked_sub(0x80))
-        .map_or(0, usize::from);
+    // A first length byte from 0x80 on counts the bytes of the length that follow it.
+    let length_bytes = match der.get(1) {
+        Some(&length) if length >= 0x80 => usize::from(length - 0x80),
+        _ => 0,
+    };
 
     if der.get(2 + length_bytes) == Some(&INTEGER) {
         "PRIVATE KEY"
@@ -171,13 +176,14 @@ async fn pem(runtime: &Runtime, path: &str, label: fn(&[u8]) -> &'static str) ->
     let bytes = milena_tls::read_file(runtime, path)
         .await
         .map_err(|error| unusable(format!("{path}: {error}")))?;
-    Ok(Secret::new(String::from_utf8(bytes).unwrap_or_else(
-        |der| {
-            let label = label(der.as_bytes());
-            format!(
-                "-----BEGIN {label}-----\n{}\n-----END {label}-----\n",
-                STANDARD.encode(der.as_bytes())
-            )
-        },
+    let der = match String::from_utf8(bytes) {
+        Ok(text) => return Ok(Secret::new(text)),
+        Err(error) => error.into_bytes(),
+    };
+
+    let label = label(&der);
+    let base64 = STANDARD.encode(&der);
+    Ok(Secret::new(format!(
+        "-----BEGIN {label}-----\n{base64}\n-----END {label}-----\n"
     )))
 }

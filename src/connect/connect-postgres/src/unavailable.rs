@@ -16,17 +16,16 @@ pub const HEADER_PREFIX: &str = "__milena.unavailable.";
 pub fn is_placeholder(value: &Value) -> bool {
     match value {
         Value::String(text) => {
-            text == PLACEHOLDER
-                || text
-                    .strip_prefix("{\"")
-                    .is_some_and(|rest| rest.starts_with(PLACEHOLDER))
+            // An hstore as JSON has the placeholder as its key.
+            let json_key = text.strip_prefix("{\"");
+            text == PLACEHOLDER || json_key.is_some_and(|key| key.starts_with(PLACEHOLDER))
         }
         Value::Bytes(bytes) => bytes == PLACEHOLDER.as_bytes(),
         Value::Array(items) if items.len() == 1 => is_placeholder(&items[0]),
-        Value::Array(items) => items
-            .iter()
-            .map(crate::integer)
-            .eq(PLACEHOLDER.bytes().map(|byte| Some(byte.into()))),
+        Value::Array(items) => {
+            let expected = PLACEHOLDER.bytes().map(|byte| Some(i64::from(byte)));
+            items.iter().map(crate::integer).eq(expected)
+        }
         Value::Map(pairs) => pairs.len() == 1 && is_placeholder(&pairs[0].0),
         _ => false,
     }

@@ -48,8 +48,8 @@ pub async fn begin(connection: &mut Connection, ownership: &dyn Ownership) -> Re
 
         if !begin_with_lock(connection, &key).await? {
             return Err(Error::Retriable(format!(
-                "A former task still has a transaction open for {name}; pg_locks shows it as an advisory lock \
-                 with the classid {LOCK_CLASS}"
+                "A former task still has a transaction open for {name}; pg_locks shows it as an \
+                 advisory lock with the classid {LOCK_CLASS}"
             )));
         }
     }
@@ -61,7 +61,8 @@ pub async fn begin(connection: &mut Connection, ownership: &dyn Ownership) -> Re
 async fn begin_with_lock(connection: &mut Connection, key: &str) -> Result<bool> {
     let sql = format!(
         "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '{IDLE_TIMEOUT}'; \
-         SET LOCAL lock_timeout = '{LOCK_TIMEOUT}'; SELECT pg_advisory_xact_lock({LOCK_CLASS}, {key}); \
+         SET LOCAL lock_timeout = '{LOCK_TIMEOUT}'; \
+         SELECT pg_advisory_xact_lock({LOCK_CLASS}, {key}); \
          SET LOCAL lock_timeout TO DEFAULT"
     );
 
@@ -80,7 +81,8 @@ async fn begin_with_lock(connection: &mut Connection, key: &str) -> Result<bool>
 async fn end_holder(connection: &mut Connection, key: &str) -> Result<()> {
     let sql = format!(
         "SELECT pg_terminate_backend(pid) FROM pg_locks \
-         WHERE locktype = 'advisory' AND granted AND classid = {LOCK_CLASS} AND objid = {key}::oid AND objsubid = 2 \
+         WHERE locktype = 'advisory' AND granted AND classid = {LOCK_CLASS} \
+         AND objid = {key}::oid AND objsubid = 2 \
          AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
     );
 

@@ -12,11 +12,11 @@ mod validate;
 mod values;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bytes::{BufMut, BytesMut};
 use milena_connect_api::{
-    BoxFuture, Context, Error, Open, Ownership, Plugin, Result, Schema, Sink, SinkRecord, Value,
+    BoxFuture, Config, Context, Error, Open, Ownership, Plugin, Problem, Result, Sink, SinkRecord,
+    Value,
 };
 use postgres_protocol::IsNull;
 use postgres_protocol::escape::escape_literal;
@@ -34,34 +34,40 @@ const MAX_TABLES: usize = 10_000;
 /// The most that is sent for a batch. The runtime passes the records of a larger one in parts.
 const MAX_BATCH_BYTES: usize = 128 << 20;
 
-pub fn plugins() -> [Plugin; 2] {
-    let plugin = |class, flavor: Flavor, open| Plugin {
-        max_tasks: usize::MAX,
-        ..Plugin::new(class, flavor.keys().to_vec(), Open::Sink(open))
-    };
+/// The SQLSTATEs, or their classes, that are the fault of a record.
+const DATA_STATES: &[&str] = &[
+    "22",    // wrong value
+    "23",    // broken constraint
+    "42701", // duplicate column
+    "44",    // WITH CHECK OPTION of a view
+    "54",    // limit exceeded
+    "P0",    // raised by PL/pgSQL
+];
 
-    [
-        Plugin {
-            check: |config| {
-                Settings::read(Flavor::Confluent, config)
-                    .err()
-                    .unwrap_or_default()
-            },
-            ..plugin(Flavor::Confluent.class(), Flavor::Confluent, |context| {
-                Box::pin(open(Flavor::Confluent, context))
-            })
-        },
-        Plugin {
-            check: |config| {
-                Settings::read(Flavor::Debezium, config)
-                    .err()
-                    .unwrap_or_default()
-            },
-            ..plugin(Flavor::Debezium.class(), Flavor::Debezium, |context| {
-                Box::pin(open(Flavor::Debezium, context))
-            })
-        },
-    ]
+pub fn plugins() -> [Plugin; 2] {
+    let confluent = Plugin {
+        max_tasks: usize::MAX,
+        check: |config| check(Flavor::Confluent, config),
+        ..Plugin::new(
+            Flavor::Confluent.class(),
+            Flavor::Confluent.keys().to_vec(),
+            Open::Sink(|context| Box::pin(open(Flavor::Confluent, context))),
+        )
+    };
+    let debezium = Plugin {
+        max_tasks: usize::MAX,
+        check: |config| check(Flavor::Debezium, config),
+        ..Plugin::new(
+            Flavor::Debezium.class(),
+            Flavor::Debezium.keys().to_vec(),
+            Open::Sink(|context| Box::pin(open(Flavor::Debezium, context))),
+        )
+    };
+    [confluent, debezium]
+}
+
+fn check(flavor: Flavor, config: &Config) -> Vec<Problem> {
+    Settings::read(flavor, config).err().unwrap_or_default()
 }
 
 async fn open(flavor: Flavor, context: Context) -> Result<Box<dyn Sink>> {
@@ -71,7 +77,8 @@ async fn open(flavor: Flavor, context: Context) -> Result<Box<dyn Sink>> {
     let has_locks = fence::has_locks(&mut connection).await?;
     if !has_locks {
         tracing::warn!(
-            "The sink {} cannot call pg_advisory_xact_lock, so a task that is frozen while it writes is not fenced",
+            "The sink {} cannot call pg_advisory_xact_lock, so a task that is frozen while it \
+             writes is not fenced",
             context.connector
         );
     }
@@ -115,10 +122,10 @@ struct Prepared {
 
 /// Wrong values and broken constraints are the fault of a record.
 fn blame(failure: Failure) -> Error {
-    let is_data = failure.is_one_of(&["22", "23", "42701", "44", "54", "P0"]);
-
-    // the task has waited for its group longer than a transaction may be idle
+    let is_data = failure.is_one_of(DATA_STATES);
+    // The task has waited for its group longer than a transaction may be idle.
     let was_idle = failure.is_one_of(&["25P03"]);
+
     match Error::from(failure) {
         Error::Fatal(text) if was_idle => Error::Retriable(text),
         Error::Fatal(text) if is_data => Error::Data(text),
@@ -141,10 +148,10 @@ impl Task {
 
     /// Makes the tables fit the records, and returns the messages that write them.
     async fn messages(&mut self, records: &[SinkRecord]) -> Result<BytesMut> {
-        let rows = records
-            .iter()
-            .filter_map(|record| self.rows.row(record).transpose())
-            .collect::<Result<Vec<Row>>>()?;
+        let mut rows = Vec::new();
+        for record in records {
+            rows.extend(self.rows.row(record)?);
+        }
 
         let mut statements = BTreeMap::new();
         let mut messages = BytesMut::new();
@@ -162,20 +169,24 @@ impl Task {
 
             if let Some(prepared) = statements.get(&shape) {
                 execute(prepared, row, &mut messages)?;
-            } else if let Some((sql, parameters)) =
-                self.database.prepare(row, &self.rows.settings).await?
-            {
-                // Names last for one batch, so that a pooler may switch the server, and the types
-                // are never stale.
-                let prepared = Prepared {
-                    name: format!("milena_{}", statements.len()),
-                    parameters,
-                };
-                frontend::close(b'S', &prepared.name, &mut messages).map_err(unsendable)?;
-                frontend::parse(&prepared.name, &sql, [], &mut messages).map_err(unsendable)?;
-                execute(&prepared, row, &mut messages)?;
-                statements.insert(shape, prepared);
+                continue;
             }
+
+            let Some((sql, parameters)) = self.database.prepare(row, &self.rows.settings).await?
+            else {
+                continue;
+            };
+
+            // Names last for one batch, so that a pooler may switch the server, and the types
+            // are never stale.
+            let prepared = Prepared {
+                name: format!("milena_{}", statements.len()),
+                parameters,
+            };
+            frontend::close(b'S', &prepared.name, &mut messages).map_err(unsendable)?;
+            frontend::parse(&prepared.name, &sql, [], &mut messages).map_err(unsendable)?;
+            execute(&prepared, row, &mut messages)?;
+            statements.insert(shape, prepared);
         }
 
         Ok(messages)
@@ -218,32 +229,34 @@ impl Task {
 }
 
 fn execute(prepared: &Prepared, row: &Row, messages: &mut BytesMut) -> Result<()> {
-    let text = |schema: &Arc<Schema>, value: &Value, target: &str| match value {
-        Value::Null => Some(None),
-        _ => values::text(schema, value, target).map(Some),
-    };
-
-    let parameter = |(index, target): &(usize, String), out: &mut BytesMut| {
+    let write_parameter = |(index, target): &(usize, String), out: &mut BytesMut| {
         let cell = &row.cells[*index];
-        let text = text(cell.schema, &cell.value, target).ok_or_else(|| {
-            format!(
-                "The value of the field {} is too large, or no column can hold it",
-                cell.name
-            )
-        })?;
+        let text = match &*cell.value {
+            Value::Null => None,
+            value => {
+                let Some(text) = values::text(cell.schema, value, target) else {
+                    let name = cell.name;
+                    let reason = format!(
+                        "The value of the field {name} is too large, or no column can hold it"
+                    );
+                    return Err(reason.into());
+                };
+                Some(text)
+            }
+        };
 
         if out.len() + text.as_ref().map_or(0, String::len) > MAX_BATCH_BYTES {
-            return Err(format!(
-                "The record takes more than {} MiB as text",
-                MAX_BATCH_BYTES >> 20
-            )
-            .into());
+            let limit = MAX_BATCH_BYTES >> 20;
+            return Err(format!("The record takes more than {limit} MiB as text").into());
         }
 
-        Ok(text.map_or(IsNull::Yes, |text| {
-            out.put_slice(text.as_bytes());
-            IsNull::No
-        }))
+        match text {
+            Some(text) => {
+                out.put_slice(text.as_bytes());
+                Ok(IsNull::No)
+            }
+            None => Ok(IsNull::Yes),
+        }
     };
 
     frontend::bind(
@@ -251,7 +264,7 @@ fn execute(prepared: &Prepared, row: &Row, messages: &mut BytesMut) -> Result<()
         &prepared.name,
         [],
         &prepared.parameters,
-        parameter,
+        write_parameter,
         [],
         messages,
     )
@@ -288,14 +301,12 @@ impl Database {
         }
 
         if let Some(sql) = statement::definition(&table, row, &columns, settings)? {
-            tracing::info!(
-                "{} the table {table}",
-                if columns.is_empty() {
-                    "Creating"
-                } else {
-                    "Adding columns to"
-                }
-            );
+            let change = if columns.is_empty() {
+                "Creating"
+            } else {
+                "Adding columns to"
+            };
+            tracing::info!("{change} the table {table}");
 
             match self.connection.query(&sql).await {
                 // another task has just created it
@@ -312,20 +323,16 @@ impl Database {
         }
 
         let (sql, used) = statement::statement(&table, row, &columns, settings);
-        let target = |index: usize| {
-            columns
-                .get(&statement::stored_name(row.cells[index].name, settings))
-                .cloned()
-                .unwrap_or_default()
-        };
-        let parameters = used
-            .into_iter()
-            .map(|index| (index, target(index)))
-            .collect();
+        let mut parameters = Vec::with_capacity(used.len());
+        for index in used {
+            let name = statement::stored_name(row.cells[index].name, settings);
+            let column_type = columns.get(&name).cloned().unwrap_or_default();
+            parameters.push((index, column_type));
+        }
+
         if self.tables.len() >= MAX_TABLES {
             self.tables.clear();
         }
-
         self.tables.insert(table, columns);
         Ok(Some((sql, parameters)))
     }
@@ -336,18 +343,15 @@ impl Database {
             "WITH RECURSIVE typed (name, type) AS ( \
                SELECT attname, atttypid FROM pg_attribute \
                WHERE attrelid = to_regclass({}) AND attnum > 0 AND NOT attisdropped \
-               UNION ALL SELECT name, typbasetype FROM typed JOIN pg_type ON oid = type WHERE typtype = 'd') \
-             SELECT name, format_type(type, NULL) FROM typed JOIN pg_type ON oid = type WHERE typtype <> 'd'",
+               UNION ALL SELECT name, typbasetype FROM typed JOIN pg_type ON oid = type \
+               WHERE typtype = 'd') \
+             SELECT name, format_type(type, NULL) FROM typed JOIN pg_type ON oid = type \
+             WHERE typtype <> 'd'",
             escape_literal(table)
         );
 
-        Ok(self
-            .connection
-            .rows(&sql)
-            .await?
-            .into_iter()
-            .map(|[name, kind]| (name, kind))
-            .collect())
+        let rows = self.connection.rows(&sql).await?;
+        Ok(rows.into_iter().map(|[name, kind]| (name, kind)).collect())
     }
 }
 

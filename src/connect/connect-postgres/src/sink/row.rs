@@ -9,6 +9,9 @@ use milena_connect_api::{Data, Error, Record, Result, Schema, SinkRecord, Type, 
 use super::settings::{Flavor, KeyMode, Settings};
 use crate::unavailable::{HEADER_PREFIX, is_placeholder};
 
+/// The columns of a key in the mode `kafka`, unless the user names them.
+const ORIGIN_COLUMNS: [&str; 3] = ["__connect_topic", "__connect_partition", "__connect_offset"];
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Action {
     Write,
@@ -43,7 +46,10 @@ pub struct Row<'a> {
 
 /// A value with its schema.
 #[derive(Clone, Copy)]
-struct Typed<'a>(&'a Arc<Schema>, &'a Value);
+struct Typed<'a> {
+    schema: &'a Arc<Schema>,
+    value: &'a Value,
+}
 
 impl<'a> Typed<'a> {
     fn of(data: &'a Data, what: &str) -> Result<Typed<'a>> {
@@ -53,20 +59,22 @@ impl<'a> Typed<'a> {
                 "The {what} of the record is null or has no schema; {advice}"
             ))
         })?;
-        Ok(Typed(schema, &data.value))
+        Ok(Typed {
+            schema,
+            value: &data.value,
+        })
     }
 
     fn fields(self) -> impl Iterator<Item = (&'a str, Typed<'a>)> {
-        let values = if let Value::Struct(values) = self.1 {
-            &values[..]
-        } else {
-            &[]
+        let values = match self.value {
+            Value::Struct(values) => &values[..],
+            _ => &[],
         };
-        self.0
-            .fields()
-            .iter()
-            .zip(values)
-            .map(|(field, value)| (field.name.as_str(), Typed(&field.schema, value)))
+        let fields = self.schema.fields().iter();
+        fields.zip(values).map(|(field, value)| {
+            let schema = &field.schema;
+            (field.name.as_str(), Typed { schema, value })
+        })
     }
 
     fn field(self, name: &str) -> Option<Typed<'a>> {
@@ -76,27 +84,25 @@ impl<'a> Typed<'a> {
     }
 
     fn text(self, name: &str) -> Option<&'a str> {
-        if let Value::String(text) = self.field(name)?.1 {
+        if let Value::String(text) = self.field(name)?.value {
             Some(text)
         } else {
             None
         }
     }
 
+    /// Whether this is a change event of Debezium.
     fn is_envelope(self) -> bool {
-        self.0
-            .name
-            .as_ref()
-            .is_none_or(|name| name.ends_with(".Envelope"))
-            && self.text("op").is_some()
-            && self.field("after").is_some()
+        let name = self.schema.name.as_ref();
+        let name_fits = name.is_none_or(|name| name.ends_with(".Envelope"));
+        name_fits && self.text("op").is_some() && self.field("after").is_some()
     }
 
     fn cell(self, name: &'a str, is_key: bool) -> Cell<'a> {
         Cell {
             name,
-            schema: self.0,
-            value: Cow::Borrowed(self.1),
+            schema: self.schema,
+            value: Cow::Borrowed(self.value),
             is_key,
             content: Content::Given,
         }
@@ -138,18 +144,21 @@ impl Rows {
     pub fn row<'a>(&'a self, sink: &'a SinkRecord) -> Result<Option<Row<'a>>> {
         let settings = &self.settings;
         let record = &sink.record;
-        let value = (record.value.value != Value::Null)
-            .then(|| Typed::of(&record.value, "value"))
-            .transpose()?;
+        let value = match record.value.value {
+            Value::Null => None,
+            _ => Some(Typed::of(&record.value, "value")?),
+        };
         let envelope = value.filter(|value| value.is_envelope());
-        let (action, payload) =
-            match envelope.map(|envelope| (envelope.text("op"), envelope.field("after"))) {
-                Some((Some("d"), _)) => (Action::Delete, None),
-                Some((Some("t"), _)) => (Action::Truncate, None),
-                Some((_, after)) => (Action::Write, after),
-                None if value.is_none() => (Action::Delete, None),
-                None => (Action::Write, value),
-            };
+
+        let (action, payload) = match envelope {
+            Some(envelope) => match envelope.text("op") {
+                Some("d") => (Action::Delete, None),
+                Some("t") => (Action::Truncate, None),
+                _ => (Action::Write, envelope.field("after")),
+            },
+            None if value.is_none() => (Action::Delete, None),
+            None => (Action::Write, value),
+        };
 
         let is_skipped = match action {
             Action::Delete if !settings.deletes && settings.flavor == Flavor::Confluent => {
@@ -203,48 +212,54 @@ impl Rows {
                     Value::Int32(origin.partition),
                     Value::Int64(origin.offset),
                 ];
-                let name = |index: usize| {
-                    names.get(index).map_or(
-                        ["__connect_topic", "__connect_partition", "__connect_offset"][index],
-                        String::as_str,
-                    )
-                };
 
-                let cell = |(index, value)| Cell {
-                    name: name(index),
-                    schema: &self.origin[index],
-                    value: Cow::Owned(value),
-                    is_key: true,
-                    content: Content::Given,
-                };
-                return Ok(values.into_iter().enumerate().map(cell).collect());
+                let mut cells = Vec::with_capacity(values.len());
+                for (index, value) in values.into_iter().enumerate() {
+                    cells.push(Cell {
+                        name: names
+                            .get(index)
+                            .map_or(ORIGIN_COLUMNS[index], String::as_str),
+                        schema: &self.origin[index],
+                        value: Cow::Owned(value),
+                        is_key: true,
+                        content: Content::Given,
+                    });
+                }
+                return Ok(cells);
             }
             _ => return Ok(Vec::new()),
         };
 
-        let lacking = |name: &str| {
-            Error::Data(format!(
-                "The record has no field {name} for the primary key"
-            ))
-        };
-
-        match (source.1, &names[..]) {
-            (Value::Null, _) => Err(Error::Data("The primary key of the record is null".to_owned())),
-            (Value::Struct(_), []) => {
-                Ok(source.fields().map(|(name, field)| field.cell(name, true)).collect())
+        match (source.value, &names[..]) {
+            (Value::Null, _) => Err(Error::Data(
+                "The primary key of the record is null".to_owned(),
+            )),
+            (Value::Struct(_), []) => Ok(source
+                .fields()
+                .map(|(name, field)| field.cell(name, true))
+                .collect()),
+            (Value::Struct(_), _) => {
+                let mut cells = Vec::new();
+                for name in names {
+                    let Some(field) = source.field(name) else {
+                        return Err(Error::Data(format!(
+                            "The record has no field {name} for the primary key"
+                        )));
+                    };
+                    cells.push(field.cell(name, true));
+                }
+                Ok(cells)
             }
-            (Value::Struct(_), _) => names
-                .iter()
-                .map(|name| Ok(source.field(name).ok_or_else(|| lacking(name))?.cell(name, true)))
-                .collect(),
             (_, [name]) => Ok(vec![source.cell(name, true)]),
             _ => Err(Error::Data(
-                "The key of the record is not a struct, so the primary key needs exactly one field name"
+                "The key of the record is not a struct, so the primary key needs exactly one \
+                 field name"
                     .to_owned(),
             )),
         }
     }
 
+    /// Appends the fields of `payload` to `cells`, which are those of the key.
     fn with_values<'a>(
         &'a self,
         mut cells: Vec<Cell<'a>>,
@@ -252,9 +267,9 @@ impl Rows {
         topic: &str,
     ) -> Result<Vec<Cell<'a>>> {
         let settings = &self.settings;
-        let keys = cells.len();
+        let key_count = cells.len();
 
-        match payload.1 {
+        match payload.value {
             Value::Struct(values) => cells.reserve(values.len()),
             Value::String(_) if settings.flavor == Flavor::Confluent => {
                 cells.push(payload.cell(&settings.string_column, false))
@@ -266,7 +281,7 @@ impl Rows {
             }
         }
 
-        for (name, field) in payload.fields() {
+        for (name, mut field) in payload.fields() {
             let is_in = |list: &[String]| {
                 list.iter()
                     .any(|item| item == name || item.split_once(':') == Some((topic, name)))
@@ -274,12 +289,17 @@ impl Rows {
 
             let is_wanted = (settings.included.is_empty() || is_in(&settings.included))
                 && !is_in(&settings.excluded);
-            if is_wanted && !cells[..keys].iter().any(|key| key.name == name) {
-                let default = field.0.default.as_ref().filter(|_| {
-                    *field.1 == Value::Null && (settings.replaces_null || !field.0.optional)
-                });
-                cells.push(Typed(field.0, default.unwrap_or(field.1)).cell(name, false));
+            if !is_wanted || cells[..key_count].iter().any(|key| key.name == name) {
+                continue;
             }
+
+            if let Some(default) = &field.schema.default
+                && *field.value == Value::Null
+                && (settings.replaces_null || !field.schema.optional)
+            {
+                field.value = default;
+            }
+            cells.push(field.cell(name, false));
         }
 
         if cells.is_empty() {

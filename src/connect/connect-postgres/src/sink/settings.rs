@@ -16,7 +16,8 @@ pub enum Flavor {
 const URL: Key = Key::required(
     "connection.url",
     Text,
-    "jdbc:postgresql://HOST:PORT/DATABASE, with user, password, currentSchema and sslmode as parameters.",
+    "jdbc:postgresql://HOST:PORT/DATABASE, with user, password, currentSchema and sslmode as \
+     parameters.",
 );
 const PASSWORD: Key = Key::optional("connection.password", Password, "The password of the user.");
 const INSERT_MODE: Key = Key::optional("insert.mode", Text, "The statement for a record.")
@@ -29,31 +30,106 @@ const DELETES: Key = Key::optional(
 )
 .or("false");
 
-#[rustfmt::skip]
 const CONFLUENT_KEYS: &[Key] = &[
-    URL, Key::optional("connection.user", Text, "The user."), PASSWORD, INSERT_MODE, DELETES,
-    Key::optional("table.name.format", Text, "The table, or schema.table. ${topic} stands for the topic.").or("${topic}"),
-    Key::optional("pk.mode", Text, "Where the primary key comes from.").one_of(&["none", "kafka", "record_key", "record_value"]).or("none"),
-    Key::optional("pk.fields", List, "The fields of the primary key; all if empty."),
-    Key::optional("fields.whitelist", List, "The fields of the value to write; all if empty."),
+    URL,
+    Key::optional("connection.user", Text, "The user."),
+    PASSWORD,
+    INSERT_MODE,
+    DELETES,
+    Key::optional(
+        "table.name.format",
+        Text,
+        "The table, or schema.table. ${topic} stands for the topic.",
+    )
+    .or("${topic}"),
+    Key::optional("pk.mode", Text, "Where the primary key comes from.")
+        .one_of(&["none", "kafka", "record_key", "record_value"])
+        .or("none"),
+    Key::optional(
+        "pk.fields",
+        List,
+        "The fields of the primary key; all if empty.",
+    ),
+    Key::optional(
+        "fields.whitelist",
+        List,
+        "The fields of the value to write; all if empty.",
+    ),
     Key::optional("auto.create", Boolean, "Creates missing tables.").or("false"),
     Key::optional("auto.evolve", Boolean, "Adds missing columns.").or("false"),
-    Key::optional("quote.sql.identifiers", Text, "With never, names are in lower case.").one_of(&["always", "never"]).or("always"),
-    Key::optional("replace.null.with.default", Boolean, "Writes the default of a field instead of null.").or("true"),
-    Key::optional("string.output.value.column.name", Text, "The column for a value that is a string.").or("record_value"),
+    Key::optional(
+        "quote.sql.identifiers",
+        Text,
+        "With never, names are in lower case.",
+    )
+    .one_of(&["always", "never"])
+    .or("always"),
+    Key::optional(
+        "replace.null.with.default",
+        Boolean,
+        "Writes the default of a field instead of null.",
+    )
+    .or("true"),
+    Key::optional(
+        "string.output.value.column.name",
+        Text,
+        "The column for a value that is a string.",
+    )
+    .or("record_value"),
 ];
 
-#[rustfmt::skip]
 const DEBEZIUM_KEYS: &[Key] = &[
-    URL, Key::optional("connection.username", Text, "The user."), PASSWORD, INSERT_MODE, DELETES,
-    Key::optional("truncate.enabled", Boolean, "Truncate events empty their table.").or("false"),
-    Key::optional("collection.name.format", Text, "The table, or schema.table, with ${topic} and ${source.FIELD}. The default is ${topic}."),
-    Key::optional("primary.key.mode", Text, "Where the primary key comes from.").one_of(&["none", "kafka", "record_key", "record_value"]).or("none"),
-    Key::optional("primary.key.fields", List, "The fields of the primary key; all if empty."),
-    Key::optional("field.include.list", List, "The fields of the value to write, as field or topic:field."),
-    Key::optional("field.exclude.list", List, "The fields of the value to leave out, as field or topic:field."),
-    Key::optional("schema.evolution", Text, "With basic, missing tables and columns are created.").one_of(&["none", "basic"]).or("none"),
-    Key::optional("quote.identifiers", Boolean, "With false, names are in lower case.").or("false"),
+    URL,
+    Key::optional("connection.username", Text, "The user."),
+    PASSWORD,
+    INSERT_MODE,
+    DELETES,
+    Key::optional(
+        "truncate.enabled",
+        Boolean,
+        "Truncate events empty their table.",
+    )
+    .or("false"),
+    Key::optional(
+        "collection.name.format",
+        Text,
+        "The table, or schema.table, with ${topic} and ${source.FIELD}. The default is ${topic}.",
+    ),
+    Key::optional(
+        "primary.key.mode",
+        Text,
+        "Where the primary key comes from.",
+    )
+    .one_of(&["none", "kafka", "record_key", "record_value"])
+    .or("none"),
+    Key::optional(
+        "primary.key.fields",
+        List,
+        "The fields of the primary key; all if empty.",
+    ),
+    Key::optional(
+        "field.include.list",
+        List,
+        "The fields of the value to write, as field or topic:field.",
+    ),
+    Key::optional(
+        "field.exclude.list",
+        List,
+        "The fields of the value to leave out, as field or topic:field.",
+    ),
+    Key::optional(
+        "schema.evolution",
+        Text,
+        "With basic, missing tables and columns are created.",
+    )
+    .one_of(&["none", "basic"])
+    .or("none"),
+    Key::optional(
+        "quote.identifiers",
+        Boolean,
+        "With false, names are in lower case.",
+    )
+    .or("false"),
 ];
 
 const CONFLUENT_UNSUPPORTED: &[(&str, &str)] = &[
@@ -158,7 +234,6 @@ impl Settings {
     pub fn read(flavor: Flavor, config: &Config) -> Result<Settings, Vec<Problem>> {
         let config = &config.clone().with_defaults(flavor.keys());
         let choice = |key| config.get(key).unwrap_or("").to_lowercase();
-
         let list = |key| {
             config
                 .list(key)
@@ -187,42 +262,38 @@ impl Settings {
         let deletes = config.flag("delete.enabled");
         let included = list(flavor.choose("fields.whitelist", "field.include.list"));
         let excluded = flavor.choose(Vec::new(), list("field.exclude.list"));
-        let rules = [
-            (
-                insert_mode != InsertMode::Insert && key_mode == KeyMode::None,
-                mode_key,
-                "upsert and update need a primary key",
-            ),
-            (
-                deletes && key_mode != KeyMode::RecordKey,
-                mode_key,
-                "delete.enabled=true needs record_key",
-            ),
-            (
-                key_mode == KeyMode::Kafka && ![0, 3].contains(&key_fields.len()),
-                fields_key,
-                "the mode kafka needs three names or none",
-            ),
-            (
-                !included.is_empty() && !excluded.is_empty(),
-                "field.exclude.list",
-                "`field.include.list` is already specified",
-            ),
-        ];
 
         let mut problems = crate::unsupported(
             config,
             flavor.choose(CONFLUENT_UNSUPPORTED, DEBEZIUM_UNSUPPORTED),
         );
-        let broken = rules.into_iter().filter(|(is_broken, ..)| *is_broken);
-        problems.extend(
-            broken.map(|(_, key, reason)| {
-                Problem::invalid(key, config.get(key).unwrap_or(""), reason)
-            }),
-        );
+        let mut refuse = |key: &str, reason: &str| {
+            problems.push(Problem::invalid(key, config.get(key).unwrap_or(""), reason));
+        };
+        if insert_mode != InsertMode::Insert && key_mode == KeyMode::None {
+            refuse(mode_key, "upsert and update need a primary key");
+        }
+        if deletes && key_mode != KeyMode::RecordKey {
+            refuse(mode_key, "delete.enabled=true needs record_key");
+        }
+        if key_mode == KeyMode::Kafka && ![0, 3].contains(&key_fields.len()) {
+            refuse(fields_key, "the mode kafka needs three names or none");
+        }
+        if !included.is_empty() && !excluded.is_empty() {
+            refuse(
+                "field.exclude.list",
+                "`field.include.list` is already specified",
+            );
+        }
 
-        let login = login(flavor, config)
-            .map_err(|problem| [problems.clone(), problem.into_iter().collect()].concat())?;
+        let login = match login(flavor, config) {
+            Ok(login) => login,
+            Err(problem) => {
+                problems.extend(problem);
+                return Err(problems);
+            }
+        };
+
         let format = flavor
             .choose(None, config.get("collection.name.format"))
             .or(config.get("table.name.format"));
@@ -265,17 +336,16 @@ fn login(flavor: Flavor, config: &Config) -> Result<Login, Option<Problem>> {
 
     // Confluent's sink passes other keys under `connection.` to the driver, where those in the URL
     // win
-    let options = ["currentSchema"]
-        .into_iter()
-        .chain(tls::PARAMETERS)
-        .filter_map(|name| {
-            let value =
-                utf8_percent_encode(config.get(&format!("connection.{name}"))?, NON_ALPHANUMERIC);
-            Some(format!("{name}={value}&"))
-        });
-
+    let mut options = String::new();
+    for name in ["currentSchema"].into_iter().chain(tls::PARAMETERS) {
+        if let Some(value) = config.get(&format!("connection.{name}")) {
+            let value = utf8_percent_encode(value, NON_ALPHANUMERIC);
+            options += &format!("{name}={value}&");
+        }
+    }
     let (place, query) = url.split_once('?').unwrap_or((url, ""));
-    let url = format!("{place}?{}{query}", options.collect::<String>());
+    let url = format!("{place}?{options}{query}");
+
     let user = config
         .get(flavor.choose("connection.user", "connection.username"))
         .unwrap_or("");

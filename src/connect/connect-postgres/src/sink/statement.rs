@@ -66,29 +66,22 @@ pub fn column_type(cell: &Cell, settings: &Settings) -> Result<String> {
 }
 
 fn column_definition(cell: &Cell, settings: &Settings) -> Result<String> {
+    let name = column(cell, settings);
     let kind = column_type(cell, settings)?;
-    let default = cell
-        .schema
-        .default
-        .as_ref()
-        .filter(|default| **default != Value::Null);
+    let mut definition = format!("{name} {kind}");
 
-    // DDL has no parameters
-    let default = default
-        .and_then(|default| values::text(cell.schema, default, &kind))
-        .filter(|text| !text.contains('\0'));
-    let default = default
-        .map(|text| format!(" DEFAULT {}", escape_literal(&text)))
-        .unwrap_or_default();
-    Ok(format!(
-        "{} {kind}{default}{}",
-        column(cell, settings),
-        if cell.schema.optional {
-            ""
-        } else {
-            " NOT NULL"
-        }
-    ))
+    // DDL has no parameters, so the default is a literal.
+    if let Some(default) = &cell.schema.default
+        && *default != Value::Null
+        && let Some(text) = values::text(cell.schema, default, &kind)
+        && !text.contains('\0')
+    {
+        definition += &format!(" DEFAULT {}", escape_literal(&text));
+    }
+    if !cell.schema.optional {
+        definition += " NOT NULL";
+    }
+    Ok(definition)
 }
 
 /// What makes the table fit the row, if it does not. A table without columns does not exist.
@@ -121,12 +114,12 @@ pub fn definition(
         parts.push(part);
     }
 
-    let cure = |key| settings.flavor.choose(key, "schema.evolution=basic");
+    let setting = |confluent| settings.flavor.choose(confluent, "schema.evolution=basic");
     if columns.is_empty() {
         if !settings.creates_tables {
             return Err(Error::Data(format!(
                 "The table {table} is missing; create it, or set {}",
-                cure("auto.create=true")
+                setting("auto.create=true")
             )));
         }
 
@@ -135,7 +128,9 @@ pub fn definition(
             .filter(|cell| cell.is_key)
             .map(|cell| column(cell, settings))
             .collect();
-        parts.extend((!key.is_empty()).then(|| format!("PRIMARY KEY ({})", key.join(", "))));
+        if !key.is_empty() {
+            parts.push(format!("PRIMARY KEY ({})", key.join(", ")));
+        }
         return Ok(Some(format!(
             "CREATE TABLE IF NOT EXISTS {table} ({})",
             parts.join(", ")
@@ -146,23 +141,25 @@ pub fn definition(
         return Err(Error::Data(format!(
             "The table {table} has no column {}; add it, or set {}",
             first.name,
-            cure("auto.evolve=true")
+            setting("auto.evolve=true")
         )));
     }
 
-    match missing
+    let required = missing
         .iter()
-        .find(|cell| !cell.schema.optional && cell.schema.default.is_none())
-    {
-        Some(cell) => Err(Error::Data(format!(
-            "The column {} cannot be added to {table}, since its field is required and has no default",
+        .find(|cell| !cell.schema.optional && cell.schema.default.is_none());
+    if let Some(cell) = required {
+        return Err(Error::Data(format!(
+            "The column {} cannot be added to {table}, since its field is required and has no \
+             default",
             cell.name
-        ))),
-        None => Ok(Some(format!(
-            "ALTER TABLE {table} ADD IF NOT EXISTS {}",
-            parts.join(", ADD IF NOT EXISTS ")
-        ))),
+        )));
     }
+
+    let additions = parts.join(", ADD IF NOT EXISTS ");
+    Ok(Some(format!(
+        "ALTER TABLE {table} ADD IF NOT EXISTS {additions}"
+    )))
 }
 
 /// Whether a new row gets the value of the cell. The placeholder shows that a value is missing, but
@@ -188,7 +185,19 @@ fn is_inserted(cell: &Cell, columns: &Columns, settings: &Settings) -> bool {
     }
 }
 
-type Wanted = fn(&Cell) -> bool;
+/// The pieces of a statement, each with one item for each column that it is about.
+#[derive(Default)]
+struct Clauses {
+    names: Vec<String>,
+    parameters: Vec<String>,
+    key_names: Vec<String>,
+    /// `name = $1` for the columns of the key.
+    conditions: Vec<String>,
+    /// `name = $1` for the other columns, if the record gives their values.
+    assignments: Vec<String>,
+    /// `name = EXCLUDED.name` for the same columns.
+    conflict_assignments: Vec<String>,
+}
 
 /// The statement for a row, and the positions of the cells that are its parameters.
 pub fn statement(
@@ -197,45 +206,46 @@ pub fn statement(
     columns: &Columns,
     settings: &Settings,
 ) -> (String, Vec<usize>) {
-    let is_given: Wanted = |cell| cell.content == Content::Given;
-    let is_used = |cell| match settings.insert_mode {
-        InsertMode::Update => is_given(cell),
-        _ => is_inserted(cell, columns, settings),
-    };
-    let used: Vec<usize> = (0..row.cells.len())
-        .filter(|&index| is_used(&row.cells[index]))
-        .collect();
-    let parameter = |cell: &Cell, number: usize| {
+    let mut used = Vec::new();
+    let mut clauses = Clauses::default();
+    for (index, cell) in row.cells.iter().enumerate() {
+        let is_given = cell.content == Content::Given;
+        let is_used = match settings.insert_mode {
+            InsertMode::Update => is_given,
+            _ => is_inserted(cell, columns, settings),
+        };
+        if !is_used {
+            continue;
+        }
+        used.push(index);
+
+        let name = column(cell, settings);
         let target = columns
             .get(&stored_name(cell.name, settings))
             .map_or("", String::as_str);
-        cast::parameter(number, cell.schema, target)
-    };
+        let parameter = cast::parameter(used.len(), cell.schema, target);
+        if cell.is_key {
+            clauses.key_names.push(name.clone());
+            clauses.conditions.push(format!("{name} = {parameter}"));
+        } else if is_given {
+            clauses.assignments.push(format!("{name} = {parameter}"));
+            clauses
+                .conflict_assignments
+                .push(format!("{name} = EXCLUDED.{name}"));
+        }
+        clauses.names.push(name);
+        clauses.parameters.push(parameter);
+    }
 
-    let list = |separator: &str, wanted: Wanted, item: fn(&str, String) -> String| {
-        let cells = used
-            .iter()
-            .map(|&index| &row.cells[index])
-            .zip(1..)
-            .filter(|(cell, _)| wanted(cell));
-        cells
-            .map(|(cell, number)| item(&column(cell, settings), parameter(cell, number)))
-            .collect::<Vec<_>>()
-            .join(separator)
-    };
-
-    let is_key: Wanted = |cell| cell.is_key;
-    let is_set: Wanted = |cell| !cell.is_key && cell.content == Content::Given;
-    let equals = |name: &str, parameter: String| format!("{name} = {parameter}");
-    let condition = list(" AND ", is_key, equals);
-    let insert = format!(
-        "INSERT INTO {table} ({})",
-        list(", ", |_| true, |name, _| name.to_owned())
-    );
-    let parameters = list(", ", |_| true, |_, parameter| parameter);
-    let update = |returning: &str| match list(", ", is_set, equals) {
-        changes if changes.is_empty() => format!("SELECT FROM {table} WHERE {condition}"),
-        changes => format!("UPDATE {table} SET {changes} WHERE {condition}{returning}"),
+    let condition = clauses.conditions.join(" AND ");
+    let insert = format!("INSERT INTO {table} ({})", clauses.names.join(", "));
+    let parameters = clauses.parameters.join(", ");
+    let update = |returning: &str| {
+        if clauses.assignments.is_empty() {
+            return format!("SELECT FROM {table} WHERE {condition}");
+        }
+        let changes = clauses.assignments.join(", ");
+        format!("UPDATE {table} SET {changes} WHERE {condition}{returning}")
     };
 
     let sql = match (row.action, settings.insert_mode) {
@@ -247,24 +257,23 @@ pub fn statement(
         (Action::Write, InsertMode::Insert) => format!("{insert} VALUES ({parameters})"),
         (Action::Write, InsertMode::Update) => update(""),
         (Action::Write, InsertMode::Upsert) => {
-            let changes = list(", ", is_set, |name, _| format!("{name} = EXCLUDED.{name}"));
+            let changes = clauses.conflict_assignments.join(", ");
             let action = if changes.is_empty() {
                 "NOTHING".to_owned()
             } else {
                 format!("UPDATE SET {changes}")
             };
-            let conflict = format!(
-                "ON CONFLICT ({}) DO {action}",
-                list(", ", is_key, |name, _| name.to_owned())
-            );
+            let key = clauses.key_names.join(", ");
+            let conflict = format!("ON CONFLICT ({key}) DO {action}");
 
-            if row.cells.iter().all(is_given) {
+            if row.cells.iter().all(|cell| cell.content == Content::Given) {
                 format!("{insert} VALUES ({parameters}) {conflict}")
             } else {
                 // Postgres checks the constraints of a new row before it looks for a conflict
                 let update = update(" RETURNING 1");
                 format!(
-                    "WITH kept AS ({update}) {insert} SELECT {parameters} WHERE NOT EXISTS (TABLE kept) {conflict}"
+                    "WITH kept AS ({update}) {insert} SELECT {parameters} \
+                     WHERE NOT EXISTS (TABLE kept) {conflict}"
                 )
             }
         }

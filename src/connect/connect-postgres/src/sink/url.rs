@@ -22,36 +22,35 @@ pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static st
         .strip_prefix("jdbc:postgresql:")
         .ok_or("only jdbc:postgresql: URLs are supported")?;
     let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let (address, database) = place.strip_prefix("//").map_or(("", place), |rest| {
-        rest.split_once('/').unwrap_or((rest, ""))
-    });
+    let (address, database) = match place.strip_prefix("//") {
+        Some(rest) => rest.split_once('/').unwrap_or((rest, "")),
+        None => ("", place),
+    };
     if address.contains([',', '@']) {
         return Err("the URL must have one host, and the user in its parameters");
     }
 
-    let (host, port) = match address.rsplit_once(':').filter(|_| !address.ends_with(']')) {
-        Some((host, port)) => (
-            host,
-            port.parse()
-                .map_err(|_| "the port is not a number up to 65535")?,
-        ),
-        None => (address, 5432),
+    // The colons of an IPv6 address are in brackets.
+    let (host, port) = match address.rsplit_once(':') {
+        Some((host, port)) if !address.ends_with(']') => {
+            let port = port
+                .parse()
+                .map_err(|_| "the port is not a number up to 65535")?;
+            (host, port)
+        }
+        _ => (address, 5432),
+    };
+    let host = match host.trim_matches(['[', ']']) {
+        "" => "localhost",
+        host => host,
     };
 
-    let host = Some(host.trim_matches(['[', ']']))
-        .filter(|host| !host.is_empty())
-        .unwrap_or("localhost")
-        .to_owned();
-
-    let user = user.to_owned();
-    let password = password.to_owned();
-    let database = decoded(database);
     let mut login = Login {
-        host,
+        host: host.to_owned(),
         port,
-        database,
-        user,
-        password,
+        database: decoded(database),
+        user: user.to_owned(),
+        password: password.to_owned(),
         tls: Tls::default(),
         parameters: Vec::new(),
         timeout: QUERY_TIMEOUT,
@@ -59,11 +58,8 @@ pub fn login(url: &str, user: &str, password: &str) -> Result<Login, &'static st
 
     let mut others = BTreeMap::new();
     for parameter in query.split('&') {
-        let (name, value) = parameter
-            .split_once('=')
-            .map_or((parameter, String::new()), |(name, value)| {
-                (name, decoded(value))
-            });
+        let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
+        let value = decoded(value);
 
         match name {
             "user" => login.user = value,

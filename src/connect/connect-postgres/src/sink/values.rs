@@ -65,14 +65,14 @@ pub fn logical(schema: &Schema) -> Option<Logical> {
 
 /// `None` if no column can hold the field. Confluent's sink knows only Connect's own logical types.
 pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
-    let is_connects = schema
+    let has_connect_name = schema
         .name
         .as_deref()
         .is_some_and(|name| name.starts_with("org.apache.kafka."));
+    let knows_name =
+        flavor == Flavor::Debezium || has_connect_name || matches!(schema.kind, Type::Struct(_));
+    let known = if knows_name { logical(schema) } else { None };
 
-    let known = logical(schema).filter(|_| {
-        flavor == Flavor::Debezium || is_connects || matches!(schema.kind, Type::Struct(_))
-    });
     let name = match (known, &schema.kind) {
         (Some(Logical::Decimal | Logical::VariableDecimal), _) => "numeric",
         (Some(Logical::Date), _) => "date",
@@ -109,9 +109,11 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
     // a column that was created for the physical type gets the physical value
     let is_physical =
         ["smallint", "integer", "bigint", "bytea", "text"].contains(&target.trim_end_matches("[]"));
+
     Some(match (logical(schema), value) {
         (Some(Logical::Decimal), Value::Bytes(bytes)) => {
-            decimal(bytes, schema.parameter("scale")?.parse().ok()?)?
+            let scale = schema.parameter("scale")?.parse().ok()?;
+            decimal(bytes, scale)?
         }
         (Some(Logical::VariableDecimal), Value::Struct(parts)) => {
             let [Value::Int32(scale), Value::Bytes(bytes)] = &parts[..] else {
@@ -126,7 +128,8 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
             format!("({x:?},{y:?})")
         }
         (Some(Logical::Bits), Value::Bytes(bytes)) if !is_physical => {
-            bits(bytes, schema.parameter("length")?.parse().ok()?)
+            let length = schema.parameter("length")?.parse().ok()?;
+            bits(bytes, length)
         }
         (Some(Logical::Iso(_)), Value::String(text)) if !is_physical => iso(text),
         (Some(logical), Value::Int32(_) | Value::Int64(_))
@@ -138,13 +141,8 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
             format!("\"{text}\"")
         }
         (_, Value::String(text)) => text.clone(),
-        (_, Value::Boolean(flag)) => {
-            if target.starts_with("bit") {
-                u8::from(*flag).to_string()
-            } else {
-                flag.to_string()
-            }
-        }
+        (_, Value::Boolean(flag)) if target.starts_with("bit") => u8::from(*flag).to_string(),
+        (_, Value::Boolean(flag)) => flag.to_string(),
         (_, Value::Float32(number)) => format!("{number:?}"),
         (_, Value::Float64(number)) => format!("{number:?}"),
         (_, Value::Bytes(bytes)) => "\\x".chars().chain(to_hex(bytes)).collect(),
@@ -153,51 +151,53 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
                 return None;
             };
             if target.ends_with("vector") || target.ends_with("halfvec") {
-                return Some(
-                    joined("[", items.iter().map(|item| text(schema, item, target)))? + "]",
-                );
+                joined("[", items.iter().map(|item| text(schema, item, target)))? + "]"
+            } else {
+                joined("{", items.iter().map(|item| quoted(schema, item, target)))? + "}"
             }
-            joined("{", items.iter().map(|item| quoted(schema, item, target)))? + "}"
         }
         (_, Value::Map(pairs)) => {
             let Type::Map(keys, values) = &schema.kind else {
                 return None;
             };
 
-            let pair = |(key, value): &(Value, Value)| {
-                Some(format!(
-                    "{}=>{}",
-                    quoted(keys, key, "")?,
-                    quoted(values, value, "")?
-                ))
-            };
-            joined("", pairs.iter().map(pair))?
+            let entries = pairs.iter().map(|(key, value)| {
+                let key = quoted(keys, key, "")?;
+                let value = quoted(values, value, "")?;
+                Some(format!("{key}=>{value}"))
+            });
+            joined("", entries)?
         }
         _ => integer(value)?.to_string(),
     })
 }
 
+/// `start`, then the items with commas between them. `None` if an item is, or the text is too long.
 fn joined(start: &str, items: impl Iterator<Item = Option<String>>) -> Option<String> {
     let mut text = start.to_owned();
     for (index, item) in items.enumerate() {
-        let item = item.filter(|item| text.len() + item.len() < MAX_JOINED_BYTES)?;
-        text.extend([if index == 0 { "" } else { "," }, &item]);
+        let item = item?;
+        if text.len() + item.len() >= MAX_JOINED_BYTES {
+            return None;
+        }
+
+        if index > 0 {
+            text.push(',');
+        }
+        text.push_str(&item);
     }
     Some(text)
 }
 
 /// An item of an array or an hstore.
 fn quoted(schema: &Schema, value: &Value, target: &str) -> Option<String> {
-    match value {
-        Value::Null => Some("NULL".to_owned()),
-        _ => {
-            let text = text(schema, value, target).filter(|text| text.len() < MAX_JOINED_BYTES)?;
-            Some(format!(
-                "\"{}\"",
-                text.replace('\\', "\\\\").replace('"', "\\\"")
-            ))
-        }
+    if matches!(value, Value::Null) {
+        return Some("NULL".to_owned());
     }
+
+    let text = text(schema, value, target).filter(|text| text.len() < MAX_JOINED_BYTES)?;
+    let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
+    Some(format!("\"{escaped}\""))
 }
 
 fn decimal(bytes: &[u8], scale: i32) -> Option<String> {
@@ -215,37 +215,47 @@ fn bits(bytes: &[u8], length: usize) -> String {
         .map(|byte| format!("{byte:08b}"))
         .collect();
     let digits = all.trim_start_matches('0');
-    "0".repeat(if length > MAX_BITS {
+    let padding = if length > MAX_BITS {
         0
     } else {
         length.saturating_sub(digits.len())
-    }) + digits
+    };
+    "0".repeat(padding) + digits
 }
 
 /// Postgres reads ISO 8601, but not the sign of a year.
 fn iso(text: &str) -> String {
-    let before_christ = text.strip_prefix('-').and_then(|rest| rest.split_once('-'));
-    match before_christ.and_then(|(year, rest)| Some((year.parse::<u32>().ok()?, rest))) {
-        Some((5_000_000.., _)) => "-infinity".to_owned(),
-        Some((year, rest)) => format!("{:04}-{rest} BC", year + 1),
-        None if text.starts_with("+5877611-") || text.starts_with("+292278994-") => {
-            "infinity".to_owned()
+    // ISO 8601 has a year 0, which is 1 BC.
+    if let Some(unsigned) = text.strip_prefix('-')
+        && let Some((year, rest)) = unsigned.split_once('-')
+        && let Ok(year) = year.parse::<u32>()
+    {
+        if year >= 5_000_000 {
+            return "-infinity".to_owned();
         }
-        None => text.strip_prefix("0000-").map_or_else(
-            || text.trim_start_matches('+').to_owned(),
-            |rest| format!("0001-{rest} BC"),
-        ),
+        return format!("{:04}-{rest} BC", year + 1);
     }
+    if let Some(rest) = text.strip_prefix("0000-") {
+        return format!("0001-{rest} BC");
+    }
+
+    // These are the years of `LAST_DAY` and `LAST_MILLISECOND`.
+    if text.starts_with("+5877611-") || text.starts_with("+292278994-") {
+        return "infinity".to_owned();
+    }
+    text.trim_start_matches('+').to_owned()
 }
 
-fn moment(logical: Logical, number: i64) -> Option<String> {
-    let split = |units: i64| {
-        (
-            number.div_euclid(units * 86_400),
-            (i128::from(number.rem_euclid(units * 86_400)) * 1_000_000 / i128::from(units)) as i64,
-        )
-    };
+/// Whole days, and the microseconds that remain, in `number` units of which a second has `units`.
+fn days_and_micros(number: i64, units: i64) -> (i64, i64) {
+    let units_per_day = units * 86_400;
+    let rest = i128::from(number.rem_euclid(units_per_day));
+    let micros = rest * 1_000_000 / i128::from(units);
+    (number.div_euclid(units_per_day), micros as i64)
+}
 
+/// The text of a date, a time, a timestamp or a duration.
+fn moment(logical: Logical, number: i64) -> Option<String> {
     let mut text = String::with_capacity(32);
     let (days, micros) = match (logical, number) {
         (Logical::Date, LAST_DAY) | (Logical::Timestamp(_), LAST_MILLISECOND..) => {
@@ -255,33 +265,26 @@ fn moment(logical: Logical, number: i64) -> Option<String> {
             return Some("-infinity".to_owned());
         }
         (Logical::Date, days) => (i32::try_from(days).ok()?.into(), None),
-        (Logical::Timestamp(units), _) => (split(units).0, Some(split(units).1)),
+        (Logical::Timestamp(units), _) => {
+            let (days, micros) = days_and_micros(number, units);
+            (days, Some(micros))
+        }
         (Logical::Time(units), 0..) => {
-            push_time(
-                &mut text,
-                split(units)
-                    .0
-                    .checked_mul(DAY)?
-                    .checked_add(split(units).1)?,
-                0,
-            );
-
+            let (days, micros) = days_and_micros(number, units);
+            push_time(&mut text, days.checked_mul(DAY)?.checked_add(micros)?, 0);
             return Some(text);
         }
         (Logical::Duration, _) => {
-            return Some(format!(
-                "{} seconds {} microseconds",
-                number / 1_000_000,
-                number % 1_000_000
-            ));
+            let seconds = number / 1_000_000;
+            let micros = number % 1_000_000;
+            return Some(format!("{seconds} seconds {micros} microseconds"));
         }
         _ => return None,
     };
+
     let (year, month, day) = Calendar::Iso.date_of(days);
-    push_date(
-        &mut text,
-        (if year > 0 { year } else { 1 - year }, month, day),
-    );
+    let year_of_era = if year > 0 { year } else { 1 - year };
+    push_date(&mut text, (year_of_era, month, day));
 
     if let Some(micros) = micros {
         text.push(' ');

@@ -13,8 +13,9 @@ pub fn number<T: std::str::FromStr>(text: &str) -> Result<T> {
 
 /// The captured tables without their columns: in the order of the include list, then by name.
 pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<Vec<Relation>> {
-    let sql = "SELECT c.oid, nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
-        WHERE relkind IN ('r', 'p') AND relpersistence <> 't'";
+    let sql = "SELECT c.oid, nspname, relname FROM pg_class c \
+               JOIN pg_namespace n ON n.oid = relnamespace \
+               WHERE relkind IN ('r', 'p') AND relpersistence <> 't'";
     let mut tables = Vec::new();
     for [oid, schema, name] in connection.rows(sql).await? {
         if settings.selection.captures(&schema, &name)? {
@@ -28,19 +29,14 @@ pub async fn tables(connection: &mut Connection, settings: &Settings) -> Result<
         }
     }
 
+    let include = &settings.selection.tables.include;
     tables.sort_by_cached_key(|table| {
         let id = format!("{}.{}", table.schema, table.name);
-
-        // `captures` has decided on every pattern up to the first that matches
-        (
-            settings
-                .selection
-                .tables
-                .include
-                .iter()
-                .position(|pattern| pattern.matches(&id) == Ok(true)),
-            id,
-        )
+        // `captures` has decided on every pattern up to the first that matches.
+        let rank = include
+            .iter()
+            .position(|pattern| pattern.matches(&id) == Ok(true));
+        (rank, id)
     });
 
     Ok(tables)
@@ -66,26 +62,21 @@ async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> 
          WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );
 
-    let current = |[name, type_oid, modifier, required, default]: [String; 5]| {
+    let mut columns = Vec::new();
+    for [name, type_oid, modifier, required, default] in connection.rows(&sql).await? {
         let column = RelationColumn {
             is_identity: false,
             name,
             type_oid: number(&type_oid)?,
             modifier: number(&modifier)?,
         };
-        Ok(Current {
+        columns.push(Current {
             column,
             is_required: required == "t",
             default,
-        })
-    };
-
-    connection
-        .rows(&sql)
-        .await?
-        .into_iter()
-        .map(current)
-        .collect()
+        });
+    }
+    Ok(columns)
 }
 
 /// The columns of the primary key, or else of the first unique index.
@@ -123,16 +114,18 @@ async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Resul
     let mut types = Types::default();
     for [oid, name, class, base, modifier, item, labels] in connection.rows(&sql).await? {
         let base = (class == "d").then_some((number(&base)?, number(&modifier)?));
-        let labels = serde_json::from_str(&labels).ok().filter(|_| class == "e");
-        types.0.insert(
-            number(&oid)?,
-            TypeInfo {
-                name,
-                base,
-                item: item.parse().ok(),
-                labels,
-            },
-        );
+        let labels = if class == "e" {
+            serde_json::from_str(&labels).ok()
+        } else {
+            None
+        };
+        let info = TypeInfo {
+            name,
+            base,
+            item: item.parse().ok(),
+            labels,
+        };
+        types.0.insert(number(&oid)?, info);
     }
 
     Ok(types)
@@ -140,11 +133,8 @@ async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Resul
 
 /// The columns that the table has now.
 pub async fn present_columns(connection: &mut Connection, oid: u32) -> Result<Vec<RelationColumn>> {
-    Ok(columns(connection, oid)
-        .await?
-        .into_iter()
-        .map(|current| current.column)
-        .collect())
+    let columns = columns(connection, oid).await?;
+    Ok(columns.into_iter().map(|current| current.column).collect())
 }
 
 /// The definition of a table with the columns of `relation`.
@@ -155,27 +145,29 @@ pub async fn definition(
 ) -> Result<Definition> {
     let current = columns(connection, relation.oid).await?;
     let types = types(connection, &relation.columns).await?;
-    let key = key_positions(&relation, &key(connection, relation.oid).await?);
-    let column = |(index, column): (usize, RelationColumn)| {
-        let now = current.iter().find(|now| now.column.name == column.name);
-        let default = now
-            .map(|now| now.default.clone())
-            .filter(|sql| !sql.is_empty() && types.has_defaults(column.type_oid));
-        let is_optional = now.map_or(!key.contains(&index), |now| !now.is_required);
-        Column {
+    let key_names = key(connection, relation.oid).await?;
+    let key = key_positions(&relation, &key_names);
+
+    let mut columns = Vec::new();
+    for (index, column) in relation.columns.into_iter().enumerate() {
+        // The column may have been dropped or renamed since `relation`.
+        let mut is_optional = !key.contains(&index);
+        let mut default = None;
+        if let Some(now) = current.iter().find(|now| now.column.name == column.name) {
+            is_optional = !now.is_required;
+            if !now.default.is_empty() && types.has_defaults(column.type_oid) {
+                default = Some(now.default.clone());
+            }
+        }
+
+        columns.push(Column {
             kind: types.kind(column.type_oid, column.modifier, modes),
             name: column.name,
             is_optional,
             default,
-        }
-    };
+        });
+    }
 
-    let columns = relation
-        .columns
-        .into_iter()
-        .enumerate()
-        .map(column)
-        .collect();
     Ok(Definition {
         schema: relation.schema,
         name: relation.name,
@@ -187,20 +179,15 @@ pub async fn definition(
 /// The catalog has the order of the key, but the table may have been changed or dropped since
 /// `relation`.
 pub fn key_positions(relation: &Relation, names: &[String]) -> Vec<usize> {
-    let position = |name: &String| {
-        relation
-            .columns
-            .iter()
-            .position(|column| column.name == *name)
-    };
-    let present = names
+    let columns = &relation.columns;
+    let present: Option<Vec<usize>> = names
         .iter()
-        .map(position)
-        .collect::<Option<Vec<usize>>>()
-        .unwrap_or_default();
+        .map(|name| columns.iter().position(|column| column.name == *name))
+        .collect();
+    let present = present.unwrap_or_default();
 
-    let identity: Vec<usize> = (0..relation.columns.len())
-        .filter(|&index| relation.columns[index].is_identity)
+    let identity: Vec<usize> = (0..columns.len())
+        .filter(|&index| columns[index].is_identity)
         .collect();
     let is_same =
         present.len() == identity.len() && present.iter().all(|index| identity.contains(index));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use milena_connect_api::{Data, Error, Header, Record, Result, Value};
+use milena_probe::reachable;
 
 use super::events::{Event, Events, Place};
 use super::pgoutput::{Cell, Lsn, Message, Operation, Tuple};
@@ -50,16 +51,16 @@ impl Changes {
             total: 0,
         };
 
-        let anchor = position.anchor.or(Some(Anchor {
+        let stream_start = Anchor {
             lsn: position.commit,
             micros: None,
-        }));
+        };
 
         Changes {
             tables: BTreeMap::new(),
             position: Position {
                 phase: Phase::Streaming,
-                anchor,
+                anchor: position.anchor.or(Some(stream_start)),
                 ..position
             },
             current: None,
@@ -86,11 +87,11 @@ impl Changes {
             return None;
         };
 
-        let table = self
-            .tables
-            .get(oid)?
-            .as_ref()
-            .filter(|_| new.cells.contains(&Cell::Unchanged))?;
+        let table = self.tables.get(oid)?.as_ref()?;
+        if !new.cells.contains(&Cell::Unchanged) {
+            return None;
+        }
+
         let new = with_unchanged(new.clone(), old.as_ref());
         let has_new_key = old.as_ref().is_some_and(|old| table.has_new_key(old, &new));
         (has_new_key || *operation == Operation::Insert).then_some((*oid, table, new))
@@ -130,19 +131,19 @@ impl Changes {
                 self.current = Some(begin);
 
                 if has_transactions && !self.position.covers(&begin) {
-                    output
-                        .records
-                        .push(output.events.boundary(&output.place, None));
+                    let boundary = output.events.boundary(&output.place, None);
+                    output.records.push(boundary);
                     self.position.change = Some(begin);
                 }
             }
             Message::Commit { end } => {
                 output.place.lsn = end;
                 output.place.last_commit = Some(end);
-                output.records.extend(
-                    has_transactions
-                        .then(|| output.events.boundary(&output.place, Some(&output.counts))),
-                );
+                if has_transactions {
+                    let boundary = output.events.boundary(&output.place, Some(&output.counts));
+                    output.records.push(boundary);
+                }
+
                 output.place.xid = None;
                 self.current = None;
                 self.position = Position {
@@ -171,17 +172,14 @@ impl Changes {
             Message::Truncate(oids) => {
                 for oid in oids {
                     self.change_of_table(lsn, "TRUNCATE", oid, |output, table| {
-                        output.event(
-                            table,
-                            Event {
-                                operation: "t",
-                                key: Data::default(),
-                                before: Value::Null,
-                                after: Value::Null,
-                                headers: Vec::new(),
-                            },
-                        );
-
+                        let event = Event {
+                            operation: "t",
+                            key: Data::default(),
+                            before: Value::Null,
+                            after: Value::Null,
+                            headers: Vec::new(),
+                        };
+                        output.event(table, event);
                         Ok(())
                     })?;
                 }
@@ -223,6 +221,8 @@ impl Changes {
         })
     }
 
+    /// Counts a change of the open transaction, and keeps the records that `emit` writes for it
+    /// unless they were delivered before.
     fn change(
         &mut self,
         lsn: Lsn,
@@ -246,9 +246,11 @@ impl Changes {
         // their numbers
         emit(self)?;
         if self.position.covers(&change) {
+            reachable!("postgres source: a change that was delivered comes again");
             self.output.records.truncate(before);
         } else {
-            (self.position.change, self.position.micros) = (Some(change), self.output.place.micros);
+            self.position.change = Some(change);
+            self.position.micros = self.output.place.micros;
         }
 
         Ok(())
@@ -279,13 +281,17 @@ impl Output {
             headers: header.into_iter().collect(),
         };
 
-        let is_new_key = |new: &Tuple| old.as_ref().is_some_and(|old| table.has_new_key(old, new));
         let new = new.map(|new| with_unchanged(new, old.as_ref()));
-        let has_new_key = new.as_ref().is_some_and(is_new_key);
+        let has_new_key = match (&old, &new) {
+            (Some(old), Some(new)) => table.has_new_key(old, new),
+            _ => false,
+        };
 
         let before = old.as_mut().map(|old| table.image(old)).transpose()?;
         let after = new.map(|mut new| table.image(&mut new)).transpose()?;
         match (before, after) {
+            // An update of the key becomes a delete and a create, each of which names the other
+            // key.
             (Some(before), Some(after)) if has_new_key => {
                 let header = |name: &str, image: &Image| {
                     Some(Header {
@@ -301,17 +307,14 @@ impl Output {
             (Some(before), Some(after))
                 if self.settings.skips_unchanged && before.value == after.value => {}
             (before, Some(after)) if operation == Operation::Update => {
-                let before = before.map_or(Value::Null, |image| image.value);
-                self.event(
-                    table,
-                    Event {
-                        operation: "u",
-                        key: after.key,
-                        before,
-                        after: after.value,
-                        headers: after.headers,
-                    },
-                );
+                let event = Event {
+                    operation: "u",
+                    key: after.key,
+                    before: before.map_or(Value::Null, |image| image.value),
+                    after: after.value,
+                    headers: after.headers,
+                };
+                self.event(table, event);
             }
             (_, Some(after)) => self.event(table, created(after, None)),
             (Some(before), None) => self.event(table, deleted(before, None)),
@@ -340,10 +343,10 @@ impl Output {
     fn message(&mut self, prefix: &str, content: &[u8]) -> Result<()> {
         if self.settings.selection.messages.accepts(prefix)? {
             let transaction = self.count(|| "LOGICAL_DECODING_MESSAGE".to_owned());
-            self.records.push(
-                self.events
-                    .message(prefix, content, &self.place, transaction),
-            );
+            let record = self
+                .events
+                .message(prefix, content, &self.place, transaction);
+            self.records.push(record);
         }
 
         Ok(())
@@ -368,11 +371,8 @@ impl Output {
 
 /// Takes the large values that an update has not changed from the old row, if it has them.
 fn with_unchanged<'a>(mut new: Tuple<'a>, old: Option<&Tuple<'a>>) -> Tuple<'a> {
-    for (cell, known) in new
-        .cells
-        .iter_mut()
-        .zip(old.into_iter().flat_map(|old| &old.cells))
-    {
+    let Some(old) = old else { return new };
+    for (cell, known) in new.cells.iter_mut().zip(&old.cells) {
         if let (Cell::Unchanged, Cell::Text(_)) = (*cell, known) {
             *cell = *known;
         }

@@ -26,18 +26,17 @@ pub fn source_field() -> Field {
     let snapshot = Schema::logical(Type::String, "io.debezium.data.Enum")
         .with_parameter("allowed", marks)
         .or_null();
+    let snapshot = Schema {
+        default: Some(text("false")),
+        ..snapshot
+    };
+
     let fields = vec![
         required("version", Type::String),
         required("connector", Type::String),
         required("name", Type::String),
         required("ts_ms", Type::Int64),
-        Field::new(
-            "snapshot",
-            Schema {
-                default: Some(text("false")),
-                ..snapshot
-            },
-        ),
+        Field::new("snapshot", snapshot),
         required("db", Type::String),
         optional("sequence", Type::String),
         optional("ts_us", Type::Int64),
@@ -68,14 +67,16 @@ pub fn transaction_field() -> Field {
 
 pub fn envelope_schema(row: Schema) -> Schema {
     let row = Arc::new(row);
-    let mut fields = vec![
+    let fields = vec![
         Field::new("before", row.clone()),
         Field::new("after", row),
         source_field(),
         transaction_field(),
+        required("op", Type::String),
+        optional("ts_ms", Type::Int64),
+        optional("ts_us", Type::Int64),
+        optional("ts_ns", Type::Int64),
     ];
-    fields.push(required("op", Type::String));
-    fields.extend(["ts_ms", "ts_us", "ts_ns"].map(|name| optional(name, Type::Int64)));
     Schema {
         version: Some(2),
         ..Schema::new(Type::Struct(fields))

@@ -32,6 +32,7 @@ pub struct Place {
 }
 
 impl Place {
+    /// The field `source.sequence`: the last commit and this position, as a JSON array of strings.
     fn sequence(&self) -> Value {
         let mut sequence = String::with_capacity(40);
         for (separator, lsn) in [('[', self.last_commit), (',', Some(self.lsn))] {
@@ -90,6 +91,57 @@ impl Topic {
     }
 }
 
+fn postgres_struct(name: &str, fields: Vec<Field>) -> Schema {
+    named(&format!("io.debezium.connector.postgresql.{name}"), fields)
+}
+
+fn common_struct(name: &str, fields: Vec<Field>) -> Schema {
+    named(&format!("io.debezium.connector.common.{name}"), fields)
+}
+
+fn message_topic(name: &str, binary: Binary) -> Topic {
+    let prefix = optional("prefix", Type::String);
+    let content = Field::new("content", binary.schema().or_null());
+    let message = postgres_struct("Message", vec![prefix.clone(), content]);
+    let fields = vec![
+        required("op", Type::String),
+        optional("ts_ms", Type::Int64),
+        source_field(),
+        transaction_field(),
+        Field::new("message", message),
+    ];
+
+    let key = postgres_struct("MessageKey", vec![prefix]);
+    Topic::new(name, key, postgres_struct("MessageValue", fields))
+}
+
+fn transaction_topic(name: &str) -> Topic {
+    let table = named(
+        "event.collection",
+        vec![
+            required("data_collection", Type::String),
+            required("event_count", Type::Int64),
+        ],
+    );
+    let id = required("id", Type::String);
+    let fields = vec![
+        required("status", Type::String),
+        id.clone(),
+        optional("event_count", Type::Int64),
+        optional("data_collections", Type::Array(Arc::new(table.or_null()))),
+        required("ts_ms", Type::Int64),
+    ];
+
+    let key = common_struct("TransactionMetadataKey", vec![id]);
+    Topic::new(name, key, common_struct("TransactionMetadataValue", fields))
+}
+
+fn heartbeat_topic(name: &str) -> Topic {
+    let key = common_struct("ServerNameKey", vec![required("serverName", Type::String)]);
+    let value = common_struct("Heartbeat", vec![required("ts_ms", Type::Int64)]);
+    Topic::new(name, key, value)
+}
+
 pub struct Events {
     prefix: String,
     database: String,
@@ -105,89 +157,36 @@ impl Events {
     pub fn new(settings: &Settings, run: &str) -> Events {
         let naming = &settings.naming;
         let binary = settings.modes.binary;
-        let string = Arc::new(Schema::new(Type::String));
-        let header = |(name, value)| Header {
-            name: format!("__debezium.context.{name}"),
-            value: Data::new(&string, text(value)),
-        };
-        let context = [
-            ("connectorLogicalName", naming.prefix.as_str()),
-            ("taskId", "0"),
-            ("connectorName", "postgresql"),
-            ("runId", run),
-        ];
-        let own =
-            |name: &str, fields| named(&format!("io.debezium.connector.postgresql.{name}"), fields);
-        let common =
-            |name: &str, fields| named(&format!("io.debezium.connector.common.{name}"), fields);
 
-        let prefix = optional("prefix", Type::String);
-        let message = Field::new(
-            "message",
-            own(
-                "Message",
-                vec![
-                    prefix.clone(),
-                    Field::new("content", binary.schema().or_null()),
-                ],
-            ),
-        );
+        let mut headers = Vec::new();
+        if settings.has_context_headers {
+            let string = Arc::new(Schema::new(Type::String));
+            let context = [
+                ("connectorLogicalName", naming.prefix.as_str()),
+                ("taskId", "0"),
+                ("connectorName", "postgresql"),
+                ("runId", run),
+            ];
+            for (name, value) in context {
+                headers.push(Header {
+                    name: format!("__debezium.context.{name}"),
+                    value: Data::new(&string, text(value)),
+                });
+            }
+        }
 
-        let message = vec![
-            required("op", Type::String),
-            optional("ts_ms", Type::Int64),
-            source_field(),
-            transaction_field(),
-            message,
-        ];
-
-        let table = named(
-            "event.collection",
-            vec![
-                required("data_collection", Type::String),
-                required("event_count", Type::Int64),
-            ],
-        );
-
-        let id = required("id", Type::String);
-        let time = required("ts_ms", Type::Int64);
-        let tables = optional("data_collections", Type::Array(Arc::new(table.or_null())));
-        let boundary = vec![
-            required("status", Type::String),
-            id.clone(),
-            optional("event_count", Type::Int64),
-            tables,
-            time.clone(),
-        ];
-
-        let server = common("ServerNameKey", vec![required("serverName", Type::String)]);
         Events {
             prefix: naming.prefix.clone(),
             database: settings.login.database.clone(),
             binary,
-            headers: context
-                .into_iter()
-                .filter(|_| settings.has_context_headers)
-                .map(header)
-                .collect(),
-            messages: Topic::new(
-                &format!("{}.message", naming.prefix),
-                own("MessageKey", vec![prefix]),
-                own("MessageValue", message),
-            ),
-            transactions: Topic::new(
-                &naming.transaction_topic,
-                common("TransactionMetadataKey", vec![id]),
-                common("TransactionMetadataValue", boundary),
-            ),
-            heartbeats: Topic::new(
-                &naming.heartbeat_topic,
-                server,
-                common("Heartbeat", vec![time]),
-            ),
+            headers: headers.into_iter().collect(),
+            messages: message_topic(&format!("{}.message", naming.prefix), binary),
+            transactions: transaction_topic(&naming.transaction_topic),
+            heartbeats: heartbeat_topic(&naming.heartbeat_topic),
         }
     }
 
+    /// The values of the fields of `envelope::source_field`, in their order.
     fn source(&self, place: &Place, schema: &str, table: &str) -> Value {
         let origin = place.origin.as_ref();
         Value::Struct(vec![
@@ -234,13 +233,10 @@ impl Events {
                 .collect()
         };
 
+        let value = Data::new(&table.envelope, envelope);
         Record {
             headers,
-            ..Record::new(
-                table.topic.clone(),
-                event.key,
-                Data::new(&table.envelope, envelope),
-            )
+            ..Record::new(table.topic.clone(), event.key, value)
         }
     }
 
@@ -252,42 +248,32 @@ impl Events {
         transaction: Value,
     ) -> Record {
         let message = Value::Struct(vec![text(prefix), self.binary.value(content.to_vec())]);
-        self.messages.record(
-            text(prefix),
-            vec![
-                text("m"),
-                Value::Int64(place.now / 1000),
-                self.source(place, "", ""),
-                transaction,
-                message,
-            ],
-        )
+        let fields = vec![
+            text("m"),
+            Value::Int64(place.now / 1000),
+            self.source(place, "", ""),
+            transaction,
+            message,
+        ];
+        self.messages.record(text(prefix), fields)
     }
 
     /// The begin of a transaction, or its end with the number of events of each table.
     pub fn boundary(&self, place: &Place, counts: Option<&BTreeMap<String, i64>>) -> Record {
-        let table =
-            |(name, count): (&String, &i64)| Value::Struct(vec![text(name), Value::Int64(*count)]);
-        let (status, total, tables) = match counts {
-            Some(counts) => (
-                "END",
-                Value::Int64(counts.values().sum()),
-                Value::Array(counts.iter().map(table).collect()),
-            ),
-            None => ("BEGIN", Value::Null, Value::Null),
+        let id = place.transaction_id();
+        let time = Value::Int64(place.micros / 1000);
+        let Some(counts) = counts else {
+            let fields = vec![text("BEGIN"), id.clone(), Value::Null, Value::Null, time];
+            return self.transactions.record(id, fields);
         };
 
-        let id = place.transaction_id();
-        self.transactions.record(
-            id.clone(),
-            vec![
-                text(status),
-                id,
-                total,
-                tables,
-                Value::Int64(place.micros / 1000),
-            ],
-        )
+        let total = Value::Int64(counts.values().sum());
+        let tables = counts
+            .iter()
+            .map(|(name, count)| Value::Struct(vec![text(name), Value::Int64(*count)]))
+            .collect();
+        let fields = vec![text("END"), id.clone(), total, Value::Array(tables), time];
+        self.transactions.record(id, fields)
     }
 
     pub fn heartbeat(&self, now: i64) -> Record {

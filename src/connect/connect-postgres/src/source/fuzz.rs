@@ -7,8 +7,9 @@ use super::types::{Binary, Decimals, Modes, TypeInfo, Types, Unit};
 use crate::frame::{self, Failure};
 
 /// One type for each decoder of values.
-const TYPES: &str = "bool int2 int4 int8 float4 float8 text numeric money bytea varbit date time timetz timestamp \
-    timestamptz interval hstore vector point line circle lseg box path polygon geometry geography";
+const TYPES: &str = "bool int2 int4 int8 float4 float8 text numeric money bytea varbit date time \
+    timetz timestamp timestamptz interval hstore vector point line circle lseg box path polygon \
+    geometry geography";
 const SCALAR_OID: u32 = 1;
 const ARRAY_OID: u32 = 2;
 

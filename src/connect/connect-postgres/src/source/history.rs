@@ -66,10 +66,8 @@ impl Server {
 
         let mut ancestors = Vec::new();
         if timeline > 1 {
-            match replication
-                .row(&format!("TIMELINE_HISTORY {timeline}"))
-                .await
-            {
+            let command = format!("TIMELINE_HISTORY {timeline}");
+            match replication.row(&command).await {
                 Ok([_, file]) => ancestors = parse_timelines(&file),
                 // The file is missing, so no earlier timeline counts as an ancestor.
                 Err(failure) if failure.is_one_of(&["58P01"]) => {}
@@ -110,25 +108,32 @@ impl Server {
 
         if let Some(timeline) = stored.log.and_then(|log| log.timeline)
             && timeline != self.timeline
-            && !self
-                .ancestors
-                .iter()
-                .any(|&(ancestor, left_at)| ancestor == timeline && offset <= left_at)
+            && !self.follows(timeline, offset)
         {
             return Ok(Some(Loss::OtherTimeline));
         }
 
         Ok((self.end < offset).then_some(Loss::ShortLog))
     }
+
+    /// Whether this server descends from `timeline`, and has not left it before `offset`.
+    fn follows(&self, timeline: u32, offset: Lsn) -> bool {
+        self.ancestors
+            .iter()
+            .any(|&(ancestor, left_at)| ancestor == timeline && offset <= left_at)
+    }
 }
 
 /// From a history file, whose lines have a timeline, a position and a reason.
 pub fn parse_timelines(file: &str) -> Vec<(u32, Lsn)> {
-    let parse_line = |line: &str| {
-        let mut words = line.split_whitespace();
-        Some((words.next()?.parse().ok()?, parse_lsn(words.next()?)?))
-    };
-    file.lines().filter_map(parse_line).collect()
+    file.lines().filter_map(parse_timeline).collect()
+}
+
+fn parse_timeline(line: &str) -> Option<(u32, Lsn)> {
+    let mut words = line.split_whitespace();
+    let timeline = words.next()?.parse().ok()?;
+    let left_at = parse_lsn(words.next()?)?;
+    Some((timeline, left_at))
 }
 
 /// Checks the beginning of a stream against what was delivered.
@@ -179,8 +184,11 @@ impl Replay {
     }
 
     pub fn judge(&mut self, lsn: Lsn, message: &Message) -> Verdict {
+        if self.is_over {
+            return Verdict::Apply;
+        }
+
         match *message {
-            _ if self.is_over => Verdict::Apply,
             // The server describes a table only once.
             Message::Relation(_) => Verdict::Apply,
             _ if self.is_in_delivered_transaction => {
@@ -188,6 +196,7 @@ impl Replay {
                 Verdict::Skip
             }
             Message::Begin { commit, micros, .. } => self.judge_transaction(commit, micros),
+            // The log has passed the place of the expected transaction without sending it.
             _ if self.expected.is_some_and(|anchor| lsn > anchor.lsn) => Verdict::Diverged,
             _ => {
                 self.is_over = self.expected.is_none() && lsn >= self.offset;
@@ -202,14 +211,12 @@ impl Replay {
 
     fn judge_transaction(&mut self, commit: Lsn, micros: i64) -> Verdict {
         let is_before_offset = commit < self.offset;
+        let sent = Anchor {
+            lsn: commit,
+            micros: Some(micros),
+        };
         let is_plausible = match self.expected.take() {
-            Some(anchor) => {
-                anchor
-                    == Anchor {
-                        lsn: commit,
-                        micros: Some(micros),
-                    }
-            }
+            Some(expected) => sent == expected,
             None => !is_before_offset,
         };
         if !is_plausible {

@@ -32,6 +32,7 @@ pub use fuzz::decode_untrusted;
 use milena_connect_api::{
     Batch, BoxFuture, Context, Error, Offsets, Open, Plugin, Result, Source, SourceOffset,
 };
+use milena_probe::reachable;
 use milena_runtime::Runtime;
 use serde_json::{Value as Json, json};
 
@@ -109,20 +110,18 @@ impl Task {
     async fn open(context: Context) -> Result<Task> {
         let mut settings = Settings::read(&context.config).map_err(crate::invalid)?;
         let partition = json!({ "server": settings.naming.prefix });
-        let unusable = || {
-            Error::Fatal(
-                "The stored offset has no `lsn`; correct or reset the offsets of the connector"
-                    .to_owned(),
-            )
+        let stored = match context.offset(&partition) {
+            Some(offset) if !offset.is_null() => {
+                let Some(stored) = Stored::from_offset(offset, &settings.slot.publication) else {
+                    let message = "The stored offset has no `lsn`; correct or reset the offsets of \
+                                   the connector";
+                    return Err(Error::Fatal(message.to_owned()));
+                };
+                Some(stored)
+            }
+            _ => None,
         };
-        let stored = context
-            .offset(&partition)
-            .filter(|offset| !offset.is_null());
-        let stored = stored
-            .map(|offset| {
-                Stored::from_offset(offset, &settings.slot.publication).ok_or_else(unusable)
-            })
-            .transpose()?;
+
         let runtime = context.runtime;
         let mut connection = session::for_queries(&runtime, &settings).await?;
         if let Some(sql) = &settings.initial_statements {
@@ -132,16 +131,13 @@ impl Task {
         let [places] = connection.row("SELECT scale(0::money::numeric)").await?;
         settings.modes.server_money_places = places.parse().unwrap_or(2);
 
-        let settings = Arc::new(settings);
-        let run = run_id(&runtime);
-        let position = Position::default();
         let mut task = Task {
+            run: run_id(&runtime),
             runtime,
-            settings,
-            run,
+            settings: Arc::new(settings),
             partition,
             connection,
-            position,
+            position: Position::default(),
             log: None,
             stage: Stage::BeforeStream(None),
         };
@@ -171,10 +167,11 @@ impl Task {
 
             // Postgres lets a client confirm a position of another log. The slot then skips all
             // changes up to there.
-            if let Some(slot) = slot
-                .as_mut()
-                .filter(|slot| slot.confirmed > server.end && !server.is_standby)
+            if let Some(slot) = &mut slot
+                && slot.confirmed > server.end
+                && !server.is_standby
             {
+                reachable!("postgres source: the slot is beyond the end of the log");
                 slot.restart = None;
             }
         }
@@ -191,15 +188,20 @@ impl Task {
         }
         if start.drops_slot {
             slot::remove(connection, settings).await?;
+            slot = None;
         }
-        let slot = slot.filter(|_| !start.drops_slot);
+
+        // Find where the changes begin. Creating a slot exports a snapshot of exactly that
+        // position.
         let mut exported = None;
         let micros = now_micros(runtime);
         let commit = match (start.position, &mut replication) {
             (Some(position), _) => position.commit,
             (None, None) => {
-                let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END";
-                parse_lsn(&connection.row::<1>(sql).await?[0]).unwrap_or(0)
+                let sql = "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
+                           ELSE pg_current_wal_lsn() END";
+                let [end] = connection.row(sql).await?;
+                parse_lsn(&end).unwrap_or(0)
             }
             (None, Some(exporter)) => {
                 let (lsn, name) = match slot {
@@ -210,6 +212,7 @@ impl Task {
                 lsn
             }
         };
+
         if start.position.is_some() && stored.is_some_and(|stored| stored.position.commit < commit)
         {
             tracing::warn!(
@@ -230,6 +233,7 @@ impl Task {
             micros,
             ..Position::default()
         });
+
         if start.takes_snapshot {
             tracing::info!(
                 "Taking a snapshot of the database {}",
@@ -251,14 +255,16 @@ impl Task {
                 micros,
                 ..self.position
             };
-            self.stage = Stage::Snapshot(
-                Box::new(snapshot),
-                Box::new(Events::new(settings, &self.run)),
-            );
+            let events = Events::new(settings, &self.run);
+            self.stage = Stage::Snapshot(Box::new(snapshot), Box::new(events));
         } else {
             // A connection that has created a slot holds a snapshot, and perhaps a temporary slot.
-            self.stage =
-                Stage::BeforeStream(replication.filter(|_| exported.is_none()).map(Box::new));
+            let reusable = if exported.is_none() {
+                replication
+            } else {
+                None
+            };
+            self.stage = Stage::BeforeStream(reusable.map(Box::new));
         }
         Ok(())
     }
@@ -273,6 +279,7 @@ impl Task {
 
     /// Fails, or begins a new snapshot if the snapshot mode allows that.
     async fn recover(&mut self, loss: Loss) -> Result<()> {
+        reachable!("postgres source: a stream cannot continue from its position");
         self.stage = Stage::BeforeStream(None);
         let stored = self.stored(self.position);
         self.prepare(Some(stored), Some(loss)).await
@@ -331,16 +338,16 @@ impl Task {
             },
         };
 
-        let offset = |position: Position| SourceOffset {
-            partition: self.partition.clone(),
-            offset: self
-                .stored(position)
-                .to_offset(&self.settings.slot.publication),
-        };
-        Ok(Batch {
-            records,
-            offsets: position.map(offset).into_iter().collect(),
-        })
+        let mut offsets = Vec::new();
+        if let Some(position) = position {
+            offsets.push(SourceOffset {
+                partition: self.partition.clone(),
+                offset: self
+                    .stored(position)
+                    .to_offset(&self.settings.slot.publication),
+            });
+        }
+        Ok(Batch { records, offsets })
     }
 }
 
@@ -354,10 +361,8 @@ impl Source for Task {
             let stored = offsets
                 .iter()
                 .rfind(|stored| stored.partition == self.partition);
-            match (
-                &mut self.stage,
-                stored.and_then(|stored| Position::from_offset(&stored.offset)),
-            ) {
+            let position = stored.and_then(|stored| Position::from_offset(&stored.offset));
+            match (&mut self.stage, position) {
                 (Stage::Stream(stream), Some(position)) => stream.confirm(position.commit).await,
                 _ => Ok(()),
             }

@@ -4,6 +4,8 @@ use milena_text::pattern::{self, Pattern, expand_quotes};
 
 use crate::frame::Failure;
 
+const MAX_TOPIC_NAME_BYTES: usize = 249;
+
 /// A regular expression for a whole name, in any case.
 ///
 /// Case and classes such as `\w` cover all of Unicode (the flag `U`), and `.` stops only at `\n`
@@ -58,10 +60,8 @@ pub struct Filter {
 
 impl Filter {
     pub fn accepts(&self, name: &str) -> Result<bool, Failure> {
-        Ok(
-            (self.include.is_empty() || matches_any(&self.include, name)?)
-                && !matches_any(&self.exclude, name)?,
-        )
+        let is_included = self.include.is_empty() || matches_any(&self.include, name)?;
+        Ok(is_included && !matches_any(&self.exclude, name)?)
     }
 }
 
@@ -71,14 +71,16 @@ pub fn is_topic_character(c: char) -> bool {
 
 /// Replaces what Kafka does not allow in the name of a topic. Like Java, it counts UTF-16 units.
 pub fn topic(name: &str) -> String {
-    let replace = |c: char| {
+    let mut topic = String::new();
+    for c in name.chars() {
         if is_topic_character(c) {
-            std::iter::repeat_n(c, 1)
+            topic.push(c);
         } else {
-            std::iter::repeat_n('_', c.len_utf16())
+            topic.extend(std::iter::repeat_n('_', c.len_utf16()));
         }
-    };
-    name.chars().flat_map(replace).take(249).collect()
+    }
+    topic.truncate(MAX_TOPIC_NAME_BYTES);
+    topic
 }
 
 /// How names are made valid for Avro.
@@ -98,15 +100,17 @@ impl Adjustment {
         let mut adjusted = String::new();
         for (index, unit) in name.encode_utf16().enumerate() {
             let c = char::from_u32(unit.into()).unwrap_or(' ');
-            if c.is_ascii_alphabetic()
-                || (index > 0 && (c.is_ascii_digit() || (keeps_dots && c == '.')))
-            {
+            let may_follow = c.is_ascii_digit() || (keeps_dots && c == '.');
+            if c.is_ascii_alphabetic() || (index > 0 && may_follow) {
                 adjusted.push(c);
             } else if self == Adjustment::Unicode {
-                adjusted += &format!("_u{}{unit:x}", if unit < 0x100 { "00" } else { "" });
+                let padding = if unit < 0x100 { "00" } else { "" };
+                adjusted += &format!("_u{padding}{unit:x}");
             } else {
                 adjusted.push('_');
-                adjusted.extend(c.is_ascii_digit().then_some(c));
+                if c.is_ascii_digit() {
+                    adjusted.push(c);
+                }
             }
         }
 

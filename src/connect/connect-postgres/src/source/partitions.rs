@@ -21,16 +21,17 @@ async fn lineage(connection: &mut Connection, oid: Option<u32>) -> Result<Vec<(N
         "WITH RECURSIVE line(part, ancestor) AS ( \
            SELECT oid, oid FROM pg_class WHERE relispartition AND relkind IN ('r', 'p') {only} \
            UNION SELECT part, inhparent FROM line JOIN pg_inherits ON inhrelid = ancestor) \
-         SELECT pn.nspname, p.relname, an.nspname, a.relname FROM line, pg_class p, pg_namespace pn, pg_class a, pg_namespace an \
-         WHERE part <> ancestor AND p.oid = part AND pn.oid = p.relnamespace AND a.oid = ancestor AND an.oid = a.relnamespace"
+         SELECT pn.nspname, p.relname, an.nspname, a.relname \
+         FROM line, pg_class p, pg_namespace pn, pg_class a, pg_namespace an \
+         WHERE part <> ancestor AND p.oid = part AND pn.oid = p.relnamespace \
+         AND a.oid = ancestor AND an.oid = a.relnamespace"
     );
 
-    Ok(connection
-        .rows(&sql)
-        .await?
-        .into_iter()
-        .map(|[a, b, c, d]| ((a, b), (c, d)))
-        .collect())
+    let mut lineage = Vec::new();
+    for [schema, name, ancestor_schema, ancestor_name] in connection.rows(&sql).await? {
+        lineage.push(((schema, name), (ancestor_schema, ancestor_name)));
+    }
+    Ok(lineage)
 }
 
 /// Fails if a captured table is published only through relatives that are not captured.
@@ -63,10 +64,8 @@ pub async fn check_uncaptured(
     let ancestors = lineage(connection, Some(oid)).await?;
     let sql = format!("SELECT FROM pg_class WHERE oid = {oid} AND relkind = 'p'");
     let is_partitioned = !connection.query(&sql).await?.is_empty();
-    if is_partitioned
-        || ancestors
-            .iter()
-            .any(|(_, (schema, name))| settings.selection.has_table(schema, name))
+    let mut ancestors = ancestors.iter().map(|(_, ancestor)| ancestor);
+    if is_partitioned || ancestors.any(|(schema, name)| settings.selection.has_table(schema, name))
     {
         check(connection, settings).await?;
     }
@@ -92,12 +91,10 @@ pub fn judge(
     lineage: &[(Name, Name)],
     published: &BTreeSet<Name>,
 ) -> Result<()> {
-    let captured = captured(
-        settings,
-        lineage
-            .iter()
-            .flat_map(|(partition, ancestor)| [partition, ancestor]),
-    )?;
+    let tables = lineage
+        .iter()
+        .flat_map(|(partition, ancestor)| [partition, ancestor]);
+    let captured = captured(settings, tables)?;
     let is_captured = |table: &Name| captured.contains(table);
 
     // for each table, the names under which its changes come, and whether they are those of its

@@ -11,10 +11,9 @@ const POSTGRES_EPOCH: i64 = 946_684_800_000_000;
 /// From the form `16/B374D848`.
 pub fn parse_lsn(text: &str) -> Option<Lsn> {
     let (high, low) = text.split_once('/')?;
-    Some(
-        i64::from(u32::from_str_radix(high, 16).ok()?) << 32
-            | i64::from(u32::from_str_radix(low, 16).ok()?),
-    )
+    let high = u32::from_str_radix(high, 16).ok()?;
+    let low = u32::from_str_radix(low, 16).ok()?;
+    Some(i64::from(high) << 32 | i64::from(low))
 }
 
 pub fn format_lsn(lsn: Lsn) -> String {
@@ -107,15 +106,20 @@ pub fn parse(body: &[u8]) -> Result<(Lsn, Message<'_>)> {
     let lsn = fields.i64()?;
 
     let message = match tag {
-        b'k' => fields.bytes(8).and_then(|_| {
-            Ok(Message::Keepalive {
+        b'k' => {
+            let _sent_at = fields.i64()?;
+            Message::Keepalive {
                 wants_reply: fields.u8()? != 0,
-            })
-        }),
-        b'w' => fields.bytes(16).and_then(|_| message(&mut fields)),
-        _ => Err(Failure::malformed()),
+            }
+        }
+        b'w' => {
+            let _log_end = fields.i64()?;
+            let _sent_at = fields.i64()?;
+            message(&mut fields)?
+        }
+        _ => return Err(Failure::malformed()),
     };
-    Ok((lsn, message?))
+    Ok((lsn, message))
 }
 
 fn message<'a>(fields: &mut Fields<'a>) -> Result<Message<'a>> {
@@ -126,7 +130,8 @@ fn message<'a>(fields: &mut Fields<'a>) -> Result<Message<'a>> {
             xid: fields.u32()?,
         },
         b'C' => {
-            fields.bytes(9)?;
+            let _flags = fields.u8()?;
+            let _commit = fields.i64()?;
             Message::Commit { end: fields.i64()? }
         }
         b'O' => Message::Origin {
@@ -167,7 +172,8 @@ fn message<'a>(fields: &mut Fields<'a>) -> Result<Message<'a>> {
             Message::Truncate((0..count).map(|_| fields.u32()).collect::<Result<_>>()?)
         }
         b'M' => {
-            fields.bytes(9)?;
+            let _flags = fields.u8()?;
+            let _lsn = fields.i64()?;
             let prefix = fields.name()?;
             let length = fields.u32()?;
             Message::Emitted {
@@ -186,18 +192,16 @@ fn relation(fields: &mut Fields) -> Result<Relation> {
     let identity = fields.u8()?;
     let count = fields.u16()?;
 
-    let column = |_| {
-        let is_identity = fields.u8()? & 1 == 1;
-        let name = fields.name()?.to_owned();
-        Ok(RelationColumn {
-            is_identity,
-            name,
+    let mut columns = Vec::new();
+    for _ in 0..count {
+        columns.push(RelationColumn {
+            is_identity: fields.u8()? & 1 == 1,
+            name: fields.name()?.to_owned(),
             type_oid: fields.u32()?,
             modifier: fields.u32()?.cast_signed(),
-        })
-    };
+        });
+    }
 
-    let columns = (0..count).map(column).collect::<Result<_>>()?;
     Ok(Relation {
         oid,
         schema: schema.to_owned(),
@@ -215,10 +219,10 @@ fn tuple<'a>(fields: &mut Fields<'a>) -> Result<Tuple<'a>> {
         cells.push(match fields.u8()? {
             b'n' => Cell::Null,
             b'u' => Cell::Unchanged,
-            b't' => fields
-                .u32()
-                .and_then(|length| fields.text(length))
-                .map(Cell::Text)?,
+            b't' => {
+                let length = fields.u32()?;
+                Cell::Text(fields.text(length)?)
+            }
             _ => return Err(Failure::malformed()),
         });
     }
@@ -228,15 +232,15 @@ fn tuple<'a>(fields: &mut Fields<'a>) -> Result<Tuple<'a>> {
 
 /// A CopyData with a status update. The server may forget everything before `confirmed`.
 pub fn status_update(received: Lsn, confirmed: Lsn, now_micros: i64, wants_reply: bool) -> Vec<u8> {
-    let numbers = [
-        received,
-        confirmed,
-        confirmed,
-        now_micros.saturating_sub(POSTGRES_EPOCH),
-    ];
-    let head = [b'd', 0, 0, 0, 38, b'r'];
-    head.into_iter()
-        .chain(numbers.into_iter().flat_map(i64::to_be_bytes))
-        .chain([u8::from(wants_reply)])
-        .collect()
+    const LENGTH: u32 = 38;
+
+    let mut message = vec![b'd'];
+    message.extend(LENGTH.to_be_bytes());
+    message.push(b'r');
+    message.extend(received.to_be_bytes());
+    message.extend(confirmed.to_be_bytes()); // flushed
+    message.extend(confirmed.to_be_bytes()); // applied
+    message.extend(now_micros.saturating_sub(POSTGRES_EPOCH).to_be_bytes());
+    message.push(u8::from(wants_reply));
+    message
 }

@@ -16,6 +16,27 @@ pub struct Change {
     pub kind: &'static str,
 }
 
+impl Change {
+    /// `None` if the offset is not inside a transaction.
+    fn from_offset(offset: &Json) -> Option<Change> {
+        let name = offset["messageType"].as_str().unwrap_or("INSERT");
+        let kinds = ["BEGIN", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE"];
+        let kind = kinds.into_iter().find(|kind| *kind == name)?;
+        let number = if kind == "BEGIN" {
+            0
+        } else {
+            offset["lsn_events_processed"].as_u64().unwrap_or(1)
+        };
+
+        Some(Change {
+            xid: offset["txId"].as_i64()?.try_into().ok()?,
+            lsn: offset["lsn_proc"].as_i64()?,
+            number,
+            kind,
+        })
+    }
+}
+
 /// The field that marks our offsets. We confirm only what is stored, so a slot beyond such an
 /// offset has lost changes. Some releases of Debezium advance the slot of a quiet table without
 /// storing an offset.
@@ -130,35 +151,17 @@ impl Position {
 
         // Debezium 2 wrote `true`
         let is_snapshot = offset["snapshot"] == "INITIAL" || offset["snapshot"] == true;
-        let phase = match (
-            is_snapshot,
-            offset["snapshot_completed"] == true || offset["last_snapshot_record"] == true,
-        ) {
+        let is_completed =
+            offset["snapshot_completed"] == true || offset["last_snapshot_record"] == true;
+        let phase = match (is_snapshot, is_completed) {
             (true, false) => Phase::InSnapshot,
             (true, true) => Phase::AfterSnapshot,
             (false, _) => Phase::Streaming,
         };
 
-        let change = || {
-            let name = offset["messageType"].as_str().unwrap_or("INSERT");
-            let kinds = ["BEGIN", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE"];
-            let kind = kinds.into_iter().find(|kind| *kind == name)?;
-            let count = if kind == "BEGIN" {
-                0
-            } else {
-                offset["lsn_events_processed"].as_u64().unwrap_or(1)
-            };
-            Some(Change {
-                xid: number("txId")?.try_into().ok()?,
-                lsn: number("lsn_proc")?,
-                number: count,
-                kind,
-            })
-        };
-
         Some(Position {
             commit,
-            change: change(),
+            change: Change::from_offset(offset),
             phase,
             micros: number("ts_usec").unwrap_or(0),
             anchor: None,
@@ -169,26 +172,30 @@ impl Position {
     fn to_offset(self) -> Json {
         let Position { commit, micros, .. } = self;
         match (self.phase, self.change) {
-            (
-                Phase::Streaming,
-                Some(Change {
-                    xid,
-                    lsn,
-                    number,
-                    kind,
-                }),
-            ) => json!({
-                "lsn": lsn, "lsn_proc": lsn, "lsn_commit": commit, "lsn_events_processed": number,
-                "messageType": kind, "txId": xid, "ts_usec": micros,
+            (Phase::Streaming, Some(change)) => json!({
+                "lsn": change.lsn,
+                "lsn_proc": change.lsn,
+                "lsn_commit": commit,
+                "lsn_events_processed": change.number,
+                "messageType": change.kind,
+                "txId": change.xid,
+                "ts_usec": micros,
             }),
             (Phase::Streaming, None) => json!({
-                "lsn": commit, "lsn_proc": commit, "lsn_commit": commit, "messageType": "COMMIT", "ts_usec": micros,
+                "lsn": commit,
+                "lsn_proc": commit,
+                "lsn_commit": commit,
+                "messageType": "COMMIT",
+                "ts_usec": micros,
             }),
             (phase, _) => {
                 let is_over = phase == Phase::AfterSnapshot;
                 json!({
-                    "lsn": commit, "ts_usec": micros,
-                    "snapshot": "INITIAL", "snapshot_completed": is_over, "last_snapshot_record": is_over,
+                    "lsn": commit,
+                    "ts_usec": micros,
+                    "snapshot": "INITIAL",
+                    "snapshot_completed": is_over,
+                    "last_snapshot_record": is_over,
                 })
             }
         }

@@ -179,11 +179,10 @@ impl Publication {
         let name = &settings.slot.publication;
         let captured = catalog::tables(connection, settings).await?;
 
-        if let Some(tables) = names(
-            captured
-                .iter()
-                .filter(|table| !self.has_changes_of(table.oid)),
-        ) {
+        let unpublished = captured
+            .iter()
+            .filter(|table| !self.has_changes_of(table.oid));
+        if let Some(tables) = names(unpublished) {
             tracing::warn!(
                 "The publication {name} sends no changes of these captured tables: {tables}"
             );
@@ -265,7 +264,7 @@ async fn published_tables(
         let table = Published {
             hidden,
             is_restricted: has_list || !filter.is_empty(),
-            filter: Some(filter).filter(|filter| !filter.is_empty()),
+            filter: (!filter.is_empty()).then_some(filter),
             is_partitioned: kind == "p",
         };
         tables.insert(number(&oid)?, table);

@@ -32,24 +32,27 @@ pub async fn missing_values(
 ) -> Result<Vec<(usize, String)>> {
     let definition = &table.definition;
     let name = |column: usize| escape_identifier(&definition.columns[column].name);
-    let is_missing = |&column: &usize| {
-        new.cells.get(column) == Some(&Cell::Unchanged)
-            && table.reads(column)
-            && readable.has_column(&definition.columns[column].name)
-    };
-    let missing: Vec<usize> = (0..definition.columns.len()).filter(is_missing).collect();
+
+    let mut missing = Vec::new();
+    for (index, column) in definition.columns.iter().enumerate() {
+        let is_unchanged = new.cells.get(index) == Some(&Cell::Unchanged);
+        if is_unchanged && table.reads(index) && readable.has_column(&column.name) {
+            missing.push(index);
+        }
+    }
     if missing.is_empty() || table.key_columns().next().is_none() {
         return Ok(Vec::new());
     }
 
-    let equals = |column: usize| match new.cells.get(column) {
-        Some(Cell::Text(text)) => Some(format!("{} = {}", name(column), escape_literal(text))),
-        _ => None,
-    };
-    let Some(conditions) = table.key_columns().map(equals).collect::<Option<Vec<_>>>() else {
-        return Ok(Vec::new());
-    };
+    let mut conditions = Vec::new();
+    for column in table.key_columns() {
+        let Some(Cell::Text(text)) = new.cells.get(column) else {
+            return Ok(Vec::new());
+        };
+        conditions.push(format!("{} = {}", name(column), escape_literal(text)));
+    }
 
+    // Wait until this session can see the transaction.
     let is_running = format!("SELECT true FROM pg_locks WHERE transactionid = '{xid}' AND granted");
     for _ in 0..VISIBILITY_ATTEMPTS {
         if connection.query(&is_running).await?.is_empty() {
@@ -58,6 +61,7 @@ pub async fn missing_values(
         runtime.sleep(VISIBILITY_PAUSE).await;
     }
 
+    // A row has an empty string for NULL, so each value comes with the count of its nulls.
     let list: Vec<String> = missing
         .iter()
         .map(|&column| format!("num_nulls({0}), {0}", name(column)))
@@ -91,9 +95,12 @@ pub async fn missing_values(
         return Ok(Vec::new());
     };
 
-    let values = missing.into_iter().zip(row.as_chunks::<2>().0);
-    Ok(values
-        .filter(|(_, [nulls, _])| nulls == "0")
-        .map(|(column, [_, text])| (column, text.clone()))
-        .collect())
+    let (pairs, _) = row.as_chunks::<2>();
+    let mut values = Vec::new();
+    for (column, [nulls, text]) in missing.into_iter().zip(pairs) {
+        if nulls == "0" {
+            values.push((column, text.clone()));
+        }
+    }
+    Ok(values)
 }

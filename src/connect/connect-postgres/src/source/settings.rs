@@ -70,6 +70,28 @@ pub struct Identity {
     pub index: String,
 }
 
+impl Identity {
+    /// From an item of `replica.identity.autoset.values`.
+    fn parse(entry: &str) -> Option<Identity> {
+        let (tables, rest) = entry.split_once(':')?;
+        let rest = rest.to_lowercase();
+        let words: Vec<&str> = rest.split_whitespace().collect();
+        let (letter, index) = match words[..] {
+            ["default"] => ("d", String::new()),
+            ["full"] => ("f", String::new()),
+            ["nothing"] => ("n", String::new()),
+            ["index", name] => ("i", name.to_owned()),
+            _ => return None,
+        };
+
+        Some(Identity {
+            tables: names::pattern(tables).ok()?,
+            letter,
+            index,
+        })
+    }
+}
+
 #[derive(Clone)]
 pub struct Snapshot {
     /// Taken unless the offset says that one is complete.
@@ -235,7 +257,24 @@ impl Reader {
     }
 
     fn tls(&mut self) -> Tls {
-        let key = |name: &str, prefers_driver: bool| {
+        let usual = self.read_tls(false);
+        let with_driver_mode = self.read_tls(true);
+
+        // to ignore the stricter of two modes would weaken the connection without a word
+        match (usual, with_driver_mode) {
+            (Ok(usual), Ok(other)) if other.mode > usual.mode => other,
+            (Ok(usual), Ok(_)) => usual,
+            (Err((key, reason)), _) | (_, Err((key, reason))) => {
+                self.refuse(&key, reason);
+                Tls::default()
+            }
+        }
+    }
+
+    /// With `prefers_driver`, a mode under `driver.` wins over one under `database.`. An error has
+    /// the key and the reason.
+    fn read_tls(&self, prefers_driver: bool) -> Result<Tls, (String, &'static str)> {
+        let key_of = |name: &str| {
             let key = format!("driver.{name}");
             let sets_mode = matches!(name, "ssl" | "sslmode") && self.given(&key).is_some();
             if prefers_driver && sets_mode {
@@ -244,34 +283,16 @@ impl Reader {
                 self.driver_key(name)
             }
         };
-
-        let read = |prefers_driver| {
-            Tls::read(|name| self.given(&key(name, prefers_driver)))
-                .map_err(|(name, reason)| (key(name, prefers_driver), reason))
-        };
-
-        // to ignore the stricter of two modes would weaken the connection without a word
-        match (read(false), read(true)) {
-            (Ok(one), Ok(other)) if other.mode > one.mode => other,
-            (Ok(one), Ok(_)) => one,
-            (Err((key, reason)), _) | (_, Err((key, reason))) => {
-                self.refuse(&key, reason);
-                Tls::default()
-            }
-        }
+        Tls::read(|name| self.given(&key_of(name))).map_err(|(name, reason)| (key_of(name), reason))
     }
 
     fn login(&mut self) -> Login {
         let tls = self.tls();
-        let port = self
-            .config
-            .parse::<i32>("database.port")
-            .unwrap_or(0)
-            .try_into()
-            .unwrap_or_else(|_| {
-                self.refuse("database.port", "a port is at most 65535");
-                0
-            });
+        let port: i32 = self.config.parse("database.port").unwrap_or(0);
+        let port = u16::try_from(port).unwrap_or_else(|_| {
+            self.refuse("database.port", "a port is at most 65535");
+            0
+        });
 
         Login {
             host: self.text("database.hostname"),
@@ -294,9 +315,10 @@ impl Reader {
 
     fn slot(&mut self) -> Slot {
         let name = self.text("slot.name");
-        if !(1..=63).contains(&name.len())
-            || name.contains(|c| !matches!(c, 'a'..='z' | '0'..='9' | '_'))
-        {
+        let has_valid_characters = name
+            .chars()
+            .all(|c| matches!(c, 'a'..='z' | '0'..='9' | '_'));
+        if !(1..=63).contains(&name.len()) || !has_valid_characters {
             self.refuse(
                 "slot.name",
                 "a slot name has 1 to 63 lower-case letters, digits and underscores",
@@ -322,26 +344,13 @@ impl Reader {
     }
 
     fn identities(&mut self) -> Vec<Identity> {
-        let identity = |entry: &str| {
-            let (tables, rest) = entry.split_once(':')?;
-            let (letter, index) = match rest.to_lowercase().split_whitespace().collect::<Vec<_>>()[..]
-            {
-                ["default"] => ("d", String::new()),
-                ["full"] => ("f", String::new()),
-                ["nothing"] => ("n", String::new()),
-                ["index", name] => ("i", name.to_owned()),
-                _ => return None,
-            };
-
-            Some(Identity {
-                tables: names::pattern(tables).ok()?,
-                letter,
-                index,
-            })
-        };
-
         let key = "replica.identity.autoset.values";
-        let identities: Option<Vec<_>> = self.config.list(key).into_iter().map(identity).collect();
+        let identities: Option<Vec<_>> = self
+            .config
+            .list(key)
+            .into_iter()
+            .map(Identity::parse)
+            .collect();
         if identities.is_none() {
             self.refuse(
                 key,
@@ -358,20 +367,22 @@ impl Reader {
                 .flag(&format!("snapshot.mode.configuration.based.{name}"))
         };
 
-        let (at_first, always, after_loss, then_streams) =
-            match self.choice("snapshot.mode").as_str() {
-                "always" => (true, true, true, true),
-                "initial_only" => (true, false, false, false),
-                "no_data" | "never" => (false, false, false, true),
-                "when_needed" => (true, false, true, true),
-                "configuration_based" => (
-                    chosen("snapshot.data"),
-                    chosen("snapshot.data"),
-                    chosen("snapshot.on.data.error"),
-                    chosen("start.stream"),
-                ),
-                _ => (true, false, false, true),
-            };
+        let mode = self.choice("snapshot.mode");
+        let at_first;
+        let always;
+        let after_loss;
+        let then_streams;
+        if mode == "configuration_based" {
+            at_first = chosen("snapshot.data");
+            always = at_first;
+            after_loss = chosen("snapshot.on.data.error");
+            then_streams = chosen("start.stream");
+        } else {
+            at_first = mode != "no_data" && mode != "never";
+            always = mode == "always";
+            after_loss = mode == "always" || mode == "when_needed";
+            then_streams = mode != "initial_only";
+        }
 
         let key = "snapshot.select.statement.overrides";
         let mut queries = BTreeMap::new();
@@ -382,23 +393,25 @@ impl Reader {
             }
         }
 
-        let locks_all = self.choice("snapshot.locking.mode") == "shared";
-        let tables = self.patterns("snapshot.include.collection.list");
         Snapshot {
             at_first,
             always,
             after_loss,
             then_streams,
-            locks_all,
-            tables,
+            locks_all: self.choice("snapshot.locking.mode") == "shared",
+            tables: self.patterns("snapshot.include.collection.list"),
             queries,
         }
     }
 
     fn patterns(&mut self, key: &str) -> Vec<Pattern> {
-        names::patterns(&self.text(key))
-            .map_err(|reason| self.refuse(key, reason))
-            .unwrap_or_default()
+        match names::patterns(&self.text(key)) {
+            Ok(patterns) => patterns,
+            Err(reason) => {
+                self.refuse(key, reason);
+                Vec::new()
+            }
+        }
     }
 
     fn filter(&mut self, what: &str) -> Filter {
@@ -416,38 +429,22 @@ impl Reader {
 
     fn selection(&mut self) -> Selection {
         let mut keys = Vec::new();
-        for entry in self
-            .text("message.key.columns")
-            .split(';')
-            .filter(|entry| !entry.trim().is_empty())
-        {
-            let found = entry
-                .split_once(':')
-                .ok_or_else(|| "the form is table:column,column;table:column".to_owned());
-            let columns = found.and_then(|(table, columns)| {
-                columns
-                    .split(',')
-                    .map(|column| {
-                        names::pattern(&format!(r"(?:{})\.(?:{})", table.trim(), column.trim()))
-                    })
-                    .collect()
-            });
-
-            keys.extend::<Vec<_>>(
-                columns
-                    .map_err(|reason| self.refuse("message.key.columns", reason))
-                    .unwrap_or_default(),
-            );
+        for entry in self.text("message.key.columns").split(';') {
+            if entry.trim().is_empty() {
+                continue;
+            }
+            match key_patterns(entry) {
+                Ok(patterns) => keys.extend(patterns),
+                Err(reason) => self.refuse("message.key.columns", reason),
+            }
         }
 
         let mut masks = self.masks("column.mask.with.", Mask::Stars);
         masks.extend(self.masks("column.truncate.to.", Mask::Truncate));
 
-        let schemas = self.filter("schema");
-        let tables = self.filter("table");
         Selection {
-            schemas,
-            tables,
+            schemas: self.filter("schema"),
+            tables: self.filter("table"),
             columns: self.filter("column"),
             messages: self.filter("message.prefix"),
             keys,
@@ -459,11 +456,10 @@ impl Reader {
         let mut masks = Vec::new();
         for rest in self.config.under(prefix).0.into_keys() {
             let key = format!("{prefix}{rest}");
-            match rest
+            let width = rest
                 .strip_suffix(".chars")
-                .and_then(|number| number.parse().ok())
-                .map(mask)
-            {
+                .and_then(|number| number.parse().ok());
+            match width.map(mask) {
                 Some(Mask::Stars(count)) if count > MAX_WIDTH => {
                     self.refuse(&key, format!("a mask has at most {MAX_WIDTH} characters"))
                 }
@@ -569,4 +565,17 @@ impl Reader {
             placeholder,
         }
     }
+}
+
+/// The patterns of the columns in an entry of `message.key.columns`.
+fn key_patterns(entry: &str) -> Result<Vec<Pattern>, String> {
+    let Some((table, columns)) = entry.split_once(':') else {
+        return Err("the form is table:column,column;table:column".to_owned());
+    };
+
+    let table = table.trim();
+    columns
+        .split(',')
+        .map(|column| names::pattern(&format!(r"(?:{table})\.(?:{})", column.trim())))
+        .collect()
 }

@@ -27,26 +27,25 @@ pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Op
     // Older servers lack some columns: wal_status came in 13, conflicting in 16, the others in 17.
     let sql = format!(
         "SELECT plugin, database = current_database(), restart_lsn, confirmed_flush_lsn, active, \
-           j ->> 'wal_status' = 'lost' OR j ->> 'conflicting' = 'true' OR j ->> 'invalidation_reason' IS NOT NULL, \
+         j ->> 'wal_status' = 'lost' OR j ->> 'conflicting' = 'true' \
+         OR j ->> 'invalidation_reason' IS NOT NULL, \
            j ->> 'synced' = 'true' AND pg_is_in_recovery() \
          FROM pg_replication_slots s, to_json(s) j WHERE slot_name = {}",
         escape_literal(name)
     );
 
-    let Some(
-        [
-            plugin,
-            is_ours,
-            restart,
-            confirmed,
-            active,
-            is_invalid,
-            awaits_promotion,
-        ],
-    ) = connection.rows(&sql).await?.pop()
-    else {
+    let Some(row) = connection.rows(&sql).await?.pop() else {
         return Ok(None);
     };
+    let [
+        plugin,
+        is_ours,
+        restart,
+        confirmed,
+        active,
+        is_invalid,
+        awaits_promotion,
+    ] = row;
 
     if is_ours != "t" {
         return Err(Error::Fatal(format!(
@@ -67,12 +66,17 @@ pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Op
         )));
     }
 
-    let confirmed = parse_lsn(&confirmed).ok_or_else(|| {
-        Error::Retriable(format!(
+    let Some(confirmed) = parse_lsn(&confirmed) else {
+        return Err(Error::Retriable(format!(
             "The replication slot {name} is still being created"
-        ))
-    })?;
-    let restart = parse_lsn(&restart).filter(|_| is_invalid != "t");
+        )));
+    };
+
+    let restart = if is_invalid == "t" {
+        None
+    } else {
+        parse_lsn(&restart)
+    };
     Ok(Some(SlotState {
         restart,
         confirmed,
@@ -83,12 +87,8 @@ pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Op
 pub async fn remove(connection: &mut Connection, settings: &Settings) -> Result<()> {
     let name = &settings.slot.name;
     tracing::warn!("Dropping the replication slot {name}, which can no longer be read");
-    connection
-        .query(&format!(
-            "SELECT pg_drop_replication_slot({})",
-            escape_literal(name)
-        ))
-        .await?;
+    let sql = format!("SELECT pg_drop_replication_slot({})", escape_literal(name));
+    connection.query(&sql).await?;
     Ok(())
 }
 
@@ -101,44 +101,35 @@ pub async fn create(replication: &mut Connection, settings: &Settings) -> Result
         "EXPORT_SNAPSHOT"
     };
 
-    created(
-        replication,
-        &format!(
-            "{} LOGICAL pgoutput {options}",
-            escape_identifier(&settings.slot.name)
-        ),
-    )
-    .await
+    let name = escape_identifier(&settings.slot.name);
+    create_slot(replication, &format!("{name} LOGICAL pgoutput {options}")).await
 }
 
 /// Like `create`, for a slot that ends with the connection.
 pub async fn create_temporary(replication: &mut Connection, random: u64) -> Result<(Lsn, String)> {
-    created(
-        replication,
-        &format!("milena_snapshot_{random:x} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT"),
-    )
-    .await
+    let arguments =
+        format!("milena_snapshot_{random:x} TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT");
+    create_slot(replication, &arguments).await
 }
 
-async fn created(replication: &mut Connection, arguments: &str) -> Result<(Lsn, String)> {
-    let [_, lsn, snapshot, _] = replication
-        .row(&format!("CREATE_REPLICATION_SLOT {arguments}"))
-        .await?;
+async fn create_slot(replication: &mut Connection, arguments: &str) -> Result<(Lsn, String)> {
+    let command = format!("CREATE_REPLICATION_SLOT {arguments}");
+    let [_, lsn, snapshot, _] = replication.row(&command).await?;
     Ok((parse_lsn(&lsn).ok_or_else(Failure::malformed)?, snapshot))
 }
 
-/// It must exist before the slot, since the server reads it as it was at the time of each change.
+/// Creates or alters the publication. It must exist before the slot, since the server reads it as
+/// it was at the time of each change.
 pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result<()> {
     let name = &settings.slot.publication;
     let mode = settings.slot.publication_mode.as_str();
     let literal = escape_literal(name);
     let identifier = escape_identifier(name);
-    let existing = connection
-        .rows(&format!(
-            "SELECT puballtables FROM pg_publication WHERE pubname = {literal}"
-        ))
-        .await?
-        .pop();
+
+    let sql = format!("SELECT puballtables FROM pg_publication WHERE pubname = {literal}");
+    let existing = connection.rows(&sql).await?.pop();
+    let is_for_all_tables = existing.map(|[all]| all == "t");
+
     let options = publication_options(settings, connection.version);
     let refuse = |reason: &str| {
         Err(Error::Fatal(format!(
@@ -146,7 +137,7 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
         )))
     };
 
-    let sql = match (mode, existing.map(|[all]| all == "t")) {
+    let sql = match (mode, is_for_all_tables) {
         ("disabled", None) => return refuse("does not exist"),
         ("filtered", Some(true)) => return refuse("is for all tables"),
         ("filtered", existing) => {
@@ -155,13 +146,13 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
                 .iter()
                 .map(|table| qualified(&table.schema, &table.name))
                 .collect();
+
             let sql = format!(
                 "SELECT nspname, relname FROM pg_publication p, pg_publication_rel, pg_class c, pg_namespace n \
                  WHERE pubname = {literal} AND prpubid = p.oid AND c.oid = prrelid AND n.oid = relnamespace"
             );
-            let present: BTreeSet<String> = connection
-                .rows(&sql)
-                .await?
+            let rows = connection.rows(&sql).await?;
+            let present: BTreeSet<String> = rows
                 .iter()
                 .map(|[schema, name]| qualified(schema, name))
                 .collect();
@@ -270,12 +261,9 @@ pub async fn set_identities(connection: &mut Connection, settings: &Settings) ->
                 "n" => "NOTHING".to_owned(),
                 _ => format!("USING INDEX {}", escape_identifier(&identity.index)),
             };
-            connection
-                .query(&format!(
-                    "ALTER TABLE {} REPLICA IDENTITY {clause}",
-                    qualified(&table.schema, &table.name)
-                ))
-                .await?;
+            let name = qualified(&table.schema, &table.name);
+            let sql = format!("ALTER TABLE {name} REPLICA IDENTITY {clause}");
+            connection.query(&sql).await?;
         }
     }
 

@@ -85,14 +85,13 @@ impl Snapshot {
             }
         }
 
-        for table in tables.iter().filter(|_| settings.snapshot.locks_all) {
-            connection
-                .query(&format!(
-                    "SELECT FROM {} LIMIT 0",
-                    qualified(&table.schema, &table.name)
-                ))
-                .await
-                .map_err(outdated)?;
+        if settings.snapshot.locks_all {
+            // A query holds its lock on the table until the transaction ends.
+            for table in &tables {
+                let name = qualified(&table.schema, &table.name);
+                let sql = format!("SELECT FROM {name} LIMIT 0");
+                connection.query(&sql).await.map_err(outdated)?;
+            }
         }
 
         Ok(Snapshot {
@@ -123,7 +122,9 @@ impl Snapshot {
                 }
 
                 connection.query("COMMIT").await?;
-                records.extend(self.held.take().map(|held| held.release("last")));
+                if let Some(last) = self.held.take() {
+                    records.push(last.release("last"));
+                }
                 self.is_complete = true;
                 break;
             };
@@ -155,11 +156,9 @@ impl Snapshot {
                         is_first: self.held.is_none(),
                         starts_table,
                     };
-                    records.extend(
-                        self.held
-                            .replace(held)
-                            .map(|held| held.followed(starts_table)),
-                    );
+                    if let Some(previous) = self.held.replace(held) {
+                        records.push(previous.release_before_row(starts_table));
+                    }
                 }
                 Frame { tag: b'Z', .. } => self.reading = None,
                 _ => {}
@@ -181,21 +180,18 @@ impl Snapshot {
         relation
             .columns
             .retain(|column| readable.has_column(&column.name));
-        let table = Table::new(
-            catalog::definition(connection, relation, &self.settings.modes).await?,
-            &self.settings,
-        )?;
-        let columns = table
-            .definition
-            .columns
-            .iter()
-            .enumerate()
-            .filter(|(index, _)| table.reads(*index));
-        let list = columns
-            .map(|(_, column)| escape_identifier(&column.name))
-            .collect::<Vec<_>>()
-            .join(", ");
+        let definition = catalog::definition(connection, relation, &self.settings.modes).await?;
+        let table = Table::new(definition, &self.settings)?;
+
+        let mut columns = Vec::new();
+        for (index, column) in table.definition.columns.iter().enumerate() {
+            if table.reads(index) {
+                columns.push(escape_identifier(&column.name));
+            }
+        }
+        let list = columns.join(", ");
         let select = format!("SELECT {list} FROM {}", readable.rows_of(&name));
+
         // The empty query takes the lock. A table that was rewritten before would look empty to
         // this transaction.
         let sql = format!(
@@ -208,10 +204,8 @@ impl Snapshot {
             )));
         }
 
-        let query = match (
-            self.settings.snapshot.queries.get(&table.definition.id()),
-            readable.filter,
-        ) {
+        let user_query = self.settings.snapshot.queries.get(&table.definition.id());
+        let query = match (user_query, readable.filter) {
             (None, _) => select,
             (Some(own), None) => own.clone(),
             (Some(own), Some(filter)) => {
@@ -255,12 +249,16 @@ impl Reading {
 }
 
 impl Held {
-    fn followed(self, by_other_table: bool) -> Record {
-        let mark = match (self.is_first, by_other_table, self.starts_table) {
-            (true, _, _) => "first",
-            (_, true, _) => "last_in_data_collection",
-            (_, _, true) => "first_in_data_collection",
-            _ => "true",
+    /// The record with its mark, now that another row follows it.
+    fn release_before_row(self, is_of_other_table: bool) -> Record {
+        let mark = if self.is_first {
+            "first"
+        } else if is_of_other_table {
+            "last_in_data_collection"
+        } else if self.starts_table {
+            "first_in_data_collection"
+        } else {
+            "true"
         };
         self.release(mark)
     }

@@ -30,6 +30,7 @@ pub fn decide(
     let checks = settings.slot.checks_offset;
     let is_unfinished = stored.is_none_or(|stored| stored.position.phase == Phase::InSnapshot);
     let takes_snapshot = mode.always || (mode.at_first && is_unfinished);
+
     let start = |position| {
         Ok(Start {
             takes_snapshot,
@@ -37,6 +38,8 @@ pub fn decide(
             drops_slot: false,
         })
     };
+
+    // Changes may be lost, and only a snapshot makes up for that.
     let recover = |reason: &str, drops_slot| {
         if takes_snapshot || mode.after_loss {
             return Ok(Start {
@@ -57,69 +60,71 @@ pub fn decide(
     if let Some(loss) = loss
         && (checks || loss == Loss::NoPublication)
     {
-        return recover(
-            loss.reason(),
-            slot.is_some_and(|slot| slot.restart.is_none()),
-        );
+        let is_invalidated = slot.is_some_and(|slot| slot.restart.is_none());
+        return recover(loss.reason(), is_invalidated);
     }
+    if !mode.then_streams {
+        return start(None);
+    }
+
     // Without checks the changes go on from the slot, since the position of another log would skip
     // some.
-    let stored = stored.filter(|_| loss.is_none());
+    let stored = if loss.is_none() { stored } else { None };
 
-    match (stored, slot) {
-        _ if !mode.then_streams => start(None),
-        (None, Some(SlotState { restart: None, .. })) => Ok(Start {
+    if slot.is_some_and(|slot| slot.restart.is_none()) {
+        if stored.is_some() {
+            return after_loss("was invalidated by Postgres", true);
+        }
+        return Ok(Start {
             takes_snapshot,
             position: None,
             drops_slot: true,
-        }),
-        (_, Some(SlotState { restart: None, .. })) => {
-            after_loss("was invalidated by Postgres", true)
-        }
-        (None, slot) => start(slot.filter(|_| !takes_snapshot).map(|slot| Position {
-            commit: slot.confirmed,
-            phase: Phase::AfterSnapshot,
-            ..Position::default()
-        })),
-        (
-            Some(Stored {
-                position,
-                bounds_slot,
-                ..
-            }),
-            Some(
-                slot @ SlotState {
-                    restart: Some(restart),
-                    ..
-                },
-            ),
-        ) if restart <= position.commit || !checks => {
-            if slot.confirmed <= position.commit || !bounds_slot || !checks {
-                // Postgres starts there anyway, and the slot must not go back
-                let commit = position.commit.max(slot.confirmed);
-                let anchor = position
-                    .anchor
-                    .filter(|_| checks && commit == position.commit);
-                start(Some(Position {
-                    commit,
-                    anchor,
-                    ..position
-                }))
-            } else if slot.is_active {
-                // without transactions, the last owner of the task may still store offsets
-                Err(Error::Retriable(format!(
-                    "Another client is reading the replication slot {name}"
-                )))
-            } else {
-                after_loss(
-                    "was advanced beyond the stored offset, probably by another client",
-                    false,
-                )
-            }
-        }
-        (Some(_), _) if checks || mode.after_loss => {
-            after_loss("is missing or no longer has the stored offset", false)
-        }
-        (Some(_), _) => start(None),
+        });
     }
+
+    let Some(stored) = stored else {
+        return match slot {
+            Some(slot) if !takes_snapshot => start(Some(Position {
+                commit: slot.confirmed,
+                phase: Phase::AfterSnapshot,
+                ..Position::default()
+            })),
+            _ => start(None),
+        };
+    };
+    let position = stored.position;
+
+    let keeps_offset = |slot: &SlotState| {
+        slot.restart
+            .is_some_and(|restart| restart <= position.commit)
+    };
+    let slot = match slot {
+        Some(slot) if keeps_offset(&slot) || !checks => slot,
+        _ if checks || mode.after_loss => {
+            return after_loss("is missing or no longer has the stored offset", false);
+        }
+        _ => return start(None),
+    };
+
+    if checks && stored.bounds_slot && slot.confirmed > position.commit {
+        if slot.is_active {
+            // without transactions, the last owner of the task may still store offsets
+            return Err(Error::Retriable(format!(
+                "Another client is reading the replication slot {name}"
+            )));
+        }
+        return after_loss(
+            "was advanced beyond the stored offset, probably by another client",
+            false,
+        );
+    }
+
+    // Postgres starts there anyway, and the slot must not go back
+    let commit = position.commit.max(slot.confirmed);
+    let keeps_anchor = checks && commit == position.commit;
+    start(Some(Position {
+        commit,
+        anchor: if keeps_anchor { position.anchor } else { None },
+        ..position
+    }))
 }

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_connect_api::{Error, Record, Result};
+use milena_probe::reachable;
 use milena_runtime::Runtime;
 use postgres_protocol::escape::escape_identifier;
 
 use super::changes::Changes;
 use super::events::Events;
 use super::history::{Loss, Replay, Verdict};
-use super::pgoutput::{self, Cell, Lsn, Message, format_lsn};
+use super::pgoutput::{self, Cell, Lsn, Message, Relation, format_lsn};
 use super::position::Position;
 use super::publication::Publication;
 use super::settings::Settings;
@@ -86,16 +87,16 @@ impl Stream {
         // invalidated or dropped. The next start of the task decides what follows from that.
         let started = start_replication(&mut connection, settings, Replay::start(&position)).await;
         let name = &settings.slot.name;
-        let Some(slot) = slot::find(catalog, settings)
-            .await?
-            .filter(|slot| slot.restart.is_some())
-        else {
+        let slot = slot::find(catalog, settings).await?;
+        let Some(slot) = slot.filter(|slot| slot.restart.is_some()) else {
+            reachable!("postgres source: the slot is lost before the stream starts");
             return Err(Error::Retriable(format!(
                 "The replication slot {name} was dropped or invalidated"
             )));
         };
         started?;
         if settings.slot.checks_offset && slot.confirmed > position.commit {
+            reachable!("postgres source: the slot advances before the stream starts");
             return Err(Error::Retriable(format!(
                 "Another client has advanced the replication slot {name}"
             )));
@@ -140,11 +141,10 @@ impl Stream {
         }
 
         self.collect(catalog, start).await?;
+
         let now = (self.elapsed)();
-        if let Some(interval) = self
-            .settings
-            .heartbeat
-            .filter(|_| now >= self.next_heartbeat)
+        if let Some(interval) = self.settings.heartbeat
+            && now >= self.next_heartbeat
         {
             self.next_heartbeat = now.saturating_add(interval);
             if let Some(sql) = &self.settings.heartbeat_query {
@@ -152,15 +152,15 @@ impl Stream {
             }
 
             let output = &mut self.changes.output;
-            output
-                .records
-                .push(output.events.heartbeat(now_micros(&self.runtime)));
+            let heartbeat = output.events.heartbeat(now_micros(&self.runtime));
+            output.records.push(heartbeat);
         }
 
         let records = std::mem::take(&mut self.changes.output.records);
         let position = self.changes.position;
-        let is_due = self.reported.is_none_or(|(last, at)| {
-            last != position && (self.is_awaited || now - at >= self.settings.slot.quiet_interval)
+        let is_due = self.reported.is_none_or(|(last, reported_at)| {
+            last != position
+                && (self.is_awaited || now - reported_at >= self.settings.slot.quiet_interval)
         });
         if records.is_empty() && !is_due {
             return Ok((records, None));
@@ -171,33 +171,30 @@ impl Stream {
         Ok((records, Some(position)))
     }
 
+    /// Handles messages until the batch is full or its time is up.
     async fn collect(&mut self, catalog: &mut Connection, start: Duration) -> Streamed<()> {
-        let heartbeat = self
-            .settings
-            .heartbeat
-            .map_or(Duration::MAX, |_| self.next_heartbeat);
+        let mut end = start + POLL_TIME;
+        if self.settings.heartbeat.is_some() {
+            end = self.next_heartbeat.clamp(start + PAUSE, end);
+        }
 
-        let mut end = heartbeat.clamp(start + PAUSE, start + POLL_TIME);
         let mut bytes = 0;
         loop {
             self.changes.output.place.now = now_micros(&self.runtime);
             while let Some(frame) = self.buffered_data()? {
                 bytes += frame.body.len();
                 self.handle(catalog, &frame.body).await?;
-                if self.changes.output.records.len() >= self.settings.batch_records
-                    || bytes >= BATCH_BYTES
-                {
+                let record_count = self.changes.output.records.len();
+                if record_count >= self.settings.batch_records || bytes >= BATCH_BYTES {
                     return Ok(());
                 }
             }
 
             let now = (self.elapsed)();
             let has_records = !self.changes.output.records.is_empty();
-            end = if has_records {
-                end.min(now + LINGER)
-            } else {
-                end
-            };
+            if has_records {
+                end = end.min(now + LINGER);
+            }
             if now >= end {
                 return Ok(());
             }
@@ -208,19 +205,14 @@ impl Stream {
 
             let wait = if has_records { PAUSE } else { end - now };
             self.last_read = self.connection.fill(wait).await?;
-            self.silence = if self.last_read == 0 {
-                self.silence + wait
-            } else {
-                Duration::ZERO
-            };
-
             if self.last_read == 0 {
-                return if self.silence > MAX_SILENCE {
-                    Err(self.connection.silence().into())
-                } else {
-                    Ok(())
-                };
+                self.silence += wait;
+                if self.silence > MAX_SILENCE {
+                    return Err(self.connection.silence().into());
+                }
+                return Ok(());
             }
+            self.silence = Duration::ZERO;
         }
     }
 
@@ -260,57 +252,52 @@ impl Stream {
         match self.replay.judge(lsn, &message) {
             Verdict::Apply => {}
             Verdict::Skip => return Ok(()),
-            Verdict::Diverged => return Err(Stop::Loss(Loss::OtherTransactions)),
-        }
-
-        match message {
-            Message::Relation(relation)
-                if self
-                    .settings
-                    .selection
-                    .captures(&relation.schema, &relation.name)? =>
-            {
-                let oid = relation.oid;
-                let definition =
-                    catalog::definition(catalog, relation, &self.settings.modes).await?;
-                self.changes
-                    .define(oid, Some(Table::new(definition, &self.settings)?));
-            }
-            Message::Relation(relation) => {
-                partitions::check_uncaptured(catalog, &self.settings, relation.oid).await?;
-                self.changes.define(relation.oid, None);
-            }
-            message => {
-                let found = match (
-                    self.changes.incomplete_create(&message),
-                    self.changes.output.place.xid,
-                ) {
-                    (Some((oid, table, new)), Some(xid)) => {
-                        self.publication.refresh(catalog, &self.settings).await?;
-                        let readable = self.publication.readable(oid);
-                        reselect::missing_values(
-                            &self.runtime,
-                            catalog,
-                            table,
-                            &readable,
-                            xid,
-                            &new,
-                        )
-                        .await?
-                    }
-                    _ => Vec::new(),
-                };
-
-                let mut message = message;
-                if let Message::Row { new: Some(new), .. } = &mut message {
-                    found
-                        .iter()
-                        .for_each(|(column, text)| new.cells[*column] = Cell::Text(text));
-                }
-
-                self.changes.apply(lsn, message)?;
+            Verdict::Diverged => {
+                reachable!("postgres source: the log has other transactions than were delivered");
+                return Err(Stop::Loss(Loss::OtherTransactions));
             }
         }
+
+        if let Message::Relation(relation) = message {
+            return self.define_table(catalog, relation).await;
+        }
+
+        let mut found = Vec::new();
+        if let Some((oid, table, new)) = self.changes.incomplete_create(&message)
+            && let Some(xid) = self.changes.output.place.xid
+        {
+            self.publication.refresh(catalog, &self.settings).await?;
+            let readable = self.publication.readable(oid);
+            found = reselect::missing_values(&self.runtime, catalog, table, &readable, xid, &new)
+                .await?;
+        }
+
+        // The new binding has a shorter lifetime, so that it can borrow from `found`.
+        let mut message = message;
+        if let Message::Row { new: Some(new), .. } = &mut message {
+            for (column, text) in &found {
+                new.cells[*column] = Cell::Text(text);
+            }
+        }
+
+        Ok(self.changes.apply(lsn, message)?)
+    }
+
+    async fn define_table(&mut self, catalog: &mut Connection, relation: Relation) -> Streamed<()> {
+        let settings = &self.settings;
+        let oid = relation.oid;
+        let table = if settings
+            .selection
+            .captures(&relation.schema, &relation.name)?
+        {
+            let definition = catalog::definition(catalog, relation, &settings.modes).await?;
+            Some(Table::new(definition, settings)?)
+        } else {
+            partitions::check_uncaptured(catalog, settings, oid).await?;
+            None
+        };
+
+        self.changes.define(oid, table);
         Ok(())
     }
 
@@ -357,11 +344,8 @@ async fn start_replication(
     };
     let options = format!("proto_version '1', publication_names '{publication}'{messages}");
 
-    connection
-        .start(&format!(
-            "START_REPLICATION SLOT {slot} LOGICAL {lsn} ({options})"
-        ))
-        .await?;
+    let command = format!("START_REPLICATION SLOT {slot} LOGICAL {lsn} ({options})");
+    connection.start(&command).await?;
     if connection.next().await?.tag != b'W' {
         return Err(Failure::malformed().into());
     }

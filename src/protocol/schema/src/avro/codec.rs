@@ -42,10 +42,10 @@ impl AvroCodec {
             refuse!("the schema type is {}, not AVRO", schema.format())
         };
 
+        let library = apache_avro::Schema::parse_str(&schema.formatted("resolved"));
         Ok(AvroCodec {
             model,
-            library: apache_avro::Schema::parse_str(&schema.formatted("resolved"))
-                .map_err(Error::new),
+            library: library.map_err(Error::new),
         })
     }
 
@@ -79,7 +79,8 @@ impl AvroCodec {
             bytes = Cow::Owned(self.model.resolve(&bytes, &reader.model)?);
         }
 
-        let reader = GenericDatumReader::builder(reader.unwrap_or(self).library()?)
+        let schema = reader.unwrap_or(self).library()?;
+        let reader = GenericDatumReader::builder(schema)
             .build()
             .map_err(Error::new)?;
         reader.read_deser(&mut &*bytes).map_err(Error::new)

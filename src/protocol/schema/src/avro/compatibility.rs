@@ -104,8 +104,9 @@ pub(super) fn kinds_match(reader: &Type, writer: &Type) -> bool {
 }
 
 pub(super) fn names_match(reader: &Type, writer: &Type) -> bool {
-    split_name(&reader.name).1 == split_name(&writer.name).1
-        || reader.aliases.contains(&writer.name)
+    let (_, reader_name) = split_name(&reader.name);
+    let (_, writer_name) = split_name(&writer.name);
+    reader_name == writer_name || reader.aliases.contains(&writer.name)
 }
 
 fn same_kind(reader: &Type, writer: &Type, out: &mut Comparison<Pair>) {
@@ -182,7 +183,8 @@ fn fields(expected: &[Field], written: &[Field], out: &mut Comparison<Pair>) {
         .map(|field| (&field.name, field.of))
         .collect();
 
-    for field @ Field { name, .. } in expected {
+    for field in expected {
+        let name = &field.name;
         out.spend(1 + field.aliases.len());
         let mut sources = [name]
             .into_iter()

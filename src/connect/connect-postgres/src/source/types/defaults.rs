@@ -21,14 +21,8 @@ fn first_literal(sql: &str) -> Option<String> {
     }
 }
 
+/// Whether `sql` calls a function. The clocks are functions without parentheses.
 fn is_call(sql: &str) -> bool {
-    let is_name = |name: &str| {
-        !name.is_empty()
-            && name
-                .chars()
-                .all(|c| c.is_ascii_alphanumeric() || "_.".contains(c))
-    };
-
     let clocks = [
         "current_timestamp",
         "current_time",
@@ -36,12 +30,18 @@ fn is_call(sql: &str) -> bool {
         "localtime",
         "localtimestamp",
     ];
+    if clocks.iter().any(|clock| clock.eq_ignore_ascii_case(sql)) {
+        return true;
+    }
 
-    sql.strip_prefix('(')
-        .unwrap_or(sql)
-        .split_once('(')
-        .is_some_and(|(name, _)| is_name(name))
-        || clocks.iter().any(|clock| clock.eq_ignore_ascii_case(sql))
+    let expression = sql.strip_prefix('(').unwrap_or(sql);
+    let Some((name, _)) = expression.split_once('(') else {
+        return false;
+    };
+    !name.is_empty()
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "_.".contains(c))
 }
 
 impl Kind {
@@ -79,7 +79,8 @@ impl Kind {
         } else if sql.starts_with("NULL::") {
             return None;
         } else {
-            self.value(&first_literal(sql).unwrap_or_else(|| sql.to_owned()), modes)?
+            let literal = first_literal(sql);
+            self.value(literal.as_deref().unwrap_or(sql), modes)?
         };
         (!matches!(value, Value::Struct(_))).then_some(value)
     }
@@ -89,13 +90,8 @@ impl Kind {
     pub fn unavailable(&self, modes: &Modes) -> Option<Value> {
         let text = || String::from_utf8_lossy(&modes.placeholder).into_owned();
         let numbers = |number: fn(i8) -> Value| {
-            Value::Array(
-                modes
-                    .placeholder
-                    .iter()
-                    .map(|byte| number(byte.cast_signed()))
-                    .collect(),
-            )
+            let bytes = modes.placeholder.iter().map(|byte| byte.cast_signed());
+            Value::Array(bytes.map(number).collect())
         };
 
         Some(match self {

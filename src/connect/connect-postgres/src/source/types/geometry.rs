@@ -29,24 +29,33 @@ const NAMES: [(&str, Shape); 9] = [
     ("geography", Shape::Geography),
 ];
 
+// The types of WKB.
+const WKB_POINT: usize = 1;
+const WKB_LINE_STRING: usize = 2;
+const WKB_POLYGON: usize = 3;
+/// The bit in the type of extended WKB which says that a reference system follows.
+const HAS_SRID: i32 = 0x2000_0000;
+
 /// Little-endian WKB: the type and the counts in `head`, then the coordinates.
 fn wkb(head: &[usize], coordinates: &[f64]) -> Value {
-    let head = head
-        .iter()
-        .flat_map(|&number| (number as u32).to_le_bytes());
-    Value::Bytes(
-        [1].into_iter()
-            .chain(head)
-            .chain(coordinates.iter().flat_map(|number| number.to_le_bytes()))
-            .collect(),
-    )
+    const LITTLE_ENDIAN: u8 = 1;
+
+    let mut bytes = Vec::with_capacity(1 + 4 * head.len() + 8 * coordinates.len());
+    bytes.push(LITTLE_ENDIAN);
+    for &number in head {
+        bytes.extend((number as u32).to_le_bytes());
+    }
+    for coordinate in coordinates {
+        bytes.extend(coordinate.to_le_bytes());
+    }
+    Value::Bytes(bytes.into())
 }
 
 fn point(x: f64, y: f64) -> Value {
     Value::Struct(vec![
         Value::Float64(x),
         Value::Float64(y),
-        wkb(&[1], &[x, y]),
+        wkb(&[WKB_POINT], &[x, y]),
         Value::Null,
     ])
 }
@@ -63,51 +72,33 @@ impl Shape {
         let number = |name| Field::new(name, Schema::new(Type::Float64));
         let wkb = Schema::new(Type::Bytes);
         let srid = Field::new("srid", Schema::new(Type::Int32).or_null());
-        let (name, doc, version, fields) = match self {
-            Shape::Point => (
-                "Point",
-                "Geometry (POINT)",
-                1,
-                vec![
-                    number("x"),
-                    number("y"),
-                    Field::new("wkb", wkb.or_null()),
-                    srid,
-                ],
-            ),
-            Shape::Line => (
-                "Line",
-                "Geometry (LINE)",
-                1,
-                vec![number("a"), number("b"), number("c")],
-            ),
-            Shape::Circle => (
-                "Circle",
-                "Geometry (CIRCLE)",
-                1,
-                vec![
-                    Field::new("center", Shape::Point.schema()),
-                    number("radius"),
-                ],
-            ),
-            Shape::Geography => (
-                "Geography",
-                "Geography",
-                1,
-                vec![Field::new("wkb", wkb), srid],
-            ),
+        let (name, doc, version) = match self {
+            Shape::Point => ("Point", "Geometry (POINT)", 1),
+            Shape::Line => ("Line", "Geometry (LINE)", 1),
+            Shape::Circle => ("Circle", "Geometry (CIRCLE)", 1),
+            Shape::Geography => ("Geography", "Geography", 1),
+            _ => ("Geometry", "Geometry", 2),
+        };
+        let fields = match self {
+            Shape::Point => vec![
+                number("x"),
+                number("y"),
+                Field::new("wkb", wkb.or_null()),
+                srid,
+            ],
+            Shape::Line => vec![number("a"), number("b"), number("c")],
+            Shape::Circle => vec![
+                Field::new("center", Shape::Point.schema()),
+                number("radius"),
+            ],
+            Shape::Geography => vec![Field::new("wkb", wkb), srid],
             _ => {
                 let text = Arc::new(Schema::new(Type::String));
                 let extensions = Field::new(
                     "extensions",
                     Schema::new(Type::Map(text.clone(), text)).or_null(),
                 );
-                (
-                    "Geometry",
-                    "Geometry",
-                    2,
-                    vec![Field::new("wkb", wkb), srid, extensions],
-                )
+                vec![Field::new("wkb", wkb), srid, extensions]
             }
         };
         let schema =
@@ -132,7 +123,8 @@ impl Shape {
             .split(|c| "()[]{}<>,".contains(c))
             .filter(|word| !word.is_empty());
         let numbers: Vec<f64> = words.map(|word| word.parse().ok()).collect::<Option<_>>()?;
-        let line = || wkb(&[2, numbers.len() / 2], &numbers);
+        let line = || wkb(&[WKB_LINE_STRING, numbers.len() / 2], &numbers);
+
         Some(match (self, &numbers[..]) {
             (Shape::Point, &[x, y]) => point(x, y),
             (Shape::Line, &[a, b, c]) => Value::Struct([a, b, c].map(Value::Float64).into()),
@@ -141,63 +133,67 @@ impl Shape {
             }
             (Shape::Segment, _) => self.figure(line(), None),
             (Shape::Path, _) => self.figure(line(), Some(text.starts_with('('))),
-            (Shape::Rectangle, &[x1, y1, x2, y2]) => self.figure(
-                wkb(&[3, 1, 5], &[x1, y1, x1, y2, x2, y2, x2, y1, x1, y1]),
-                None,
-            ),
+            (Shape::Rectangle, &[x1, y1, x2, y2]) => {
+                let ring = [x1, y1, x1, y2, x2, y2, x2, y1, x1, y1];
+                self.figure(wkb(&[WKB_POLYGON, 1, ring.len() / 2], &ring), None)
+            }
             (Shape::Polygon, &[x, y, ..]) => {
                 let ring = if numbers.ends_with(&[x, y]) {
                     numbers.clone()
                 } else {
                     [&numbers[..], &[x, y]].concat()
                 };
-                self.figure(wkb(&[3, 1, ring.len() / 2], &ring), None)
+                self.figure(wkb(&[WKB_POLYGON, 1, ring.len() / 2], &ring), None)
             }
             _ => return None,
         })
     }
 
+    /// A `Geometry` whose extensions name the type of Postgres.
     fn figure(self, wkb: Value, is_closed: Option<bool>) -> Value {
         let pair = |key: &str, value: String| (Value::String(key.to_owned()), Value::String(value));
-        let name = NAMES
-            .iter()
-            .find(|(_, shape)| *shape == self)
-            .map(|(name, _)| pair("type", (*name).to_owned()));
-        let extensions = name
-            .into_iter()
-            .chain(is_closed.map(|is_closed| pair("closed", is_closed.to_string())));
-        Value::Struct(vec![wkb, Value::Null, Value::Map(extensions.collect())])
+        let mut extensions = Vec::new();
+        if let Some((name, _)) = NAMES.iter().find(|(_, shape)| *shape == self) {
+            extensions.push(pair("type", (*name).to_owned()));
+        }
+        if let Some(is_closed) = is_closed {
+            extensions.push(pair("closed", is_closed.to_string()));
+        }
+        Value::Struct(vec![wkb, Value::Null, Value::Map(extensions)])
     }
 
     /// From extended WKB in hexadecimal, which has a reference system if a bit of its type says so.
     fn of_postgis(self, text: &str) -> Option<Value> {
         let bytes = super::from_hex(text)?;
-        let number = |at: usize| {
-            let word = *bytes.get(at..)?.first_chunk()?;
-            Some(if bytes.starts_with(&[0]) {
+        let is_big_endian = bytes.starts_with(&[0]);
+        let number = |offset: usize| {
+            let word = *bytes.get(offset..)?.first_chunk()?;
+            Some(if is_big_endian {
                 i32::from_be_bytes(word)
             } else {
                 i32::from_le_bytes(word)
             })
         };
 
-        let srid = if number(1)? & 0x2000_0000 == 0 {
+        let srid = if number(1)? & HAS_SRID == 0 {
             Value::Null
         } else {
             Value::Int32(number(5)?)
         };
-        let extensions = (self == Shape::Geometry).then_some(Value::Null);
-        Some(Value::Struct(
-            [Value::Bytes(bytes.into()), srid]
-                .into_iter()
-                .chain(extensions)
-                .collect(),
-        ))
+
+        let wkb = Value::Bytes(bytes.into());
+        if self == Shape::Geometry {
+            Some(Value::Struct(vec![wkb, srid, Value::Null]))
+        } else {
+            Some(Value::Struct(vec![wkb, srid]))
+        }
     }
 
     pub fn zero(self) -> Value {
         let text = match self {
-            Shape::Path => return self.figure(wkb(&[2, 2], &[0.0, 0.0, 1.0, 0.0]), None),
+            Shape::Path => {
+                return self.figure(wkb(&[WKB_LINE_STRING, 2], &[0.0, 0.0, 1.0, 0.0]), None);
+            }
             Shape::Point => "0,0",
             Shape::Line => "0,1,0",
             Shape::Circle => "0,0,0",

@@ -100,11 +100,10 @@ pub enum Kind {
 
 impl Binary {
     pub fn schema(self) -> Schema {
-        Schema::new(if self == Binary::Bytes {
-            Type::Bytes
-        } else {
-            Type::String
-        })
+        match self {
+            Binary::Bytes => Schema::new(Type::Bytes),
+            _ => Schema::new(Type::String),
+        }
     }
 
     pub fn value(self, bytes: Vec<u8>) -> Value {
@@ -164,11 +163,13 @@ impl Kind {
                 };
                 Schema::logical(Type::Array(Arc::new(items.schema(modes))), name)
             }
-            Kind::Array { items, has_nulls } => Schema::new(Type::Array(Arc::new(if *has_nulls {
-                items.schema(modes).or_null()
-            } else {
-                items.schema(modes)
-            }))),
+            Kind::Array { items, has_nulls } => {
+                let mut item = items.schema(modes);
+                if *has_nulls {
+                    item = item.or_null();
+                }
+                Schema::new(Type::Array(Arc::new(item)))
+            }
         }
     }
 
@@ -205,17 +206,12 @@ impl Kind {
                     .collect::<Option<_>>()?,
             ),
             Kind::Array { items, has_nulls } => {
-                let value = |item: Option<String>| {
-                    item.map_or(has_nulls.then_some(Value::Null), |text| {
-                        items.value(&text, modes)
-                    })
-                };
-                Value::Array(
-                    text::items(text)?
-                        .into_iter()
-                        .map(value)
-                        .collect::<Option<_>>()?,
-                )
+                let values = text::items(text)?.into_iter().map(|item| match item {
+                    Some(text) => items.value(&text, modes),
+                    None if *has_nulls => Some(Value::Null),
+                    None => None,
+                });
+                Value::Array(values.collect::<Option<_>>()?)
             }
         })
     }
@@ -229,16 +225,17 @@ impl Kind {
                 true
             }
             Kind::Array { items, has_nulls } => {
-                text::items(text)
-                    .into_iter()
-                    .flatten()
-                    .fold(false, |has_changed, item| {
-                        has_changed
-                            | item.map_or_else(
-                                || !std::mem::replace(has_nulls, true),
-                                |text| items.widen(&text),
-                            )
-                    })
+                let mut has_changed = false;
+                for item in text::items(text).unwrap_or_default() {
+                    match item {
+                        Some(text) => has_changed |= items.widen(&text),
+                        None => {
+                            has_changed |= !*has_nulls;
+                            *has_nulls = true;
+                        }
+                    }
+                }
+                has_changed
             }
             _ => false,
         }

@@ -43,17 +43,17 @@ impl<'a> Digits<'a> {
     fn parse(text: &'a str) -> Option<Digits<'a>> {
         let unsigned = text.strip_prefix('-').unwrap_or(text);
         let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
-        let is_number = !whole.is_empty()
-            && whole
-                .bytes()
-                .chain(fraction.bytes())
-                .all(|byte| byte.is_ascii_digit());
-        let digits = Digits {
+        let mut digits = whole.bytes().chain(fraction.bytes());
+        let is_number = !whole.is_empty() && digits.all(|byte| byte.is_ascii_digit());
+        if !is_number || text.len() > MAX_CHARACTERS {
+            return None;
+        }
+
+        Some(Digits {
             is_negative: unsigned.len() < text.len(),
             whole,
             fraction: fraction.trim_end_matches('0'),
-        };
-        (is_number && text.len() <= MAX_CHARACTERS).then_some(digits)
+        })
     }
 }
 
@@ -73,10 +73,8 @@ pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> 
             Value::String(match scale.and_then(|scale| usize::try_from(scale).ok()) {
                 // a default may have fewer places than its column
                 Some(places @ 1..) => {
-                    format!(
-                        "{}{whole}.{fraction:0<places$}",
-                        if is_negative { "-" } else { "" }
-                    )
+                    let sign = if is_negative { "-" } else { "" };
+                    format!("{sign}{whole}.{fraction:0<places$}")
                 }
                 _ => text.to_owned(),
             })
@@ -101,10 +99,14 @@ pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> 
 
 /// Symbols and separators depend on the locale, so only the digits and the sign count.
 pub fn money(text: &str, modes: &Modes) -> Option<Value> {
-    let mut digits = text.bytes().filter(u8::is_ascii_digit);
-    let units = digits.try_fold(0u64, |sum, digit| {
-        sum.checked_mul(10)?.checked_add(u64::from(digit - b'0'))
-    })?;
+    let mut units = 0u64;
+    for digit in text.bytes().filter(u8::is_ascii_digit) {
+        units = units
+            .checked_mul(10)?
+            .checked_add(u64::from(digit - b'0'))?;
+    }
+
+    // Round half up to the places that the field keeps.
     let is_precise = modes.decimals == Decimals::Precise;
     let places = if is_precise {
         modes.server_money_places.min(modes.money_places)
@@ -115,6 +117,7 @@ pub fn money(text: &str, modes: &Modes) -> Option<Value> {
     let divisor = power(modes.server_money_places - places)?;
     let one = power(places)?;
     let rounded = units.checked_add(divisor / 2)? / divisor;
+
     let sign = if text.contains(['-', '(']) { "-" } else { "" };
     let width = places as usize;
     let plain = if places == 0 {
@@ -122,9 +125,7 @@ pub fn money(text: &str, modes: &Modes) -> Option<Value> {
     } else {
         format!("{sign}{}.{:0width$}", rounded / one, rounded % one)
     };
-    numeric(
-        &plain,
-        is_precise.then_some(modes.money_places),
-        modes.decimals,
-    )
+
+    let scale = is_precise.then_some(modes.money_places);
+    numeric(&plain, scale, modes.decimals)
 }

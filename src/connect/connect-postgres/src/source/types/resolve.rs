@@ -59,6 +59,7 @@ const WITH_DEFAULTS: &[&str] = &[
 impl Types {
     /// `None` if the column is left out.
     pub fn kind(&self, mut oid: u32, mut modifier: i32, modes: &Modes) -> Option<Kind> {
+        // A domain counts as its base type. The bound ends a cycle of domains.
         for _ in 0..self.0.len() {
             let Some(base) = self.0.get(&oid).and_then(|info| info.base) else {
                 break;
@@ -111,11 +112,7 @@ fn scalar(info: &TypeInfo, modifier: i32, modes: &Modes) -> Option<Kind> {
         "int8" | "oid" => Kind::Int64,
         "float4" => Kind::Float32,
         "float8" => Kind::Float64,
-        // the precision is in the upper half, and the scale, which may be negative, in the lowest
-        // 11 bits
-        "numeric" => Kind::Numeric(
-            (modifier >= 4).then(|| ((modifier - 4) >> 16, ((modifier - 4) << 21) >> 21)),
-        ),
+        "numeric" => Kind::Numeric(precision_and_scale(modifier)),
         "money" => Kind::Money,
         "text" | "varchar" | "bpchar" | "char" | "name" | "citext" | "isbn" | "inet" | "cidr"
         | "macaddr" | "macaddr8" | "int4range" | "int8range" | "numrange" | "daterange"
@@ -139,4 +136,14 @@ fn scalar(info: &TypeInfo, modifier: i32, modes: &Modes) -> Option<Kind> {
         "halfvec" => Kind::Vector(Box::new(Kind::Float32)),
         name => Kind::Shape(Shape::named(name)?),
     })
+}
+
+/// From the modifier of a `numeric`. After 4 is subtracted, the precision is in the upper half, and
+/// the scale, which may be negative, in the lowest 11 bits.
+fn precision_and_scale(modifier: i32) -> Option<(i32, i32)> {
+    if modifier < 4 {
+        return None;
+    }
+    let packed = modifier - 4;
+    Some((packed >> 16, (packed << 21) >> 21))
 }

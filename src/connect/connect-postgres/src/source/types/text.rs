@@ -17,18 +17,16 @@ pub fn from_hex(text: &str) -> Option<Vec<u8>> {
 
 /// The bits as a little-endian number, without the bytes that are zero at its end.
 pub fn bits(text: &str) -> Value {
-    let byte = |bits: &[u8]| {
-        bits.iter()
-            .fold(0, |byte, &bit| byte << 1 | u8::from(bit == b'1'))
-    };
-
-    Value::Bytes(
-        text.trim_start_matches('0')
-            .as_bytes()
-            .rchunks(8)
-            .map(byte)
-            .collect(),
-    )
+    let digits = text.trim_start_matches('0').as_bytes();
+    let mut bytes = Vec::with_capacity(digits.len().div_ceil(8));
+    for chunk in digits.rchunks(8) {
+        let mut byte = 0;
+        for &digit in chunk {
+            byte = byte << 1 | u8::from(digit == b'1');
+        }
+        bytes.push(byte);
+    }
+    Value::Bytes(bytes.into())
 }
 
 /// Takes an item from the start of `rest`: in quotes, or up to a comma. The inner `None` is NULL.
@@ -36,8 +34,13 @@ fn item(rest: &mut &str) -> Option<Option<String>> {
     let Some(quoted) = rest.strip_prefix('"') else {
         let (item, after) = rest.split_at(rest.find(',').unwrap_or(rest.len()));
         *rest = after;
-        return (!item.is_empty() && !item.starts_with('{'))
-            .then(|| (item != "NULL").then(|| item.to_owned()));
+        return match item {
+            "" => None,
+            // The array has another dimension.
+            _ if item.starts_with('{') => None,
+            "NULL" => Some(None),
+            _ => Some(Some(item.to_owned())),
+        };
     };
 
     let mut item = String::new();
@@ -89,12 +92,10 @@ pub fn hstore(mut pairs: Vec<(String, Option<String>)>, is_map: bool) -> Value {
     });
 
     if is_map {
-        return Value::Map(
-            pairs
-                .into_iter()
-                .map(|(key, value)| (Value::String(key), value.map_or(Value::Null, Value::String)))
-                .collect(),
-        );
+        let entries = pairs
+            .into_iter()
+            .map(|(key, value)| (Value::String(key), value.map_or(Value::Null, Value::String)));
+        return Value::Map(entries.collect());
     }
 
     let members: Vec<String> = pairs

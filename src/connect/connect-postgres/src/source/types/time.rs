@@ -34,8 +34,13 @@ pub fn schema(unit: Unit, what: &str, millis: Type) -> Schema {
 struct Parts<'a>(&'a [u8]);
 
 impl Parts<'_> {
+    /// Takes `byte` if it comes next.
     fn skip(&mut self, byte: u8) -> bool {
-        self.0.first() == Some(&byte) && self.0.split_off_first().is_some()
+        let is_next = self.0.first() == Some(&byte);
+        if is_next {
+            self.0 = &self.0[1..];
+        }
+        is_next
     }
 
     /// A number of 1 to `most` digits.
@@ -46,14 +51,19 @@ impl Parts<'_> {
             .take(most)
             .take_while(|byte| byte.is_ascii_digit())
             .count();
-        (count > 0).then_some(
-            self.0
-                .split_off(..count)?
+        if count == 0 {
+            return None;
+        }
+
+        let digits = self.0.split_off(..count)?;
+        Some(
+            digits
                 .iter()
                 .fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')),
         )
     }
 
+    /// A number of one or two digits after `separator`.
     fn after(&mut self, separator: u8) -> Option<i64> {
         if self.skip(separator) {
             self.number(2)
@@ -70,40 +80,42 @@ impl Parts<'_> {
         } else {
             year
         };
-        Some(Calendar::Iso.days_of(year, self.after(b'-')?, self.after(b'-')?))
+        let month = self.after(b'-')?;
+        let day = self.after(b'-')?;
+        Some(Calendar::Iso.days_of(year, month, day))
     }
 
     /// The microseconds of `H[:MM[:SS[.ffffff]]]`.
     fn time(&mut self) -> Option<i64> {
         // An interval has up to 2,562,047,788 hours.
-        let seconds = self.number(10)? * 3600
-            + self.after(b':').unwrap_or(0) * 60
-            + self.after(b':').unwrap_or(0);
-        let micros = seconds.checked_mul(SECOND)?;
+        let hours = self.number(10)?;
+        let minutes = self.after(b':').unwrap_or(0);
+        let seconds = self.after(b':').unwrap_or(0);
+        let micros = (hours * 3600 + minutes * 60 + seconds).checked_mul(SECOND)?;
         if !self.skip(b'.') {
             return Some(micros);
         }
 
         let before = self.0.len();
         let fraction = self.number(6)?;
-        micros.checked_add(fraction * 10i64.pow((6 - (before - self.0.len())) as u32))
+        let places = (before - self.0.len()) as u32;
+        micros.checked_add(fraction * 10i64.pow(6 - places))
     }
 
     /// A time with an optional sign, such as the offset of a zone.
     fn signed_time(&mut self) -> Option<i64> {
-        let sign = if self.skip(b'+') || !self.skip(b'-') {
-            1
-        } else {
-            -1
-        };
-        Some(sign * self.time()?)
+        let is_negative = !self.skip(b'+') && self.skip(b'-');
+        let micros = self.time()?;
+        Some(if is_negative { -micros } else { micros })
     }
 
     /// Days since 1970 and microseconds of the day, in UTC.
     fn timestamp(&mut self) -> Option<(i64, i64)> {
         let days = self.date()?;
         self.skip(b' ');
-        let micros = self.time()?.checked_sub(self.signed_time().unwrap_or(0))?;
+        let local = self.time()?;
+        let offset = self.signed_time().unwrap_or(0);
+        let micros = local.checked_sub(offset)?;
         Some((days + micros.div_euclid(DAY), micros.rem_euclid(DAY)))
     }
 }
@@ -178,15 +190,13 @@ pub fn zoned_time(text: &str) -> Option<Value> {
     let mut parts = Parts(text.as_bytes());
     let local = parts.time()?;
     let offset = parts.signed_time()?;
-    Some(iso(
-        None,
-        Some(if (local, offset) == (DAY, 0) {
-            DAY
-        } else {
-            local.checked_sub(offset)?.rem_euclid(DAY)
-        }),
-        0,
-    ))
+    // 24:00:00 in UTC stays the end of the day.
+    let utc = if local == DAY && offset == 0 {
+        DAY
+    } else {
+        local.checked_sub(offset)?.rem_euclid(DAY)
+    };
+    Some(iso(None, Some(utc), 0))
 }
 
 pub fn zoned_timestamp(text: &str, places: usize) -> Option<Value> {
@@ -221,23 +231,19 @@ pub fn interval(text: &str, is_text: bool) -> Option<Value> {
             None => micros = Parts(word.as_bytes()).signed_time()?,
         }
     }
+
     if !is_text {
         let months = (i64::from(years) * 12 + i64::from(months)).checked_mul(MONTH)?;
-        return Some(Value::Int64(
-            months
-                .checked_add(i64::from(days).checked_mul(DAY)?)?
-                .checked_add(micros)?,
-        ));
+        let days = i64::from(days).checked_mul(DAY)?;
+        let total = months.checked_add(days)?.checked_add(micros)?;
+        return Some(Value::Int64(total));
     }
+
     let hours = micros / (3600 * SECOND);
     let minutes = micros / (60 * SECOND) % 60;
     let rest = micros % (60 * SECOND);
-    let seconds = format!(
-        "{}{}.{:06}",
-        if rest < 0 { "-" } else { "" },
-        rest.abs() / SECOND,
-        rest.abs() % SECOND
-    );
+    let sign = if rest < 0 { "-" } else { "" };
+    let seconds = format!("{sign}{}.{:06}", rest.abs() / SECOND, rest.abs() % SECOND);
     let seconds = seconds.trim_end_matches('0').trim_end_matches('.');
     Some(Value::String(format!(
         "P{years}Y{months}M{days}DT{hours}H{minutes}M{seconds}S"
