@@ -13,7 +13,10 @@ use crate::{Direction, Incompatibility};
 const MAX_STEPS: usize = 20_000_000;
 /// Remembering a pair also costs memory.
 const STEPS_PER_PAIR: usize = 64;
+/// What it costs to look up a pair that is known.
+const STEPS_PER_LOOKUP: usize = 4;
 const MAX_REPORTED: usize = 50;
+const MAX_PATH_CHARACTERS: usize = 400;
 
 /// The compatibility rules of one format.
 pub(crate) trait Rules {
@@ -30,6 +33,7 @@ struct State<P> {
     pair: P,
     failed: bool,
     queued: bool,
+    /// The pairs whose verdicts rely on this one.
     askers: Vec<usize>,
 }
 
@@ -78,14 +82,12 @@ impl<P: Ord + Clone> Comparison<P> {
         problem: impl Into<String>,
         remedies: Remedies,
     ) {
-        self.reasons.push((
-            excerpt(step),
-            Reason::Rule {
-                kind,
-                problem: problem.into(),
-                remedies,
-            },
-        ));
+        let reason = Reason::Rule {
+            kind,
+            problem: problem.into(),
+            remedies,
+        };
+        self.reasons.push((excerpt(step), reason));
     }
 
     /// Counts work. If this returns false the comparison is refused as too large, and the rule
@@ -95,10 +97,12 @@ impl<P: Ord + Clone> Comparison<P> {
         self.steps <= MAX_STEPS
     }
 
+    /// The index of `pair`, which is queued if it is new. The current pair now depends on it.
     fn ask(&mut self, pair: P) -> usize {
         let next = self.states.len();
         let index = *self.indexes.entry(pair.clone()).or_insert(next);
-        if index == next {
+        let is_new = index == next;
+        if is_new {
             self.states.push(State {
                 pair,
                 failed: false,
@@ -108,7 +112,11 @@ impl<P: Ord + Clone> Comparison<P> {
             self.queue.push_back(index);
         }
 
-        self.spend(if index == next { STEPS_PER_PAIR } else { 4 });
+        self.spend(if is_new {
+            STEPS_PER_PAIR
+        } else {
+            STEPS_PER_LOOKUP
+        });
         let askers = &mut self.states[index].askers;
         if askers.last() != Some(&self.current) {
             askers.push(self.current);
@@ -182,6 +190,7 @@ pub(crate) fn compare<R: Rules>(
             "Use fewer alternatives, or the level NONE",
         )]
     };
+
     if !comparison.settle(rules) {
         return too_large();
     }
@@ -189,11 +198,14 @@ pub(crate) fn compare<R: Rules>(
         return Vec::new();
     }
 
+    // The verdicts are final. Judge the failed pairs once more, from the root, for their reasons.
     comparison.steps = 0;
     let mut found = Vec::new();
     let mut seen = BTreeSet::from([root]);
     let mut open = VecDeque::from([(root, "#".to_owned())]);
-    while let Some((index, path)) = open.pop_front().filter(|_| found.len() < MAX_REPORTED) {
+    while found.len() < MAX_REPORTED
+        && let Some((index, path)) = open.pop_front()
+    {
         for (step, reason) in comparison.judge(rules, index) {
             match reason {
                 Reason::Pair(inner) if seen.insert(inner) => {
@@ -217,8 +229,10 @@ pub(crate) fn compare<R: Rules>(
 
 /// Keeps only the end of a very long path.
 fn join(path: &str, step: &str) -> String {
-    match path.char_indices().rev().nth(400) {
-        _ if step.is_empty() => path.to_owned(),
+    if step.is_empty() {
+        return path.to_owned();
+    }
+    match path.char_indices().rev().nth(MAX_PATH_CHARACTERS) {
         Some((start, _)) => format!("…{}/{step}", &path[start..]),
         None => format!("{path}/{step}"),
     }

@@ -40,10 +40,11 @@ impl Object {
     /// A key that is set again keeps its position.
     pub fn set(&mut self, key: &str, value: impl Into<Json>) {
         let position = self.0.len();
-        self.0
+        let (_, stored) = self
+            .0
             .entry(key.to_owned())
-            .or_insert((position, Json::Null))
-            .1 = value.into();
+            .or_insert((position, Json::Null));
+        *stored = value.into();
     }
 
     /// In the order of the document.
@@ -56,11 +57,10 @@ impl Object {
     }
 
     pub fn to_tree(&self) -> json::Json<'_> {
-        json::Json::Object(
-            self.entries()
-                .map(|(key, value)| (key.into(), value.to_tree()))
-                .collect(),
-        )
+        let members = self
+            .entries()
+            .map(|(key, value)| (key.into(), value.to_tree()));
+        json::Json::Object(members.collect())
     }
 
     pub fn sorted_entries(&self) -> impl ExactSizeIterator<Item = (&str, &Json)> {
@@ -71,9 +71,9 @@ impl Object {
 impl<'a> FromIterator<(&'a str, Json)> for Object {
     fn from_iter<T: IntoIterator<Item = (&'a str, Json)>>(entries: T) -> Object {
         let mut object = Object::default();
-        entries
-            .into_iter()
-            .for_each(|(key, value)| object.set(key, value));
+        for (key, value) in entries {
+            object.set(key, value);
+        }
         object
     }
 }
@@ -165,12 +165,12 @@ impl Json {
     pub fn sorted(&self) -> Json {
         match self {
             Json::Array(items) => Json::Array(items.iter().map(Json::sorted).collect()),
-            Json::Object(object) => Json::Object(
-                object
+            Json::Object(object) => {
+                let members = object
                     .sorted_entries()
-                    .map(|(key, value)| (key, value.sorted()))
-                    .collect(),
-            ),
+                    .map(|(key, value)| (key, value.sorted()));
+                Json::Object(members.collect())
+            }
             other => other.clone(),
         }
     }
@@ -179,19 +179,20 @@ impl Json {
     pub fn respell_floats(&mut self, spell: fn(f64) -> String) {
         match self {
             Json::Number(digits) if digits.contains(['.', 'e', 'E']) => {
-                if let Some(number) = digits
-                    .parse()
-                    .ok()
-                    .filter(|number: &f64| number.is_finite())
-                {
+                if let Some(number) = parse_finite(digits) {
                     *digits = spell(number);
                 }
             }
-            Json::Array(items) => items.iter_mut().for_each(|item| item.respell_floats(spell)),
-            Json::Object(object) => object
-                .0
-                .values_mut()
-                .for_each(|(_, value)| value.respell_floats(spell)),
+            Json::Array(items) => {
+                for item in items {
+                    item.respell_floats(spell);
+                }
+            }
+            Json::Object(object) => {
+                for (_, value) in object.0.values_mut() {
+                    value.respell_floats(spell);
+                }
+            }
             _ => {}
         }
     }
@@ -210,28 +211,29 @@ impl Json {
         text + "\n"
     }
 
+    fn is_scalar(&self) -> bool {
+        !matches!(self, Json::Array(_) | Json::Object(_))
+    }
+
+    /// Whether it is a scalar or an array of scalars.
+    fn is_flat(&self) -> bool {
+        match self {
+            Json::Array(items) => items.iter().all(Json::is_scalar),
+            other => other.is_scalar(),
+        }
+    }
+
     fn write_pretty(&self, depth: usize, out: &mut String) {
-        let (brackets, items): (_, Vec<_>) = match self {
+        let ([open, close], items): (_, Vec<_>) = match self {
             Json::Array(items) => (['[', ']'], items.iter().map(|item| (None, item)).collect()),
-            Json::Object(object) => (
-                ['{', '}'],
-                object
-                    .entries()
-                    .map(|(key, value)| (Some(key), value))
-                    .collect(),
-            ),
+            Json::Object(object) => {
+                let members = object.entries().map(|(key, value)| (Some(key), value));
+                (['{', '}'], members.collect())
+            }
             scalar => return out.push_str(&scalar.to_string()),
         };
 
-        let scalar = |json: &Json| !matches!(json, Json::Array(_) | Json::Object(_));
-        let flat = |json: &Json| {
-            scalar(json)
-                || json
-                    .as_array()
-                    .is_some_and(|items| items.iter().all(scalar))
-        };
-
-        let one_line = items.iter().all(|(_, item)| flat(item)) && self.to_string().len() <= 80;
+        let one_line = items.iter().all(|(_, item)| item.is_flat()) && self.to_string().len() <= 80;
         let line = |depth| {
             if one_line {
                 String::new()
@@ -240,18 +242,20 @@ impl Json {
             }
         };
 
-        out.push(brackets[0]);
+        out.push(open);
         for (index, (key, item)) in items.into_iter().enumerate() {
             if index > 0 {
                 out.push_str(if one_line { ", " } else { "," });
             }
             out.push_str(&line(depth + 1));
-            out.extend(key.map(|key| format!("{}: ", Quoted(key))));
+            if let Some(key) = key {
+                out.push_str(&format!("{}: ", Quoted(key)));
+            }
             item.write_pretty(depth + 1, out);
         }
 
         out.push_str(&line(depth));
-        out.push(brackets[1]);
+        out.push(close);
     }
 }
 
@@ -265,10 +269,9 @@ impl fmt::Display for Json {
             Json::String(text) => Quoted(text).fmt(f),
             Json::Array(items) => {
                 f.write_char('[')?;
-                items
-                    .iter()
-                    .enumerate()
-                    .try_for_each(|(index, item)| write!(f, "{}{item}", comma(index)))?;
+                for (index, item) in items.iter().enumerate() {
+                    write!(f, "{}{item}", comma(index))?;
+                }
                 f.write_char(']')
             }
             Json::Object(object) => {
@@ -282,6 +285,12 @@ impl fmt::Display for Json {
     }
 }
 
+/// The number in `text`, unless it is infinite or NaN.
+pub(crate) fn parse_finite(text: &str) -> Option<f64> {
+    let number: f64 = text.parse().ok()?;
+    number.is_finite().then_some(number)
+}
+
 fn parse(text: &str, syntax: Syntax) -> Result<Json> {
     json::Json::parse(text, syntax, MAX_DEPTH)
         .map(Json::from)
@@ -290,14 +299,14 @@ fn parse(text: &str, syntax: Syntax) -> Result<Json> {
 
 /// People write schemas, so the error names a line and a column.
 fn explain(error: json::Error, text: &str) -> Error {
-    let mut at = error.at;
+    let mut offset = error.at;
     let expected = |what: &str| match text[error.at..].chars().next() {
         Some(found) => format!("expected {what}, but found {found:?}"),
         None => format!("expected {what}, but the text ends"),
     };
     let reason = match error.problem {
         Problem::UnclosedString { start } | Problem::InvalidEscape { start } => {
-            at = start;
+            offset = start;
             "this string is not closed, or contains a control character or an invalid escape"
                 .to_owned()
         }
@@ -306,13 +315,10 @@ fn explain(error: json::Error, text: &str) -> Error {
         other => expected(other.expected()),
     };
 
-    let before = &text[..at];
+    let before = &text[..offset];
     let line = 1 + before.matches('\n').count();
-    let column = 1 + before
-        .chars()
-        .rev()
-        .take_while(|character| *character != '\n')
-        .count();
+    let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
+    let column = 1 + before[line_start..].chars().count();
     Error::new(format!(
         "invalid JSON at line {line}, column {column}: {reason}"
     ))

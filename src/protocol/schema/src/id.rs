@@ -16,12 +16,14 @@ impl SchemaId {
     /// The id that `bytes` start with, and the bytes after it.
     pub fn split(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
         match bytes.split_first()? {
-            (0, rest) => rest
-                .split_first_chunk()
-                .map(|(id, rest)| (SchemaId::Id(i32::from_be_bytes(*id)), rest)),
-            (1, rest) => rest
-                .split_first_chunk()
-                .map(|(guid, rest)| (SchemaId::Guid(*guid), rest)),
+            (0, rest) => {
+                let (id, rest) = rest.split_first_chunk()?;
+                Some((SchemaId::Id(i32::from_be_bytes(*id)), rest))
+            }
+            (1, rest) => {
+                let (guid, rest) = rest.split_first_chunk()?;
+                Some((SchemaId::Guid(*guid), rest))
+            }
             _ => None,
         }
     }

@@ -68,10 +68,8 @@ impl Schema {
             }
             Format::Json => {
                 let document = Json::parse(text)?;
-                (
-                    document.to_string(),
-                    Model::Json(Arc::new(JsonSchema::load(&document, dependencies)?)),
-                )
+                let schema = JsonSchema::load(&document, dependencies)?;
+                (document.to_string(), Model::Json(Arc::new(schema)))
             }
             Format::Protobuf => {
                 let (protobuf, text) = Protobuf::parse(text, dependencies)?;
@@ -180,24 +178,17 @@ impl Schema {
         policy: Policy,
         earlier: &[(i32, Schema)],
     ) -> Vec<Incompatibility> {
-        let versions =
-            earlier
-                .iter()
-                .rev()
-                .take(if level.is_transitive() { usize::MAX } else { 1 });
-
-        let conflicts = |(version, old): &(i32, Schema)| -> Vec<_> {
-            level
-                .directions()
-                .iter()
-                .flat_map(|direction| self.compare(old, *version, *direction, policy))
-                .collect()
-        };
-
-        versions
-            .map(conflicts)
-            .find(|found| !found.is_empty())
-            .unwrap_or_default()
+        let count = if level.is_transitive() { usize::MAX } else { 1 };
+        for (version, old) in earlier.iter().rev().take(count) {
+            let mut conflicts = Vec::new();
+            for direction in level.directions() {
+                conflicts.extend(self.compare(old, *version, *direction, policy));
+            }
+            if !conflicts.is_empty() {
+                return conflicts;
+            }
+        }
+        Vec::new()
     }
 
     fn compare(
@@ -214,27 +205,21 @@ impl Schema {
         };
 
         match (&reader.model, &writer.model) {
-            (Model::Avro(reader), Model::Avro(writer)) => compare(
-                &AvroRules { reader, writer },
-                (reader.root, writer.root),
-                version,
-                direction,
-            ),
-            (Model::Json(reader), Model::Json(writer)) => compare(
-                &JsonRules::new(reader, writer, policy),
-                JsonRules::ROOT,
-                version,
-                direction,
-            ),
-            (Model::Protobuf(reader), Model::Protobuf(writer)) => compare(
-                &ProtobufRules {
+            (Model::Avro(reader), Model::Avro(writer)) => {
+                let rules = AvroRules { reader, writer };
+                compare(&rules, (reader.root, writer.root), version, direction)
+            }
+            (Model::Json(reader), Model::Json(writer)) => {
+                let rules = JsonRules::new(reader, writer, policy);
+                compare(&rules, JsonRules::ROOT, version, direction)
+            }
+            (Model::Protobuf(reader), Model::Protobuf(writer)) => {
+                let rules = ProtobufRules {
                     reader: &reader.file,
                     writer: &writer.file,
-                },
-                None,
-                version,
-                direction,
-            ),
+                };
+                compare(&rules, None, version, direction)
+            }
             _ => vec![Incompatibility {
                 version,
                 direction,
@@ -259,7 +244,8 @@ impl Schema {
         match &self.model {
             Model::Avro(avro) => avro.decode(payload),
             Model::Json(_) => {
-                Ok(Json::parse(str::from_utf8(payload).map_err(Error::new)?)?.to_string())
+                let text = str::from_utf8(payload).map_err(Error::new)?;
+                Ok(Json::parse(text)?.to_string())
             }
             Model::Protobuf(protobuf) => protobuf.decode(payload),
         }

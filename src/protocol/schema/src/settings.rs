@@ -9,9 +9,15 @@ use crate::error::excerpt;
 use crate::{Direction, Error};
 
 macro_rules! named {
-    ($(#[$doc:meta])* $type:ident, $what:literal: $($(#[$attribute:meta])* $variant:ident = $name:literal,)*) => {
+    (
+        $(#[$doc:meta])* $type:ident, $what:literal:
+        $($(#[$attribute:meta])* $variant:ident = $name:literal,)*
+    ) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[derive(
+            Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize,
+            Deserialize,
+        )]
         pub enum $type {
             $($(#[$attribute])* #[serde(rename = $name)] $variant,)*
         }
@@ -38,9 +44,15 @@ macro_rules! named {
             type Err = Error;
 
             fn from_str(text: &str) -> Result<Self, Error> {
-                Self::ALL.into_iter().find(|value| value.name().eq_ignore_ascii_case(text)).ok_or_else(|| {
-                    Error::new(format!("`{}` is not a {}; use one of {}", excerpt(text), $what, [$($name),*].join(", ")))
-                })
+                for value in Self::ALL {
+                    if value.name().eq_ignore_ascii_case(text) {
+                        return Ok(value);
+                    }
+                }
+
+                let text = excerpt(text);
+                let names = [$($name),*].join(", ");
+                Err(Error::new(format!("`{text}` is not a {}; use one of {names}", $what)))
             }
         }
     };

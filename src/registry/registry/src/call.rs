@@ -65,14 +65,13 @@ pub(crate) fn to_json(value: &impl Serialize) -> Bytes {
 
 /// Reads JSON in which a null field means the same as a missing one.
 pub(crate) fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> std::result::Result<T, String> {
-    let without_nulls = |_| {
-        let mut value = serde_json::from_slice(bytes)?;
-        remove_nulls(&mut value);
-        serde_json::from_slice(&to_json(&value))
-    };
-    serde_json::from_slice(bytes)
-        .or_else(without_nulls)
-        .map_err(|error| error.to_string())
+    if let Ok(value) = serde_json::from_slice(bytes) {
+        return Ok(value);
+    }
+
+    let mut value = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    remove_nulls(&mut value);
+    serde_json::from_slice(&to_json(&value)).map_err(|error| error.to_string())
 }
 
 /// The parser limits the depth to 128.
@@ -147,17 +146,14 @@ impl Call {
 
     /// The path after the context prefix.
     pub fn path(&self) -> Vec<&str> {
-        self.target
-            .segments()
-            .split_off(if self.context.is_some() { 2 } else { 0 })
+        let prefix_length = if self.context.is_some() { 2 } else { 0 };
+        self.target.segments().split_off(prefix_length)
     }
 
     /// The full name of the subject `name` in this request.
     pub fn subject(&self, name: &str) -> String {
-        subject::within(
-            self.context.as_deref().unwrap_or(subject::DEFAULT_CONTEXT),
-            name,
-        )
+        let context = self.context.as_deref().unwrap_or(subject::DEFAULT_CONTEXT);
+        subject::within(context, name)
     }
 
     /// Whether the user may read the subject with this full name.
@@ -188,12 +184,12 @@ impl Call {
     }
 
     pub fn body<T: DeserializeOwned>(&self) -> Result<T> {
-        match self
+        let byte_order_mark = "\u{feff}".as_bytes();
+        let body = self
             .body
-            .strip_prefix("\u{feff}".as_bytes())
-            .unwrap_or(&self.body)
-            .trim_ascii()
-        {
+            .strip_prefix(byte_order_mark)
+            .unwrap_or(&self.body);
+        match body.trim_ascii() {
             [] => Err(Code::NoBody.with("The request needs a JSON object as its body")),
             [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] => {
                 Err(invalid_body("it looks like UTF-16; send UTF-8".to_owned()))
@@ -212,13 +208,8 @@ impl Call {
 
         let offset = positive("offset")?.unwrap_or(0);
         let limit = positive("limit")?.unwrap_or(usize::MAX);
-        reply(
-            &items
-                .into_iter()
-                .skip(offset)
-                .take(limit)
-                .collect::<Vec<_>>(),
-        )
+        let page: Vec<T> = items.into_iter().skip(offset).take(limit).collect();
+        reply(&page)
     }
 
     pub fn not_found(&self) -> ApiError {

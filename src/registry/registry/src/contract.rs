@@ -27,15 +27,20 @@ impl Metadata {
     }
 
     pub fn hash(&self, into: &mut md5::Context) {
-        let tags = self
-            .tags
-            .iter()
-            .flat_map(|(path, tags)| [path].into_iter().chain(tags));
-        let properties = self.properties.iter().flat_map(|(key, value)| [key, value]);
         into.consume([1]);
-        tags.chain(properties)
-            .chain(&self.sensitive)
-            .for_each(|text| into.consume(text));
+        for (path, tags) in &self.tags {
+            into.consume(path);
+            for tag in tags {
+                into.consume(tag);
+            }
+        }
+        for (key, value) in &self.properties {
+            into.consume(key);
+            into.consume(value);
+        }
+        for name in &self.sensitive {
+            into.consume(name);
+        }
     }
 }
 
@@ -43,18 +48,19 @@ impl Metadata {
 fn texts<'de, D: Deserializer<'de>>(
     from: D,
 ) -> std::result::Result<BTreeMap<String, String>, D::Error> {
-    let text = |(key, value)| match value {
-        Value::String(text) => Ok((key, text)),
-        Value::Number(_) | Value::Bool(_) => Ok((key, value.to_string())),
-        _ => Err(serde::de::Error::custom(format!(
-            "the value of '{key}' is not a string"
-        ))),
-    };
-
-    BTreeMap::<String, Value>::deserialize(from)?
-        .into_iter()
-        .map(text)
-        .collect()
+    let mut texts = BTreeMap::new();
+    for (key, value) in BTreeMap::<String, Value>::deserialize(from)? {
+        let text = match value {
+            Value::String(text) => text,
+            Value::Number(_) | Value::Bool(_) => value.to_string(),
+            _ => {
+                let message = format!("the value of '{key}' is not a string");
+                return Err(serde::de::Error::custom(message));
+            }
+        };
+        texts.insert(key, text);
+    }
+    Ok(texts)
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -138,30 +144,34 @@ impl RuleSet {
     }
 
     pub fn without(mut self, names: &BTreeSet<String>) -> RuleSet {
-        self.lists()
-            .into_iter()
-            .for_each(|rules| rules.retain(|rule| !names.contains(&rule.name)));
+        for rules in self.lists() {
+            rules.retain(|rule| !names.contains(&rule.name));
+        }
         self
     }
 
     pub fn hash(&self, into: &mut md5::Context) {
         into.consume([1]);
         for rule in self.rules() {
-            let head = [
+            for text in [
                 &rule.name,
                 &rule.doc,
                 &rule.kind,
                 &rule.mode,
                 &rule.executor,
-            ];
-
-            let params = rule.params.iter().flat_map(|(key, value)| [key, value]);
-            let tail = [&rule.expr, &rule.on_success, &rule.on_failure];
-            head.into_iter()
-                .chain(&rule.tags)
-                .chain(params)
-                .chain(tail)
-                .for_each(|text| into.consume(text));
+            ] {
+                into.consume(text);
+            }
+            for tag in &rule.tags {
+                into.consume(tag);
+            }
+            for (key, value) in &rule.params {
+                into.consume(key);
+                into.consume(value);
+            }
+            for text in [&rule.expr, &rule.on_success, &rule.on_failure] {
+                into.consume(text);
+            }
             if rule.disabled {
                 into.consume([1]);
             }
@@ -186,6 +196,8 @@ impl RuleSet {
             } else {
                 ["WRITE", "READ", "WRITEREAD"]
             };
+            let [_, _, both_ways] = modes;
+            let has_two_actions = rule.on_success.contains(',') || rule.on_failure.contains(',');
 
             let problem = if !is_name(&rule.name, 256) {
                 "needs a name of up to 256 letters, digits, _ and - that begins with a letter or _"
@@ -198,10 +210,8 @@ impl RuleSet {
                 "needs the kind TRANSFORM or CONDITION".to_owned()
             } else if !modes.contains(&rule.mode.as_str()) {
                 format!("needs one of the modes {}", modes.join(", "))
-            } else if rule.mode != modes[2]
-                && (rule.on_success.contains(',') || rule.on_failure.contains(','))
-            {
-                format!("has two actions, which needs the mode {}", modes[2])
+            } else if has_two_actions && rule.mode != both_ways {
+                format!("has two actions, which needs the mode {both_ways}")
             } else {
                 continue;
             };

@@ -76,6 +76,7 @@ impl KeyId {
         }
     }
 
+    /// The record for a key. Its time is that of the record, so the value leaves it out.
     fn put(&self, value: &impl Serialize) -> Entry {
         let mut value = fields(value);
         value.remove("ts");
@@ -95,19 +96,11 @@ impl Kek {
 
 impl Dek {
     fn id(&self) -> KeyId {
-        let Dek {
-            kek_name,
-            subject,
-            algorithm,
-            version,
-            ..
-        } = self.clone();
-
         KeyId {
-            kek_name,
-            subject,
-            algorithm,
-            version: Some(version),
+            kek_name: self.kek_name.clone(),
+            subject: self.subject.clone(),
+            algorithm: self.algorithm.clone(),
+            version: Some(self.version),
             ..KeyId::new("DEK")
         }
     }
@@ -126,23 +119,19 @@ impl Core for Keys {
 
         match (id.kind.as_str(), &entry.value) {
             ("KEK", Some(value)) => {
-                _ = self.keks.insert(
-                    id.name,
-                    Kek {
-                        ts,
-                        ..from_json(value)?
-                    },
-                )
+                let kek = Kek {
+                    ts,
+                    ..from_json(value)?
+                };
+                self.keks.insert(id.name, kek);
             }
             ("KEK", None) => _ = self.keks.remove(&id.name),
             ("DEK", Some(value)) => {
-                _ = self.deks.insert(
-                    id,
-                    Dek {
-                        ts,
-                        ..from_json(value)?
-                    },
-                )
+                let dek = Dek {
+                    ts,
+                    ..from_json(value)?
+                };
+                self.deks.insert(id, dek);
             }
             ("DEK", None) => _ = self.deks.remove(&id),
             (other, _) => return Err(format!("unknown key type {other:?}")),
@@ -157,20 +146,20 @@ impl Core for Keys {
             return Rule::NoRoute;
         };
 
-        let of = |usage, subject: &str| Rule::subject(usage, &call.subject(subject));
+        let on_subject = |usage, subject: &str| Rule::subject(usage, &call.subject(subject));
         match (call.method.as_str(), path) {
             // serialisers read the description of a key encryption key, which holds no key
             ("GET", [_]) => Rule::ANYONE,
             ("GET", [] | [_, "deks"]) => Rule::cluster(Operation::Describe),
-            ("GET", [_, "deks", subject, ..]) => of(SubjectUse::ReadKeys, subject),
+            ("GET", [_, "deks", subject, ..]) => on_subject(SubjectUse::ReadKeys, subject),
             ("POST", [_, "deks", ..]) if self.changes_a_key(call) => {
                 Rule::cluster(Operation::Alter)
             }
-            ("POST", [_, "deks", subject]) => of(SubjectUse::Register, subject),
-            ("POST", [_, "deks"]) => of(
-                SubjectUse::Register,
-                &call.body().map_or(String::new(), |dek: Dek| dek.subject),
-            ),
+            ("POST", [_, "deks", subject]) => on_subject(SubjectUse::Register, subject),
+            ("POST", [_, "deks"]) => {
+                let dek: Dek = call.body().unwrap_or_default();
+                on_subject(SubjectUse::Register, &dek.subject)
+            }
             ("POST" | "PUT" | "DELETE", _) => Rule::cluster(Operation::Alter),
             _ => Rule::NoRoute,
         }
@@ -209,19 +198,16 @@ impl Core for Keys {
             }
             ("POST", [name, "test"]) => Err(no_kms(self.kek(name, false)?)),
             ("GET", [name, "deks"]) => {
-                let deks = self
-                    .deks(self.kek(name, deleted)?, "")
-                    .filter(|dek| call.shows(dek.deleted));
+                let kek = self.kek(name, deleted)?;
+                let deks = self.deks(kek, "").filter(|dek| call.shows(dek.deleted));
                 call.page(deks.map(|dek| &dek.subject).collect::<BTreeSet<_>>())
             }
             ("POST", [name, "deks"]) => self.create_dek(call, name, None),
             ("POST", [name, "deks", subject]) => self.create_dek(call, name, Some(subject)),
-            (method, [name, "deks", subject, rest @ ..]) => self.about_deks(
-                call,
-                self.kek(name, deleted || method != "GET")?,
-                &call.subject(subject),
-                rest,
-            ),
+            (method, [name, "deks", subject, rest @ ..]) => {
+                let kek = self.kek(name, deleted || method != "GET")?;
+                self.about_deks(call, kek, &call.subject(subject), rest)
+            }
             _ => Err(call.not_found()),
         }
     }
@@ -231,15 +217,19 @@ impl Keys {
     /// Whether a request to create a key may replace, delete or restore one, which can make records
     /// unreadable.
     fn changes_a_key(&self, call: &Call) -> bool {
-        let restores = |asked: &Dek| {
-            self.deks.values().any(|old| {
-                old.deleted && old.encrypted_key_material == asked.encrypted_key_material
-            })
+        if call.flag("rewrap") {
+            return true;
+        }
+        let Ok(requested) = call.body::<Dek>() else {
+            return false;
         };
-        call.flag("rewrap")
-            || call
-                .body()
-                .is_ok_and(|asked: Dek| asked.deleted || restores(&asked))
+
+        let material = &requested.encrypted_key_material;
+        requested.deleted
+            || self
+                .deks
+                .values()
+                .any(|old| old.deleted && old.encrypted_key_material == *material)
     }
 
     fn kek(&self, name: &str, with_deleted: bool) -> Result<&Kek> {
@@ -274,14 +264,15 @@ impl Keys {
                     .iter()
                     .any(|prefix| subject::has_prefix(&dek.subject, prefix))
         };
-        let keks = self
-            .keks
-            .values()
-            .filter(|kek| prefixes.is_empty() || self.deks(kek, "").any(is_wanted));
-        call.page(
-            keks.filter(|kek| call.shows(kek.deleted))
-                .map(|kek| &kek.name),
-        )
+
+        let mut names = Vec::new();
+        for kek in self.keks.values() {
+            let is_selected = prefixes.is_empty() || self.deks(kek, "").any(is_wanted);
+            if is_selected && call.shows(kek.deleted) {
+                names.push(&kek.name);
+            }
+        }
+        call.page(names)
     }
 
     fn create_kek(&self, call: &Call) -> Result<Decision> {
@@ -294,15 +285,15 @@ impl Keys {
         require("kmsKeyId", !kek.kms_key_id.is_empty())?;
 
         // creating a key again may only restore or delete it
-        let differs = |old: &Kek| {
-            kek != Kek {
+        if let Some(old) = self.keks.get(&kek.name) {
+            let toggled = Kek {
                 ts: kek.ts,
                 deleted: !old.deleted,
                 ..old.clone()
+            };
+            if kek != toggled {
+                return Err(exists(&kek.name));
             }
-        };
-        if self.keks.get(&kek.name).is_some_and(differs) {
-            return Err(exists(&kek.name));
         }
 
         store(vec![kek.id().put(&kek)], &kek)
@@ -332,15 +323,19 @@ impl Keys {
     }
 
     fn create_dek(&self, call: &Call, name: &str, subject: Option<&str>) -> Result<Decision> {
-        let asked: Dek = call.body()?;
-        let kek = self.kek(name, asked.deleted)?;
+        let requested: Dek = call.body()?;
+        let kek = self.kek(name, requested.deleted)?;
         let dek = Dek {
             kek_name: kek.name.clone(),
-            subject: call.subject(subject.unwrap_or(&asked.subject)),
-            version: if asked.version == 0 { 1 } else { asked.version },
-            algorithm: algorithm(&asked.algorithm)?.to_owned(),
+            subject: call.subject(subject.unwrap_or(&requested.subject)),
+            version: if requested.version == 0 {
+                1
+            } else {
+                requested.version
+            },
+            algorithm: algorithm(&requested.algorithm)?.to_owned(),
             ts: call.now.get(),
-            ..asked
+            ..requested
         };
 
         require(
@@ -349,11 +344,15 @@ impl Keys {
         )?;
         require("version", dek.version > 0)?;
 
-        let differs = |old: &Dek| {
-            old.deleted == dek.deleted || old.encrypted_key_material != dek.encrypted_key_material
-        };
-        if !call.flag("rewrap") && self.deks.get(&dek.id()).is_some_and(differs) {
-            return Err(exists(&dek.subject));
+        // Without `rewrap`, creating a key again may only restore or delete it.
+        if let Some(old) = self.deks.get(&dek.id())
+            && !call.flag("rewrap")
+        {
+            let only_toggles = old.deleted != dek.deleted
+                && old.encrypted_key_material == dek.encrypted_key_material;
+            if !only_toggles {
+                return Err(exists(&dek.subject));
+            }
         }
         if kek.shared && dek.encrypted_key_material.is_empty() {
             return Err(no_kms(kek));
@@ -394,14 +393,15 @@ impl Keys {
         let first = deks.first().ok_or_else(|| no_key(subject))?;
 
         let marked = |deleted| {
-            deks.iter()
-                .map(|&dek| {
-                    dek.id().put(&Dek {
-                        deleted,
-                        ..dek.clone()
-                    })
-                })
-                .collect()
+            let mut records = Vec::new();
+            for &dek in &deks {
+                let changed = Dek {
+                    deleted,
+                    ..dek.clone()
+                };
+                records.push(dek.id().put(&changed));
+            }
+            records
         };
 
         let records = match (method, action) {
@@ -427,7 +427,8 @@ impl Keys {
 
 fn algorithm(name: &str) -> Result<&str> {
     let name = if name.is_empty() { ALGORITHMS[0] } else { name };
-    require("algorithm", ALGORITHMS.contains(&name)).map(|()| name)
+    require("algorithm", ALGORITHMS.contains(&name))?;
+    Ok(name)
 }
 
 fn require(field: &str, is_valid: bool) -> Result<()> {

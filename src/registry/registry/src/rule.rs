@@ -1,5 +1,7 @@
 //! The permissions that a request needs. Pure. A request without a rule is refused.
 
+use std::collections::BTreeSet;
+
 use milena_access::{Grants, Need, Operation, SubjectUse};
 
 use crate::call::Call;
@@ -44,25 +46,23 @@ impl Rule {
             return Err(Code::Undecided.with("the subjects of the request have changed"));
         }
 
-        let lacking = match self {
-            Rule::All(needs) => needs
-                .iter()
-                .find(|need| !grants.allows(need))
-                .map(Need::to_string),
-            Rule::Any(needs, text) => {
-                (!needs.iter().any(|need| grants.allows(need))).then(|| text.clone())
-            }
-            Rule::Filter(_) => None,
+        match self {
+            Rule::All(needs) => match needs.iter().find(|need| !grants.allows(need)) {
+                Some(lacking) => Err(Code::Forbidden.with(lacking.to_string())),
+                None => Ok(()),
+            },
+            Rule::Any(needs, _) if needs.iter().any(|need| grants.allows(need)) => Ok(()),
+            Rule::Any(_, text) => Err(Code::Forbidden.with(text)),
+            Rule::Filter(_) => Ok(()),
             // serialisers probe paths that are not served, and expect this answer
-            Rule::NoRoute => return Err(call.not_found()),
-        };
-        lacking.map_or(Ok(()), |lacking| Err(Code::Forbidden.with(lacking)))
+            Rule::NoRoute => Err(call.not_found()),
+        }
     }
 }
 
 /// What reading each of `subjects` needs, without repetitions.
 pub(crate) fn reading<'a>(subjects: impl IntoIterator<Item = &'a str>) -> Vec<Need> {
-    let subjects = std::collections::BTreeSet::from_iter(subjects);
+    let subjects = BTreeSet::from_iter(subjects);
     subjects
         .into_iter()
         .map(|subject| Need::subject(SubjectUse::Read, subject))

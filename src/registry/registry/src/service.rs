@@ -48,14 +48,11 @@ impl Registry {
         let client = cluster.into().client(runtime, settings);
         let topic = |name| Topic::new(&client, name, config.replication_factor);
         let level = config.compatibility_level.parse().unwrap_or_default();
+        let keys_topic = TopicName::new(keys::TOPIC).expect("a valid name");
         let registry = Arc::new(Registry {
             runtime: runtime.clone(),
             schemas: Store::new(runtime, topic(config.topic.clone()), Schemas::new(level)),
-            keys: Store::new(
-                runtime,
-                topic(TopicName::new(keys::TOPIC).expect("a valid name")),
-                Keys::default(),
-            ),
+            keys: Store::new(runtime, topic(keys_topic), Keys::default()),
             client,
         });
 
@@ -115,7 +112,10 @@ impl Registry {
                     .describe_cluster()
                     .await
                     .map_err(|error| Code::Store.with(error.to_string()))?;
-                let ids = json!({ "kafka-cluster": cluster.cluster_id, "schema-registry-cluster": "schema-registry" });
+                let ids = json!({
+                    "kafka-cluster": cluster.cluster_id,
+                    "schema-registry-cluster": "schema-registry",
+                });
                 reply(&json!({ "scope": { "path": [], "clusters": ids } }))
             }
             ("GET", ["v1", "metadata", "version"]) => {

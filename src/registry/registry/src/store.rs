@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use milena_access::{Caller, Denial};
 use milena_client::{Fetched, OffsetSpec, Record};
+use milena_probe::{always, reachable};
 use milena_runtime::Runtime;
 use milena_runtime::sync::Mutex;
 use milena_types::{ErrorCode, Offset, TopicId};
@@ -102,7 +103,9 @@ impl<C: Core> Store<C> {
             }
 
             match self.answer(&call).await {
-                Err(error) if error.code == Code::Undecided => {}
+                Err(error) if error.code == Code::Undecided => {
+                    reachable!("registry: a request needs other permissions than were asked for");
+                }
                 Err(error) if error.code == Code::Forbidden => {
                     return Err(caller.forbid(error.message).into());
                 }
@@ -117,14 +120,13 @@ impl<C: Core> Store<C> {
 
     async fn answer(&self, call: &Call) -> Result<Decision, ApiError> {
         let mut health = self.state.lock().await.health;
-        if health == Health::Current
-            && !matches!(
-                self.runtime.timeout(READ_PATIENCE, self.catch_up()).await,
-                Ok(Ok(()))
-            )
-        {
-            health = Health::Behind;
-            self.state.lock().await.health = health;
+        if health == Health::Current {
+            let caught_up = self.runtime.timeout(READ_PATIENCE, self.catch_up()).await;
+            if !matches!(caught_up, Ok(Ok(()))) {
+                reachable!("registry: a request cannot read the topic to its end");
+                health = Health::Behind;
+                self.state.lock().await.health = health;
+            }
         }
 
         let mut decided = None;
@@ -143,15 +145,17 @@ impl<C: Core> Store<C> {
             }
         }
 
-        self.runtime
+        match self
+            .runtime
             .timeout(WRITE_PATIENCE, self.commit(call, decided))
             .await
-            .map_err(|_| {
-                Code::TimedOut.with(format!(
-                    "Topic {} is not available; a change may still take effect",
-                    self.topic.name()
-                ))
-            })?
+        {
+            Ok(result) => result,
+            Err(_) => Err(Code::TimedOut.with(format!(
+                "Topic {} is not available; a change may still take effect",
+                self.topic.name()
+            ))),
+        }
     }
 
     /// Decides again until a decision is stored. `decided` was made when the topic ended at that
@@ -177,6 +181,7 @@ impl<C: Core> Store<C> {
             if decision.records.is_empty() || self.append(end, &decision.records, call).await? {
                 return Ok(decision);
             }
+            reachable!("registry: another writer has taken the offset");
         }
     }
 
@@ -187,22 +192,24 @@ impl<C: Core> Store<C> {
         records: &[Entry],
         call: &Call,
     ) -> Result<bool, TopicError> {
+        always!(!records.is_empty());
+
         loop {
-            match self.topic.offer(end, records, call.now).await {
-                Err(error) if !error.is_retriable() => return Err(error.into()),
-                _ => {}
+            // An offer that fails may still have landed, and one that succeeds may have lost. Only
+            // the read tells.
+            if let Err(error) = self.topic.offer(end, records, call.now).await
+                && !error.is_retriable()
+            {
+                return Err(error.into());
             }
 
             let fetched = self.read(end).await?;
             if fetched.next_offset > end {
-                return Ok(fetched
-                    .records
-                    .iter()
-                    .take(records.len())
-                    .map(entry)
-                    .eq(records.iter().cloned()));
+                let stored = fetched.records.iter().take(records.len()).map(entry);
+                return Ok(stored.eq(records.iter().cloned()));
             }
 
+            reachable!("registry: an offered batch is not in the topic yet");
             self.runtime.sleep(RETRY_BACKOFF).await;
         }
     }
@@ -212,6 +219,7 @@ impl<C: Core> Store<C> {
         if self.state.lock().await.topic_id.is_none() {
             let (id, start) = self.topic.prepare().await?;
             let mut state = self.state.lock().await;
+            // Another request may have prepared the topic meanwhile.
             if state.topic_id.is_none() {
                 state.topic_id = Some(id);
                 state.position = start;
@@ -255,11 +263,15 @@ impl<C: Core> Store<C> {
         let fetched = self.topic.read(offset).await?;
         let mut state = self.state.lock().await;
         let position = state.position;
-        for record in fetched
-            .records
-            .iter()
-            .filter(|record| record.offset >= position)
-        {
+        always!(
+            offset <= position,
+            "a read leaves no gap after the applied records"
+        );
+
+        for record in &fetched.records {
+            if record.offset < position {
+                continue;
+            }
             if let Err(reason) = state.core.apply(&entry(record), record.timestamp) {
                 tracing::warn!(
                     "skipped offset {} of topic {}: {reason}",

@@ -14,12 +14,11 @@ pub(crate) const TENANT: &str = "default";
 
 /// The context and the rest.
 pub(crate) fn split(name: &str) -> (&str, &str) {
-    match name
-        .strip_prefix(':')
-        .filter(|rest| rest.starts_with('.') || rest.starts_with("*:"))
-    {
-        Some(rest) => rest.split_once(':').unwrap_or((rest, "")),
-        None => (DEFAULT_CONTEXT, name),
+    match name.strip_prefix(':') {
+        Some(rest) if rest.starts_with('.') || rest.starts_with("*:") => {
+            rest.split_once(':').unwrap_or((rest, ""))
+        }
+        _ => (DEFAULT_CONTEXT, name),
     }
 }
 
@@ -30,13 +29,12 @@ pub(crate) fn context(name: &str) -> &str {
 /// The full name of `name`, which is in `context` unless it names its own.
 pub(crate) fn within(context: &str, name: &str) -> String {
     let (own, rest) = split(name);
-    match if rest.len() < name.len() {
-        own
+    let names_context = rest.len() < name.len();
+    let context = if names_context { own } else { context };
+    if context == DEFAULT_CONTEXT {
+        rest.to_owned()
     } else {
-        context
-    } {
-        DEFAULT_CONTEXT => rest.to_owned(),
-        context => format!(":{context}:{rest}"),
+        format!(":{context}:{rest}")
     }
 }
 
@@ -56,6 +54,7 @@ pub(crate) fn has_prefix(name: &str, prefix: &str) -> bool {
     (wanted == ANY_CONTEXT || wanted == context) && rest.starts_with(start)
 }
 
+/// Whether `scope` is `name` itself, its context, or the global scope.
 pub(crate) fn is_in(name: &str, scope: &str) -> bool {
     name == scope || scope == GLOBAL || split(scope) == (context(name), "")
 }

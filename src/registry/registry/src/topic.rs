@@ -69,11 +69,8 @@ impl Topic {
         if self.topic.find().await?.is_none() {
             let factor = replication_factor(&self.topic.client, self.replication_factor).await?;
             let configs = BTreeMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
-            ensure_topic(
-                &self.topic.client,
-                self.topic.definition(1, factor, configs),
-            )
-            .await?;
+            let definition = self.topic.definition(1, factor, configs);
+            ensure_topic(&self.topic.client, definition).await?;
         }
 
         let start = self.offset(OffsetSpec::Earliest).await?;

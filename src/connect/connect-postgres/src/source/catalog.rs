@@ -57,9 +57,9 @@ async fn columns(connection: &mut Connection, oid: u32) -> Result<Vec<Current>> 
         "true"
     };
     let sql = format!(
-        "SELECT attname, atttypid, atttypmod, attnotnull, pg_get_expr(adbin, adrelid) FROM pg_attribute \
-         LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND {is_default} \
-         WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
+        "SELECT attname, atttypid, atttypmod, attnotnull, pg_get_expr(adbin, adrelid) FROM \
+         pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum AND \
+         {is_default} WHERE attrelid = {oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum"
     );
 
     let mut columns = Vec::new();
@@ -87,10 +87,11 @@ async fn key(connection: &mut Connection, oid: u32) -> Result<Vec<String>> {
         "indnatts"
     };
     let sql = format!(
-        "SELECT attname FROM (SELECT indkey, {key_length} FROM pg_index JOIN pg_class c ON c.oid = indexrelid \
-           WHERE indrelid = {oid} AND indisunique AND indexprs IS NULL ORDER BY NOT indisprimary, relname LIMIT 1) i, \
-         unnest(indkey) WITH ORDINALITY k(number, place), pg_attribute \
-         WHERE attrelid = {oid} AND attnum = number AND place <= {key_length} ORDER BY place"
+        "SELECT attname FROM (SELECT indkey, {key_length} FROM pg_index JOIN pg_class c ON c.oid \
+         = indexrelid WHERE indrelid = {oid} AND indisunique AND indexprs IS NULL ORDER BY NOT \
+         indisprimary, relname LIMIT 1) i, unnest(indkey) WITH ORDINALITY k(number, place), \
+         pg_attribute WHERE attrelid = {oid} AND attnum = number AND place <= {key_length} ORDER \
+         BY place"
     );
     Ok(connection.query(&sql).await?.concat())
 }
@@ -103,11 +104,11 @@ async fn types(connection: &mut Connection, columns: &[RelationColumn]) -> Resul
         .collect();
 
     let sql = format!(
-        "WITH RECURSIVE used(id) AS (SELECT unnest('{{{}}}'::oid[]) \
-           UNION SELECT unnest(ARRAY[typbasetype, typelem]) FROM pg_type JOIN used ON id = pg_type.oid) \
-         SELECT t.oid, typname, typtype, typbasetype, typtypmod, CASE WHEN typcategory = 'A' THEN typelem END, \
-           to_json(ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder)) \
-         FROM pg_type t JOIN used ON id = t.oid",
+        "WITH RECURSIVE used(id) AS (SELECT unnest('{{{}}}'::oid[]) UNION SELECT \
+         unnest(ARRAY[typbasetype, typelem]) FROM pg_type JOIN used ON id = pg_type.oid) SELECT \
+         t.oid, typname, typtype, typbasetype, typtypmod, CASE WHEN typcategory = 'A' THEN \
+         typelem END, to_json(ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = t.oid ORDER \
+         BY enumsortorder)) FROM pg_type t JOIN used ON id = t.oid",
         oids.join(",")
     );
 

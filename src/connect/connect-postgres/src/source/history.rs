@@ -38,7 +38,8 @@ impl Loss {
                 "The log of Postgres ends before the stored offset, as after a restore"
             }
             Loss::OtherTransactions => {
-                "The log of Postgres has other transactions than those that were delivered, as after a restore"
+                "The log of Postgres has other transactions than those that were delivered, as \
+                 after a restore"
             }
             Loss::NoPublication => "The publication did not exist when a table was changed",
         }

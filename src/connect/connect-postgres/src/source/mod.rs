@@ -222,7 +222,8 @@ impl Task {
         }
         if streams && stored.is_some() && start.position.is_none() {
             tracing::warn!(
-                "The slot {} does not continue from the stored offset; rows deleted since then get no event",
+                "The slot {} does not continue from the stored offset; rows deleted since then \
+                 get no event",
                 settings.slot.name
             );
         }

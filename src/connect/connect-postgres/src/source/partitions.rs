@@ -117,8 +117,9 @@ pub fn judge(
         if !senders.iter().any(|(sender, _)| is_captured(sender)) {
             let publication = escape_identifier(&settings.slot.publication);
             return Err(Error::Fatal(format!(
-                "Postgres sends the changes of {schema}.{table} under names such as {other_schema}.{other}, which are not captured; \
-                 capture them, or run ALTER PUBLICATION {publication} SET (publish_via_partition_root = {is_below})"
+                "Postgres sends the changes of {schema}.{table} under names such as \
+                 {other_schema}.{other}, which are not captured; capture them, or run ALTER \
+                 PUBLICATION {publication} SET (publish_via_partition_root = {is_below})"
             )));
         }
     }

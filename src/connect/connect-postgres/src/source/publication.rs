@@ -152,8 +152,9 @@ impl Publication {
                 && !self.partition_parents.contains_key(&table.oid);
             if was_published && !altered.has_changes_of(table.oid) {
                 return Err(Error::Fatal(format!(
-                    "The table {}.{} was removed from the publication {name}, so its changes are lost; \
-                     add it again and take a new snapshot, or restart the task to go on without them",
+                    "The table {}.{} was removed from the publication {name}, so its changes are \
+                     lost; add it again and take a new snapshot, or restart the task to go on \
+                     without them",
                     table.schema, table.name
                 )));
             }
@@ -189,7 +190,8 @@ impl Publication {
         }
 
         let sql = format!(
-            "SELECT FROM pg_publication WHERE pubname = {} AND NOT (pubinsert AND pubupdate AND pubdelete)",
+            "SELECT FROM pg_publication WHERE pubname = {} AND NOT (pubinsert AND pubupdate AND \
+             pubdelete)",
             escape_literal(name)
         );
         if !connection.query(&sql).await?.is_empty() {
@@ -224,8 +226,8 @@ async fn revision(connection: &mut Connection, settings: &Settings) -> Result<St
 
     // Postgres replaces the row of a table whose list or filter changes.
     let sql = format!(
-        "SELECT p, p.oid, ARRAY(SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid ORDER BY 1), {schemas} \
-         FROM pg_publication p WHERE pubname = {}",
+        "SELECT p, p.oid, ARRAY(SELECT oid FROM pg_publication_rel WHERE prpubid = p.oid ORDER BY \
+         1), {schemas} FROM pg_publication p WHERE pubname = {}",
         escape_literal(&settings.slot.publication)
     );
     Ok(connection.query(&sql).await?.concat().join(" "))
@@ -236,10 +238,10 @@ async fn published_tables(
     settings: &Settings,
 ) -> Result<BTreeMap<u32, Published>> {
     let restrictions = if connection.version >= 15 {
-        "to_json(ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 \
-           AND NOT attisdropped AND attname <> ALL (coalesce(attnames, '{}')))), \
-         rowfilter, c.oid IN (SELECT prrelid FROM pg_publication_rel \
-           JOIN pg_publication p ON p.oid = prpubid WHERE p.pubname = t.pubname AND prattrs IS NOT NULL)"
+        "to_json(ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND \
+         NOT attisdropped AND attname <> ALL (coalesce(attnames, '{}')))), rowfilter, c.oid IN \
+         (SELECT prrelid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE \
+         p.pubname = t.pubname AND prattrs IS NOT NULL)"
     } else {
         "NULL, NULL, false"
     };

@@ -84,8 +84,8 @@ pub async fn missing_values(
                 _ => "",
             };
             tracing::warn!(
-                "An update has created a row of {source}, and its large values cannot be read (SQLSTATE {code}); \
-                 they are marked as unavailable"
+                "An update has created a row of {source}, and its large values cannot be read \
+                 (SQLSTATE {code}); they are marked as unavailable"
             );
             Vec::new()
         }

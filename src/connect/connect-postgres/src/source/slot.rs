@@ -62,7 +62,8 @@ pub async fn find(connection: &mut Connection, settings: &Settings) -> Result<Op
 
     if awaits_promotion == "t" {
         return Err(Error::Retriable(format!(
-            "Postgres is a standby, whose copy of the replication slot {name} can be read only after a promotion"
+            "Postgres is a standby, whose copy of the replication slot {name} can be read only \
+             after a promotion"
         )));
     }
 
@@ -148,8 +149,9 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
                 .collect();
 
             let sql = format!(
-                "SELECT nspname, relname FROM pg_publication p, pg_publication_rel, pg_class c, pg_namespace n \
-                 WHERE pubname = {literal} AND prpubid = p.oid AND c.oid = prrelid AND n.oid = relnamespace"
+                "SELECT nspname, relname FROM pg_publication p, pg_publication_rel, pg_class c, \
+                 pg_namespace n WHERE pubname = {literal} AND prpubid = p.oid AND c.oid = prrelid \
+                 AND n.oid = relnamespace"
             );
             let rows = connection.rows(&sql).await?;
             let present: BTreeSet<String> = rows
@@ -249,8 +251,8 @@ pub async fn set_identities(connection: &mut Connection, settings: &Settings) ->
         }
 
         let sql = format!(
-            "SELECT relreplident, (SELECT relname FROM pg_index, pg_class i \
-               WHERE indrelid = t.oid AND indisreplident AND i.oid = indexrelid) FROM pg_class t WHERE oid = {}",
+            "SELECT relreplident, (SELECT relname FROM pg_index, pg_class i WHERE indrelid = \
+             t.oid AND indisreplident AND i.oid = indexrelid) FROM pg_class t WHERE oid = {}",
             table.oid
         );
 

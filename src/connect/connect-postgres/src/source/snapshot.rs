@@ -70,9 +70,9 @@ impl Snapshot {
 
         // without row_security, a policy that would hide rows is an error
         let sql = format!(
-            "{import} SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; \
-             SET LOCAL row_security = off; \
-             SELECT txid_snapshot_xmax(txid_current_snapshot()) % 4294967296"
+            "{import} SET LOCAL statement_timeout = 0; SET LOCAL \
+             idle_in_transaction_session_timeout = 0; SET LOCAL row_security = off; SELECT \
+             txid_snapshot_xmax(txid_current_snapshot()) % 4294967296"
         );
         let [xid] = connection.row(&sql).await?;
         place.xid = xid.parse().ok();
@@ -195,7 +195,8 @@ impl Snapshot {
         // The empty query takes the lock. A table that was rewritten before would look empty to
         // this transaction.
         let sql = format!(
-            "{select} LIMIT 0; SELECT relfilenode <> pg_relation_filenode(oid) FROM pg_class WHERE oid = {oid}"
+            "{select} LIMIT 0; SELECT relfilenode <> pg_relation_filenode(oid) FROM pg_class \
+             WHERE oid = {oid}"
         );
         let [is_rewritten] = connection.row(&sql).await.map_err(outdated)?;
         if is_rewritten == "t" {

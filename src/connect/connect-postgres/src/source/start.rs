@@ -50,7 +50,8 @@ pub fn decide(
         }
 
         Err(Error::Fatal(format!(
-            "{reason}, so changes may be lost; set snapshot.mode=when_needed, or reset the offsets of the connector"
+            "{reason}, so changes may be lost; set snapshot.mode=when_needed, or reset the \
+             offsets of the connector"
         )))
     };
     let after_loss = |reason: &str, drops_slot| {

@@ -73,9 +73,8 @@ impl Table {
         let naming = &settings.naming;
         let selection = &settings.selection;
         let id = definition.id();
-        let topic = names::topic(
-            &[naming.prefix.as_str(), &definition.schema, &definition.name].join(&naming.delimiter),
-        );
+        let topic_parts = [naming.prefix.as_str(), &definition.schema, &definition.name];
+        let topic = names::topic(&topic_parts.join(&naming.delimiter));
         let name = |part: &str| naming.schemas.apply(&format!("{topic}.{part}"), true);
         let ids: Vec<String> = definition
             .columns
@@ -83,36 +82,41 @@ impl Table {
             .map(|column| format!("{id}.{}", column.name))
             .collect();
 
-        let mut key = Vec::new();
+        // The columns that `message.key.columns` names replace the key of the table.
+        let mut key_columns = Vec::new();
         for pattern in &selection.keys {
             for (index, id) in ids.iter().enumerate() {
-                if names::matches(pattern, id)? && !key.contains(&index) {
-                    key.push(index);
+                if names::matches(pattern, id)? && !key_columns.contains(&index) {
+                    key_columns.push(index);
                 }
             }
         }
+        if key_columns.is_empty() {
+            key_columns.clone_from(&definition.key);
+        }
 
-        let key = if key.is_empty() {
-            &definition.key
-        } else {
-            &key
-        };
-        let (key, key_fields): (Vec<_>, Vec<_>) = key
-            .iter()
-            .filter_map(|&index| reading(&definition, index, None, settings))
-            .unzip();
-
-        let mut included = Vec::new();
-        for (index, id) in ids.iter().enumerate() {
-            if selection.columns.accepts(id)? {
-                included.push((index, selection.mask_of(id)?));
+        let mut key = Vec::new();
+        let mut key_fields = Vec::new();
+        for index in key_columns {
+            if let Some((reading, field)) = reading(&definition, index, None, settings) {
+                key.push(reading);
+                key_fields.push(field);
             }
         }
 
-        let (value, fields): (Vec<_>, Vec<_>) = included
-            .into_iter()
-            .filter_map(|(index, mask)| reading(&definition, index, mask, settings))
-            .unzip();
+        let mut value = Vec::new();
+        let mut fields = Vec::new();
+        for (index, id) in ids.iter().enumerate() {
+            if !selection.columns.accepts(id)? {
+                continue;
+            }
+            let mask = selection.mask_of(id)?;
+            if let Some((reading, field)) = reading(&definition, index, mask, settings) {
+                value.push(reading);
+                fields.push(field);
+            }
+        }
+
         let mut sorted: Vec<&str> = fields.iter().map(|field| field.name.as_str()).collect();
         sorted.sort_unstable();
         if let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
@@ -126,8 +130,13 @@ impl Table {
             .named(name("Value"))
             .or_null();
         let envelope = Arc::new(envelope_schema(row).named(name("Envelope")));
-        let key_schema = (!key.is_empty())
-            .then(|| Arc::new(Schema::new(Type::Struct(key_fields)).named(name("Key"))));
+        let key_schema = if key.is_empty() {
+            None
+        } else {
+            let schema = Schema::new(Type::Struct(key_fields)).named(name("Key"));
+            Some(Arc::new(schema))
+        };
+
         Ok(Table {
             definition,
             topic: topic.into(),
@@ -150,18 +159,20 @@ impl Table {
     }
 
     /// The positions of the columns of the key.
-    pub fn key_columns(&self) -> impl Iterator<Item = usize> + Clone {
+    pub fn key_columns(&self) -> impl Iterator<Item = usize> {
         self.key.iter().map(|reading| reading.column)
     }
 
     /// Whether an update has changed the key. A replica identity without the key does not tell.
     pub fn has_new_key(&self, old: &Tuple, new: &Tuple) -> bool {
-        let mut columns = self.key_columns();
-        (old.is_whole
-            || columns
-                .clone()
-                .all(|column| old.cells.get(column) != Some(&Cell::Null)))
-            && columns.any(|column| old.cells.get(column) != new.cells.get(column))
+        let has_old_key = old.is_whole
+            || self
+                .key_columns()
+                .all(|column| old.cells.get(column) != Some(&Cell::Null));
+        has_old_key
+            && self
+                .key_columns()
+                .any(|column| old.cells.get(column) != new.cells.get(column))
     }
 
     /// The key and value of a row. The schemas are widened if the row needs it.
@@ -174,19 +185,11 @@ impl Table {
         }
 
         loop {
-            let key = self.key_schema.as_ref().map(|schema| {
-                self.fields(&self.key, tuple)
-                    .map(|key| Data::new(schema, key))
-            });
-
-            match key
-                .transpose()
-                .and_then(|key| Ok((key, self.fields(&self.value, tuple)?)))
-            {
+            match self.key_and_value(tuple) {
                 Ok((key, value)) => {
                     let headers = self.unavailable(tuple, &value);
                     return Ok(Image {
-                        key: key.unwrap_or_default(),
+                        key,
                         value,
                         headers,
                     });
@@ -196,11 +199,22 @@ impl Table {
         }
     }
 
+    /// Fails with the first column that does not fit its field.
+    fn key_and_value(&self, tuple: &Tuple) -> std::result::Result<(Data, Value), usize> {
+        let key = match &self.key_schema {
+            Some(schema) => Data::new(schema, self.fields(&self.key, tuple)?),
+            None => Data::default(),
+        };
+        Ok((key, self.fields(&self.value, tuple)?))
+    }
+
+    /// The headers that name the fields whose large values the server has not sent.
     fn unavailable(&mut self, tuple: &Tuple, value: &Value) -> Vec<Header> {
-        let (Value::Struct(values), mut headers) = (value, Vec::new()) else {
+        let Value::Struct(values) = value else {
             return Vec::new();
         };
 
+        let mut headers = Vec::new();
         for (reading, value) in self.value.iter().zip(values) {
             if tuple.cells[reading.column] != Cell::Unchanged || is_placeholder(value) {
                 continue;
@@ -208,11 +222,13 @@ impl Table {
 
             let name = format!("{HEADER_PREFIX}{}", reading.field);
             if reading.kind.unavailable(&self.settings.modes).is_none()
-                && !std::mem::replace(&mut self.has_warned_of_unchanged, true)
+                && !self.has_warned_of_unchanged
             {
+                self.has_warned_of_unchanged = true;
                 tracing::warn!(
-                    "An update of {} has left a large value unchanged, whose field cannot hold a placeholder. \
-                     A consumer that ignores the header {name} needs REPLICA IDENTITY FULL.",
+                    "An update of {} has left a large value unchanged, whose field cannot hold a \
+                     placeholder. A consumer that ignores the header {name} needs REPLICA \
+                     IDENTITY FULL.",
                     self.definition.id()
                 );
             }
@@ -266,7 +282,8 @@ impl Table {
                     return Err(Error::Fatal(problem));
                 }
 
-                if !std::mem::replace(&mut self.has_warned, true) {
+                if !self.has_warned {
+                    self.has_warned = true;
                     tracing::warn!("{problem}. Such values are written as null.");
                 }
 
@@ -284,6 +301,7 @@ impl Table {
     }
 }
 
+/// `None` if the type of the column is left out.
 fn reading(
     definition: &Definition,
     index: usize,
@@ -299,12 +317,14 @@ fn reading(
         .and_then(|sql| kind.default(sql, modes));
     let required =
         (!column.is_optional).then(|| default.clone().unwrap_or_else(|| kind.zero(modes)));
+
     let schema = kind.schema(modes);
     let schema = Schema {
         optional: schema.optional || column.is_optional,
         default,
         ..schema
     };
+
     let mask = mask.filter(|mask| match mask {
         Mask::Stars(_) => schema.kind == Type::String,
         Mask::Truncate(_) => schema.kind == Type::String || kind == Kind::Bytea,
@@ -316,16 +336,14 @@ fn reading(
     };
 
     let field = Field::new(settings.naming.fields.apply(&column.name, false), schema);
-    Some((
-        Reading {
-            column: index,
-            field: field.name.clone(),
-            kind,
-            mask,
-            required,
-        },
-        field,
-    ))
+    let reading = Reading {
+        column: index,
+        field: field.name.clone(),
+        kind,
+        mask,
+        required,
+    };
+    Some((reading, field))
 }
 
 fn masked(value: Value, mask: Mask) -> Value {

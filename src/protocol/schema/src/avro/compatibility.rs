@@ -196,16 +196,26 @@ fn fields(expected: &[Field], written: &[Field], out: &mut Comparison<Pair>) {
             (Some(_), Some(_)) => out.refuse(
                 name,
                 "AMBIGUOUS_FIELD",
-                format!("the name and the aliases of the reader's field `{name}` match more than once"),
-                ["Remove the alias", "Do not name a field like an alias of another field"],
+                format!(
+                    "the name and the aliases of the reader's field `{name}` match more than \
+                    once"
+                ),
+                [
+                    "Remove the alias",
+                    "Do not name a field like an alias of another field",
+                ],
             ),
             (None, _) if field.default.is_some() => {}
             (None, _) => out.refuse(
                 name,
                 "READER_FIELD_MISSING_DEFAULT_VALUE",
-                format!("the reader's field `{name}` has no default and the writer does not write it"),
+                format!(
+                    "the reader's field `{name}` has no default and the writer does not write \
+                    it"
+                ),
                 [
-                    "Give the field a `default`, or list its old name in `aliases` if it was renamed",
+                    "Give the field a `default`, or list its old name in `aliases` if it was \
+                     renamed",
                     "Keep the field: only a field with a `default` can be removed",
                 ],
             ),

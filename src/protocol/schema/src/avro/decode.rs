@@ -27,12 +27,12 @@ impl Avro {
             out: String::new(),
         };
 
-        match &self.types[self.root] {
+        let root = &self.types[self.root];
+        if matches!(root.kind, Kind::Bytes) {
             // Confluent's serialisers write top-level bytes without their length.
-            root @ Type {
-                kind: Kind::Bytes, ..
-            } => decoder.bytes(root, payload.len())?,
-            _ => decoder.value(self.root, 0)?,
+            decoder.bytes(root, payload.len())?;
+        } else {
+            decoder.value(self.root, 0)?;
         }
 
         if !decoder.input.0.is_empty() {
@@ -126,11 +126,8 @@ impl Decoder<'_> {
             Kind::Record { fields, .. } => {
                 self.put('{')?;
                 for (index, field) in fields.iter().enumerate() {
-                    self.put(format_args!(
-                        "{}\"{}\":",
-                        if index == 0 { "" } else { "," },
-                        field.name
-                    ))?;
+                    let separator = if index == 0 { "" } else { "," };
+                    self.put(format_args!("{separator}\"{}\":", field.name))?;
                     self.value(field.of, depth)
                         .map_err(|error| error.within(&field.name))?;
                 }
@@ -149,7 +146,8 @@ impl Decoder<'_> {
         let mut separator = "";
         while let count @ 1.. = self.input.limited_block()? {
             for _ in 0..count {
-                self.put(std::mem::replace(&mut separator, ","))?;
+                self.put(separator)?;
+                separator = ",";
                 item(self)?;
             }
         }

@@ -199,17 +199,22 @@ impl Type {
 
     /// The precision and the scale, if it is a valid decimal.
     pub(super) fn decimal(&self) -> Option<(u32, u32)> {
-        self.logical_type().filter(|name| *name == "decimal")?;
+        if self.logical_type() != Some("decimal") {
+            return None;
+        }
+
         let precision: u32 = self.number("precision")?;
-        let scale = self
-            .properties
-            .get("scale")
-            .map_or(Some(0), Json::as_number)?;
+        let scale = match self.properties.get("scale") {
+            Some(scale) => scale.as_number()?,
+            None => 0,
+        };
 
         let fits = match self.kind {
             Kind::Bytes => true,
             Kind::Fixed(size) => {
-                f64::from(precision) <= (8.0 * size as f64 - 1.0) * std::f64::consts::LOG10_2
+                // One bit is the sign.
+                let max_digits = (8.0 * size as f64 - 1.0) * std::f64::consts::LOG10_2;
+                f64::from(precision) <= max_digits
             }
             _ => false,
         };

@@ -6,7 +6,7 @@ use milena_text::float::format_double;
 
 use super::model::{Avro, Field, Kind, Type, TypeId, split_name};
 use crate::Dependency;
-use crate::document::{Json, Object};
+use crate::document::{Json, Object, parse_finite};
 use crate::error::{Error, Result, check_name_length, excerpt, refuse};
 
 const TYPE_ATTRIBUTES: &[&str] = &[
@@ -51,11 +51,11 @@ impl Avro {
         parser.avro.root = parser.document(text)?;
 
         let avro = parser.avro;
-        if let Some(id) = avro
+        let undefined = avro
             .types
             .iter()
-            .position(|of| matches!(of.kind, Kind::Undefined))
-        {
+            .position(|each| matches!(each.kind, Kind::Undefined));
+        if let Some(id) = undefined {
             return Err(avro.undefined(id));
         }
 
@@ -71,20 +71,21 @@ impl Avro {
         Ok(avro)
     }
 
+    /// The error for a type without a definition, placed at the first field that uses it.
     fn undefined(&self, id: TypeId) -> Error {
         let name = &self.types[id].name;
         let error = Error::new(format!(
             "the type `{name}` is not defined in the schema or in its references"
         ));
-        let mut fields = self
-            .types
-            .iter()
-            .flat_map(|of| of.fields().iter().map(move |field| (of, field)));
 
-        match fields.find(|(_, field)| self.mentions(field.of, id)) {
-            Some((record, field)) => error.within(&field.name).within(&record.name),
-            None => error,
+        for record in &self.types {
+            for field in record.fields() {
+                if self.mentions(field.of, id) {
+                    return error.within(&field.name).within(&record.name);
+                }
+            }
         }
+        error
     }
 
     fn mentions(&self, outer: TypeId, id: TypeId) -> bool {
@@ -175,12 +176,11 @@ impl Parser {
             .iter()
             .map(|branch| self.any(branch, namespace))
             .collect::<Result<Vec<_>>>()?;
-        distinct(
-            "union branch",
-            branches
-                .iter()
-                .map(|branch| self.avro.types[*branch].label()),
-        )?;
+        let labels = branches
+            .iter()
+            .map(|branch| self.avro.types[*branch].label());
+        distinct("union branch", labels)?;
+
         Ok(self.add(Type {
             kind: Kind::Union(branches),
             ..Type::default()
@@ -188,11 +188,10 @@ impl Parser {
     }
 
     fn named(&mut self, kind: &str, object: &Object, namespace: &str) -> Result<TypeId> {
-        let name = full_name(
-            text(object, "name")?,
-            object.text("namespace").unwrap_or(namespace),
-        )?;
-        check_name(split_name(&name).1)?;
+        let namespace = object.text("namespace").unwrap_or(namespace);
+        let name = full_name(text(object, "name")?, namespace)?;
+        let (_, simple_name) = split_name(&name);
+        check_name(simple_name)?;
         if Kind::primitive(&name).is_some() {
             refuse!("the name `{name}` is reserved for a primitive type");
         }
@@ -216,20 +215,20 @@ impl Parser {
     }
 
     fn definition(&mut self, kind: &str, name: &str, object: &Object) -> Result<Type> {
-        let namespace = split_name(name).0;
+        let (namespace, _) = split_name(name);
         let properties = properties(object, |key| {
             TYPE_ATTRIBUTES.contains(&key) || (kind, key) == ("enum", "default")
         });
 
         let kind = match kind {
             "enum" => enumeration(object)?,
-            "fixed" => match required(object, "size")?
-                .as_number::<i32>()
-                .map(usize::try_from)
-            {
-                Some(Ok(size)) => Kind::Fixed(size),
-                _ => refuse!("`size` must be a number of bytes"),
-            },
+            "fixed" => {
+                let size = required(object, "size")?.as_number::<i32>();
+                match size.map(usize::try_from) {
+                    Some(Ok(size)) => Kind::Fixed(size),
+                    _ => refuse!("`size` must be a number of bytes"),
+                }
+            }
             _ => Kind::Record {
                 fields: self.fields(object, namespace)?,
                 error: kind == "error",
@@ -253,18 +252,17 @@ impl Parser {
 
         let mut fields = Vec::new();
         for (number, json) in (1..).zip(list) {
-            let Some((object, name)) = json
-                .as_object()
-                .and_then(|object| Some((object, object.text("name")?)))
-            else {
+            let object = json.as_object();
+            let name = object.and_then(|object| object.text("name"));
+            let (Some(object), Some(name)) = (object, name) else {
                 refuse!("field {number} must be an object with a `name`");
             };
 
             check_name(name)?;
-            fields.push(
-                self.field(name, object, namespace)
-                    .map_err(|error| error.within(name))?,
-            );
+            let field = self
+                .field(name, object, namespace)
+                .map_err(|error| error.within(name))?;
+            fields.push(field);
         }
 
         distinct("field", fields.iter().map(|field| field.name.as_str()))?;
@@ -282,19 +280,19 @@ impl Parser {
         }
 
         // Java takes "1.5" as the default of a float, and stores the number.
-        let quoted_number = object
-            .text("default")
-            .filter(|_| matches!(self.avro.types[of].kind, Kind::Float | Kind::Double))
-            .and_then(|text| text.parse().ok().filter(|number: &f64| number.is_finite()));
+        let is_float = matches!(self.avro.types[of].kind, Kind::Float | Kind::Double);
+        let default =
+            if is_float && let Some(number) = object.text("default").and_then(parse_finite) {
+                Some(Json::Number(format_double(number)))
+            } else {
+                object.get("default").cloned()
+            };
 
         Ok(Field {
             name: name.into(),
             of,
             doc: object.text("doc").map(String::from),
-            default: quoted_number
-                .map(format_double)
-                .map(Json::Number)
-                .or_else(|| object.get("default").cloned()),
+            default,
             order,
             aliases: aliases(object, |alias| {
                 check_name_length(alias).map(|()| alias.into())
@@ -309,11 +307,15 @@ fn enumeration(object: &Object) -> Result<Kind> {
         refuse!("`symbols` must be an array of strings")
     };
 
-    symbols.iter().try_for_each(|symbol| check_name(symbol))?;
+    for symbol in &symbols {
+        check_name(symbol)?;
+    }
     distinct("symbol", symbols.iter().copied())?;
 
     let default = object.text("default");
-    if let Some(default) = default.filter(|default| !symbols.contains(default)) {
+    if let Some(default) = default
+        && !symbols.contains(&default)
+    {
         refuse!(
             "the default `{}` is not one of the symbols",
             excerpt(default)
@@ -347,28 +349,32 @@ fn properties(object: &Object, reserved: impl Fn(&str) -> bool) -> Object {
 }
 
 fn aliases(object: &Object, qualify: impl Fn(&str) -> Result<String>) -> Result<Vec<String>> {
-    let Some(written) = object
-        .get("aliases")
-        .map_or(Some(Vec::new()), Json::as_strings)
-    else {
+    let Some(json) = object.get("aliases") else {
+        return Ok(Vec::new());
+    };
+    let Some(written) = json.as_strings() else {
         refuse!("`aliases` must be an array of strings");
     };
 
-    let mut aliases = written
-        .into_iter()
-        .map(qualify)
-        .collect::<Result<Vec<_>>>()?;
+    let mut aliases = Vec::new();
     let mut seen = BTreeSet::new();
-    aliases.retain(|alias| seen.insert(alias.clone()));
+    for alias in written {
+        let alias = qualify(alias)?;
+        if seen.insert(alias.clone()) {
+            aliases.push(alias);
+        }
+    }
     Ok(aliases)
 }
 
-fn distinct<'a>(what: &str, mut names: impl Iterator<Item = &'a str>) -> Result<()> {
+fn distinct<'a>(what: &str, names: impl Iterator<Item = &'a str>) -> Result<()> {
     let mut seen = BTreeSet::new();
-    match names.find(|name| !seen.insert(*name)) {
-        Some(name) => refuse!("the {what} `{name}` occurs twice"),
-        None => Ok(()),
+    for name in names {
+        if !seen.insert(name) {
+            refuse!("the {what} `{name}` occurs twice");
+        }
     }
+    Ok(())
 }
 
 fn full_name(name: &str, namespace: &str) -> Result<String> {
@@ -376,7 +382,8 @@ fn full_name(name: &str, namespace: &str) -> Result<String> {
         ("", name) => name.to_owned(),
         (namespace, name) => format!("{namespace}.{name}"),
     };
-    check_name_length(&full).map(|()| full)
+    check_name_length(&full)?;
+    Ok(full)
 }
 
 pub(super) fn check_name(name: &str) -> Result<()> {
@@ -384,7 +391,8 @@ pub(super) fn check_name(name: &str) -> Result<()> {
     let starts_well = name.starts_with(|c: char| c.is_alphabetic() || c == '_');
     if !starts_well || !name.chars().all(|c| c.is_alphanumeric() || c == '_') {
         refuse!(
-            "`{name}` is not a valid name: use letters, digits and `_`, and do not start with a digit"
+            "`{name}` is not a valid name: use letters, digits and `_`, and do not start with a \
+             digit"
         );
     }
     Ok(())

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use milena_text::float::format_double;
 
 use super::model::{Avro, Field, Kind, Type, TypeId, split_name};
-use crate::document::{Json, Object};
+use crate::document::{Json, Object, parse_finite};
 use crate::error::{Result, deeper};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -28,31 +28,29 @@ struct Printer<'a> {
 
 impl Avro {
     pub(crate) fn print(&self, style: Style) -> Result<String> {
-        let text = Printer {
-            avro: self,
-            style,
-            written: BTreeSet::new(),
-        }
-        .any(self.root, "", 0)?
-        .to_string();
+        let text = Printer::new(self, style).any(self.root, "", 0)?.to_string();
 
         // A definition moves to the first use of its name, which can be deeper than a stored schema
         // may be.
-        Json::parse(&text).map(|_| text)
+        Json::parse(&text)?;
+        Ok(text)
     }
 
     pub(super) fn outline(&self, id: TypeId) -> Result<String> {
-        Ok(Printer {
-            avro: self,
-            style: Style::Outline,
-            written: BTreeSet::new(),
-        }
-        .any(id, "", 0)?
-        .identity())
+        let outline = Printer::new(self, Style::Outline).any(id, "", 0)?;
+        Ok(outline.identity())
     }
 }
 
-impl Printer<'_> {
+impl<'a> Printer<'a> {
+    fn new(avro: &'a Avro, style: Style) -> Printer<'a> {
+        Printer {
+            avro,
+            style,
+            written: BTreeSet::new(),
+        }
+    }
+
     fn any(&mut self, id: TypeId, namespace: &str, depth: usize) -> Result<Json> {
         let of = &self.avro.types[id];
         let depth = deeper(depth)?;
@@ -73,11 +71,10 @@ impl Printer<'_> {
         let mut object = Object::from_iter([("type", of.kind.name().into())]);
         match &of.kind {
             Kind::Union(branches) => {
-                return branches
+                let branches = branches
                     .iter()
-                    .map(|branch| self.any(*branch, namespace, depth))
-                    .collect::<Result<_>>()
-                    .map(Json::Array);
+                    .map(|branch| self.any(*branch, namespace, depth));
+                return Ok(Json::Array(branches.collect::<Result<_>>()?));
             }
             Kind::Array(items) => object.set("items", self.any(*items, namespace, depth)?),
             Kind::Map(values) => object.set("values", self.any(*values, namespace, depth)?),
@@ -100,20 +97,16 @@ impl Printer<'_> {
             object.set("namespace", namespace);
         }
 
-        self.doc(
-            of.doc
-                .as_deref()
-                .filter(|doc| !(normalized && doc.is_empty())),
-            &mut object,
-        );
+        let doc = of.doc.as_deref();
+        if !(normalized && doc == Some("")) {
+            self.doc(doc, &mut object);
+        }
 
         match &of.kind {
             Kind::Fixed(size) => object.set("size", Json::Number(size.to_string())),
             Kind::Enum { symbols, default } => {
-                object.set(
-                    "symbols",
-                    Json::Array(symbols.iter().cloned().map(Json::String).collect()),
-                );
+                let symbols = symbols.iter().cloned().map(Json::String).collect();
+                object.set("symbols", Json::Array(symbols));
                 if let Some(default) = default {
                     object.set("default", default.as_str());
                 }
@@ -144,14 +137,11 @@ impl Printer<'_> {
             (Some(Json::Number(digits)), Kind::Float | Kind::Double)
                 if self.style == Style::Normalized =>
             {
-                let number = digits
-                    .parse()
-                    .ok()
-                    .filter(|number: &f64| number.is_finite());
-                object.set(
-                    "default",
-                    Json::Number(number.map_or_else(|| digits.clone(), format_double)),
-                );
+                let digits = match parse_finite(digits) {
+                    Some(number) => format_double(number),
+                    None => digits.clone(),
+                };
+                object.set("default", Json::Number(digits));
             }
             (Some(default), _) => object.set("default", default.clone()),
             (None, _) => {}
@@ -167,7 +157,9 @@ impl Printer<'_> {
     }
 
     fn doc(&self, doc: Option<&str>, object: &mut Object) {
-        if let Some(doc) = doc.filter(|_| self.style != Style::Outline) {
+        if let Some(doc) = doc
+            && self.style != Style::Outline
+        {
             object.set("doc", doc);
         }
     }
@@ -179,10 +171,8 @@ impl Printer<'_> {
         }
 
         if !aliases.is_empty() {
-            object.set(
-                "aliases",
-                Json::Array(aliases.into_iter().map(spell).collect()),
-            );
+            let aliases = aliases.into_iter().map(spell).collect();
+            object.set("aliases", Json::Array(aliases));
         }
     }
 
@@ -195,21 +185,23 @@ impl Printer<'_> {
         };
 
         // This fixes their positions; the values follow.
-        first
-            .iter()
-            .filter(|key| of.properties.has(key))
-            .for_each(|key| object.set(key, Json::Null));
+        for key in first {
+            if of.properties.has(key) {
+                object.set(key, Json::Null);
+            }
+        }
         self.properties(&of.properties, object);
     }
 
     fn properties(&self, properties: &Object, object: &mut Object) {
-        match self.style {
-            Style::Normalized => properties
-                .sorted_entries()
-                .for_each(|(key, value)| object.set(key, value.sorted())),
-            _ => properties
-                .entries()
-                .for_each(|(key, value)| object.set(key, value.clone())),
+        if self.style == Style::Normalized {
+            for (key, value) in properties.sorted_entries() {
+                object.set(key, value.sorted());
+            }
+        } else {
+            for (key, value) in properties.entries() {
+                object.set(key, value.clone());
+            }
         }
     }
 }

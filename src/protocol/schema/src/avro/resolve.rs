@@ -19,21 +19,21 @@ impl Avro {
     /// The encoding of the same value for `reader`, whose defaults, aliases and promotions apply.
     pub fn resolve(&self, payload: &[u8], reader: &Avro) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(payload.len());
-        Resolver {
+        let mut resolver = Resolver {
             writer: self,
             input: Input(payload),
             produced: 0,
-        }
-        .value(self.root, (reader, reader.root), 0, &mut out)?;
+        };
+        resolver.value(self.root, (reader, reader.root), 0, &mut out)?;
         Ok(out)
     }
 
+    /// Appends the encoding of a default. `None` if it is not a value of the type `id`.
     fn put_default(&self, id: TypeId, value: &Json, out: &mut Vec<u8>) -> Option<()> {
-        let latin1 = |text: &str| {
-            text.chars()
-                .map(|character| u8::try_from(character).ok())
-                .collect::<Option<Vec<_>>>()
-        };
+        if out.len() > MAX_DECODED_BYTES {
+            return None;
+        }
+
         let float = || {
             value
                 .as_number::<f64>()
@@ -41,7 +41,6 @@ impl Avro {
         };
 
         match (&self.types[id].kind, value) {
-            _ if out.len() > MAX_DECODED_BYTES => return None,
             (Kind::Null, _) => {}
             (Kind::Boolean, Json::Bool(value)) => out.push(u8::from(*value)),
             (Kind::Int | Kind::Long, _) => put_long(value.as_number()?, out),
@@ -51,10 +50,10 @@ impl Avro {
             (Kind::Fixed(size), Json::String(text)) => {
                 out.extend(latin1(text).filter(|bytes| bytes.len() == *size)?)
             }
-            (Kind::Enum { symbols, .. }, Json::String(text)) => put_long(
-                symbols.iter().position(|symbol| symbol == text)? as i64,
-                out,
-            ),
+            (Kind::Enum { symbols, .. }, Json::String(text)) => {
+                let index = symbols.iter().position(|symbol| symbol == text)?;
+                put_long(index as i64, out);
+            }
             (Kind::Union(branches), _) => {
                 let index = branches
                     .iter()
@@ -79,11 +78,8 @@ impl Avro {
             }
             (Kind::Record { fields, .. }, Json::Object(record)) => {
                 for field in fields {
-                    self.put_default(
-                        field.of,
-                        record.get(&field.name).or(field.default.as_ref())?,
-                        out,
-                    )?;
+                    let item = record.get(&field.name).or(field.default.as_ref())?;
+                    self.put_default(field.of, item, out)?;
                 }
             }
             _ => return None,
@@ -128,6 +124,7 @@ impl Resolver<'_> {
                 self.value(branch, (reader, to), depth, out)?;
             }
             (_, Kind::Union(branches)) => {
+                // A branch of the same type is preferred to one that needs a promotion or an alias.
                 let types = branches
                     .iter()
                     .map(|branch| &reader.types[*branch])
@@ -161,11 +158,8 @@ impl Resolver<'_> {
                 },
             ) => {
                 let symbol = self.input.choice(symbols)?;
-                match [symbol]
-                    .into_iter()
-                    .chain(default)
-                    .find_map(|wanted| known.iter().position(|each| each == wanted))
-                {
+                let position = |wanted: &String| known.iter().position(|each| each == wanted);
+                match position(symbol).or_else(|| default.as_ref().and_then(position)) {
                     Some(index) => put_long(index as i64, out),
                     None => refuse!("the reader's enum lacks `{symbol}` and has no default"),
                 }
@@ -202,23 +196,19 @@ impl Resolver<'_> {
         let mut values = vec![None; expected.len()];
         let mut next = 0;
         for field in written {
-            // Fields mostly keep their order, so the search starts after the last match.
-            let index = ((next..expected.len())
-                .chain(0..next)
-                .find(|index| expected[*index].name == field.name))
-            .or_else(|| {
-                expected
-                    .iter()
-                    .position(|each| each.aliases.contains(&field.name))
-            });
-            let target = index.map_or((self.writer, field.of), |index| {
-                (reader, expected[index].of)
-            });
+            let index = find_field(expected, &field.name, next);
+            let target = match index {
+                Some(index) => (reader, expected[index].of),
+                // A field that the reader lacks is read with its own type, and dropped.
+                None => (self.writer, field.of),
+            };
+
             let mut value = Vec::new();
             self.value(field.of, target, depth, &mut value)
                 .map_err(|error| error.within(&field.name))?;
             if let Some(index) = index {
-                (values[index], next) = (Some(value), index + 1);
+                values[index] = Some(value);
+                next = index + 1;
             }
         }
 
@@ -232,15 +222,13 @@ impl Resolver<'_> {
             let mut steps = 0;
 
             // A default that fits is also finite.
-            let default = field
-                .default
-                .as_ref()
-                .filter(|default| reader.fits(field.of, default, depth, &mut steps) == Ok(true));
-
-            if default
-                .and_then(|default| reader.put_default(field.of, default, out))
-                .is_none()
-            {
+            let is_written = match &field.default {
+                Some(default) if reader.fits(field.of, default, depth, &mut steps) == Ok(true) => {
+                    reader.put_default(field.of, default, out).is_some()
+                }
+                _ => false,
+            };
+            if !is_written {
                 refuse!(
                     "the record lacks the field `{}`, which has no valid default",
                     field.name
@@ -252,6 +240,24 @@ impl Resolver<'_> {
 
         Ok(())
     }
+}
+
+/// The position of the field that has `name` as its name, or else as an alias. Fields mostly keep
+/// their order, so the search begins at `start`, after the last match.
+fn find_field(fields: &[Field], name: &String, start: usize) -> Option<usize> {
+    for index in (start..fields.len()).chain(0..start) {
+        if fields[index].name == *name {
+            return Some(index);
+        }
+    }
+    fields.iter().position(|field| field.aliases.contains(name))
+}
+
+/// A default of `bytes` or `fixed` has one character for each byte.
+fn latin1(text: &str) -> Option<Vec<u8>> {
+    text.chars()
+        .map(|character| u8::try_from(character).ok())
+        .collect()
 }
 
 fn put_float(kind: &Kind, number: f64, out: &mut Vec<u8>) {

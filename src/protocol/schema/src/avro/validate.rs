@@ -11,16 +11,14 @@ const MAX_STEPS: usize = 2_000_000;
 impl Avro {
     pub(crate) fn validate(&self) -> Result<()> {
         let mut steps = 0;
-        for named in self
-            .types
-            .iter()
-            .filter(|of| !of.name.is_empty() && !of.imported)
-        {
-            named
-                .name
-                .split('.')
-                .try_for_each(check_name)
-                .map_err(|error| error.within(&named.name))?;
+        for named in &self.types {
+            if named.name.is_empty() || named.imported {
+                continue;
+            }
+
+            for part in named.name.split('.') {
+                check_name(part).map_err(|error| error.within(&named.name))?;
+            }
 
             for field in named.fields() {
                 let Some(default) = &field.default else {
@@ -41,6 +39,7 @@ impl Avro {
         Ok(())
     }
 
+    /// Whether `value` can be a default of the type `id`.
     pub(super) fn fits(
         &self,
         id: TypeId,
@@ -54,44 +53,54 @@ impl Avro {
             refuse!("the defaults expand to more than the limit of {MAX_STEPS} values");
         }
 
-        let mut fits = |id, value| self.fits(id, value, depth, steps);
-        let failed = |result: &Result<bool>| *result != Ok(true);
-        let failure = match (&self.types[id].kind, value) {
+        match (&self.types[id].kind, value) {
             (Kind::Null, Json::Null)
             | (Kind::Boolean, Json::Bool(_))
             | (Kind::Float | Kind::Double, Json::Number(_))
             | (Kind::String | Kind::Bytes | Kind::Fixed(_) | Kind::Enum { .. }, Json::String(_)) => {
-                None
+                Ok(true)
             }
             (Kind::Float | Kind::Double, Json::String(text)) => {
-                return Ok(matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity"));
+                Ok(matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity"))
             }
-            (Kind::Int, _) => return Ok(value.as_number::<i32>().is_some()),
-            (Kind::Long, _) => return Ok(value.as_number::<i64>().is_some()),
+            (Kind::Int, _) => Ok(value.as_number::<i32>().is_some()),
+            (Kind::Long, _) => Ok(value.as_number::<i64>().is_some()),
             (Kind::Union(branches), _) => {
-                let mut results = branches.iter().map(|branch| fits(*branch, value));
-                return results
-                    .find(|result| *result != Ok(false))
-                    .unwrap_or(Ok(false));
+                for branch in branches {
+                    if self.fits(*branch, value, depth, steps)? {
+                        return Ok(true);
+                    }
+                }
+                Ok(false)
             }
             (Kind::Array(of), Json::Array(items)) => {
-                items.iter().map(|item| fits(*of, item)).find(failed)
+                for item in items {
+                    if !self.fits(*of, item, depth, steps)? {
+                        return Ok(false);
+                    }
+                }
+                Ok(true)
             }
-            (Kind::Map(of), Json::Object(map)) => map
-                .sorted_entries()
-                .map(|(_, item)| fits(*of, item))
-                .find(failed),
-            (Kind::Record { fields, .. }, Json::Object(record)) => fields
-                .iter()
-                .map(|field| {
-                    record
-                        .get(&field.name)
-                        .or(field.default.as_ref())
-                        .map_or(Ok(false), |item| fits(field.of, item))
-                })
-                .find(failed),
-            _ => return Ok(false),
-        };
-        failure.unwrap_or(Ok(true))
+            (Kind::Map(of), Json::Object(map)) => {
+                for (_, item) in map.sorted_entries() {
+                    if !self.fits(*of, item, depth, steps)? {
+                        return Ok(false);
+                    }
+                }
+                Ok(true)
+            }
+            (Kind::Record { fields, .. }, Json::Object(record)) => {
+                for field in fields {
+                    let Some(item) = record.get(&field.name).or(field.default.as_ref()) else {
+                        return Ok(false);
+                    };
+                    if !self.fits(field.of, item, depth, steps)? {
+                        return Ok(false);
+                    }
+                }
+                Ok(true)
+            }
+            _ => Ok(false),
+        }
     }
 }

@@ -28,32 +28,37 @@ fn id(json: &Json) -> Option<&str> {
 impl Scope {
     /// The scope inside `json`.
     pub fn enter(&self, json: &Json) -> Scope {
-        let draft = json.as_object().and_then(|object| object.text("$schema"));
-        Scope {
-            base: id(json).map_or_else(
-                || self.base.clone(),
-                |id| join(&self.base, split(id).0).into(),
-            ),
-            modern: draft.map_or(self.modern, |draft| draft.contains("/draft/20")),
+        let mut scope = self.clone();
+        if let Some(id) = id(json) {
+            let (document, _) = split(id);
+            scope.base = join(&self.base, document).into();
         }
+        if let Some(object) = json.as_object()
+            && let Some(draft) = object.text("$schema")
+        {
+            scope.modern = draft.contains("/draft/20");
+        }
+        scope
     }
 }
 
 impl<'a> Addresses<'a> {
     /// Makes a document known under `name` and under the ids in it. Returns the scope inside it.
     pub fn add(&mut self, name: &str, json: &'a Json, outer: &Scope) -> Result<Scope> {
+        let (document, _) = split(name);
         let located = Scope {
-            base: join(&outer.base, split(name).0).into(),
+            base: join(&outer.base, document).into(),
             modern: outer.modern,
         };
 
         let scope = located.enter(json);
-        for address in [split(name).0, &located.base] {
+        for address in [document, &located.base] {
             self.0
                 .entry(address.into())
                 .or_insert((json, scope.clone()));
         }
-        self.index(json, &located).map(|()| scope)
+        self.index(json, &located)?;
+        Ok(scope)
     }
 
     fn index(&mut self, json: &'a Json, outer: &Scope) -> Result<()> {
@@ -93,19 +98,20 @@ impl<'a> Addresses<'a> {
             .or_else(|| self.0.get(document));
 
         let Some((mut json, mut scope)) = found.cloned() else {
-            let meta_schema = document
-                .split_once("://")?
-                .1
-                .starts_with("json-schema.org/");
-            return meta_schema.then(|| (&Json::Bool(true), from.clone()));
+            // A meta-schema counts as one that allows every value.
+            let (_, location) = document.split_once("://")?;
+            let is_meta_schema = location.starts_with("json-schema.org/");
+            return is_meta_schema.then(|| (&Json::Bool(true), from.clone()));
         };
 
         if !fragment.is_empty() && !fragment.starts_with('/') {
             return self.0.get(&format!("{}#{fragment}", scope.base)).cloned();
         }
 
+        // The fragment is a JSON pointer.
         for step in percent_decode(fragment).split('/').skip(1) {
-            json = match (json, step.replace("~1", "/").replace("~0", "~").as_str()) {
+            let step = step.replace("~1", "/").replace("~0", "~");
+            json = match (json, step.as_str()) {
                 (Json::Array(items), index) => items.get(index.parse::<usize>().ok()?)?,
                 // Confluent takes either name for the other.
                 (Json::Object(object), key @ ("$defs" | "definitions")) => object
@@ -122,6 +128,7 @@ impl<'a> Addresses<'a> {
     }
 }
 
+/// The document and the fragment.
 fn split(address: &str) -> (&str, &str) {
     address.split_once('#').unwrap_or((address, ""))
 }
@@ -132,21 +139,20 @@ fn join(base: &str, address: &str) -> String {
         return base.into();
     }
 
-    if address
-        .split('/')
-        .next()
-        .is_some_and(|first| first.contains(':'))
-    {
+    let (first_step, _) = address.split_once('/').unwrap_or((address, ""));
+    let has_scheme = first_step.contains(':');
+    if has_scheme {
         return address.into();
     }
 
     let mut steps: Vec<&str> = base.split('/').collect();
+    // `scheme://host` takes three steps.
     let authority = if base.contains("://") { 3 } else { 0 };
-    steps.truncate(if address.starts_with('/') {
-        authority
+    if address.starts_with('/') {
+        steps.truncate(authority);
     } else {
-        (steps.len() - 1).max(authority)
-    });
+        steps.truncate((steps.len() - 1).max(authority));
+    }
 
     for step in address.trim_start_matches('/').split('/') {
         match step {
@@ -166,8 +172,16 @@ fn percent_decode(text: &str) -> String {
         let escaped = part
             .get(..2)
             .and_then(|hex| u8::from_str_radix(hex, 16).ok());
-        bytes.push(escaped.unwrap_or(b'%'));
-        bytes.extend(part.bytes().skip(if escaped.is_some() { 2 } else { 0 }));
+        match escaped {
+            Some(byte) => {
+                bytes.push(byte);
+                bytes.extend(&part.as_bytes()[2..]);
+            }
+            None => {
+                bytes.push(b'%');
+                bytes.extend(part.as_bytes());
+            }
+        }
     }
 
     String::from_utf8_lossy(&bytes).into_owned()

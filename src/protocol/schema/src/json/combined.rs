@@ -35,28 +35,29 @@ impl Judge<'_> {
         };
 
         // Asking about all at once saves judging this pair again after each failure.
-        if pairs
-            .iter()
-            .filter(|(reader, writer)| self.holds(*reader, *writer))
-            .count()
-            == 0
-        {
-            self.out.refuse(
-                "",
-                "TYPE_CHANGED",
-                format!(
-                    "the reader expects {} but the writer writes {}",
-                    expected.describe(),
-                    written.describe()
-                ),
-                [
-                    "Keep the type, or allow the old and the new one with `oneOf`",
-                    "Keep the type",
-                ],
-            );
-
-            self.explain(pairs.into_iter());
+        let mut any_holds = false;
+        for &(reader, writer) in &pairs {
+            any_holds |= self.holds(reader, writer);
         }
+        if any_holds {
+            return;
+        }
+
+        let problem = format!(
+            "the reader expects {} but the writer writes {}",
+            expected.describe(),
+            written.describe()
+        );
+        self.out.refuse(
+            "",
+            "TYPE_CHANGED",
+            problem,
+            [
+                "Keep the type, or allow the old and the new one with `oneOf`",
+                "Keep the type",
+            ],
+        );
+        self.explain(pairs.into_iter());
     }
 
     /// Adds the reasons of the first pair of like shapes, which is probably the one that was
@@ -124,9 +125,13 @@ impl Judge<'_> {
 
         let mut unmatched = Vec::new();
         for writer in written {
-            let edges = (0..expected.len())
-                .filter(|index| self.holds(expected[*index], *writer))
-                .collect();
+            let mut edges = Vec::new();
+            for (index, reader) in expected.iter().enumerate() {
+                if self.holds(*reader, *writer) {
+                    edges.push(index);
+                }
+            }
+
             let mut steps = expected.len();
             if !matching.add(edges, &mut steps) {
                 unmatched.push(*writer);
@@ -137,7 +142,8 @@ impl Judge<'_> {
             }
         }
 
-        if written.len() - unmatched.len() < written.len().min(expected.len()) {
+        let matched = written.len() - unmatched.len();
+        if matched < written.len().min(expected.len()) {
             let problem =
                 "a subschema of the writer has no compatible subschema of its own in the reader";
             let remedies = if reads == All {
@@ -190,6 +196,8 @@ impl Matching {
                     continue;
                 }
 
+                // This branch is free. Each writer's branch on the way here takes the one that it
+                // wants.
                 let mut next = Some(reader);
                 while let Some(reader) = next
                     && let Some((writer, given_up)) = reached[reader]

@@ -71,14 +71,14 @@ impl Rules for JsonRules<'_> {
             (self.reader, self.writer)
         };
 
-        Judge {
+        let mut judge = Judge {
             reader,
             writer,
             out,
             rules: self,
             swapped: pair.swapped,
-        }
-        .nodes(pair.reader, pair.writer);
+        };
+        judge.nodes(pair.reader, pair.writer);
     }
 }
 
@@ -92,10 +92,9 @@ impl Judge<'_> {
     }
 
     pub fn holds(&mut self, reader: NodeId, writer: NodeId) -> bool {
-        match (
-            &self.reader.node(reader).shape,
-            &self.writer.node(writer).shape,
-        ) {
+        let expected = &self.reader.node(reader).shape;
+        let written = &self.writer.node(writer).shape;
+        match (expected, written) {
             // Long lists of constants are common, and their pairs are not worth remembering.
             (Shape::Const(expected), Shape::Const(written)) => expected == written,
             _ => self.out.holds(self.pair(reader, writer)),
@@ -143,8 +142,8 @@ impl Judge<'_> {
                 }
                 return;
             }
-            (Shape::Combined(a, expected), Shape::Combined(b, written)) => {
-                self.combined((*a, expected), (*b, written))
+            (Shape::Combined(reads, expected), Shape::Combined(writes, written)) => {
+                self.combined((*reads, expected), (*writes, written))
             }
             (Shape::Object(expected), Shape::Object(written)) => self.objects(expected, written),
             (Shape::Array(expected), Shape::Array(written)) => self.arrays(expected, written),
@@ -214,7 +213,7 @@ impl Judge<'_> {
         for (bound, limit) in &reader.bounds {
             let (kind, written) = match writer.bound(bound.keyword) {
                 None => (bound.added, "none".into()),
-                Some(written) if written != *limit && (written > *limit) == bound.upper => {
+                Some(written) if bound.is_beyond(written, *limit) => {
                     (bound.tightened, written.to_string())
                 }
                 Some(_) => continue,

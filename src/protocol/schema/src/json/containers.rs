@@ -11,14 +11,16 @@ const OPEN_MODEL: Remedies = [
 ];
 const CLOSED_MODEL: Remedies = [
     "Keep the property as an optional one, or allow additionalProperties",
-    "Leave the property out, set the subject's compatibilityPolicy to LENIENT, or use the level BACKWARD",
+    "Leave the property out, set the subject's compatibilityPolicy to LENIENT, or use the level \
+     BACKWARD",
 ];
 const REQUIRED: Remedies = [
     "Leave the property out of `required`, or give it a `default`",
     "Keep the property in `required`",
 ];
 const KEEP_POSITIONS: Remedies = ["Keep the list of items as it was"; 2];
-const UNCOVERED: &str = "only one side declares this, and it does not fit the other side's schema for undeclared content";
+const UNCOVERED: &str = "only one side declares this, and it does not fit the other side's schema \
+    for undeclared content";
 
 impl Rest {
     fn or(self, other: Rest) -> Rest {
@@ -28,10 +30,9 @@ impl Rest {
 
 impl Judge<'_> {
     pub fn objects(&mut self, reader: &Properties, writer: &Properties) {
-        if !self.out.spend(
-            (reader.named.len() + writer.named.len())
-                * (4 + reader.patterns.len() + writer.patterns.len()),
-        ) {
+        let property_count = reader.named.len() + writer.named.len();
+        let steps_per_property = 4 + reader.patterns.len() + writer.patterns.len();
+        if !self.out.spend(property_count * steps_per_property) {
             return;
         }
 
@@ -42,10 +43,9 @@ impl Judge<'_> {
             };
 
             self.require(&format!("properties/{name}"), *expected, *written);
-            if reader.required.contains(name)
-                && !writer.required.contains(name)
-                && !self.reader.nodes[*expected].has_default
-            {
+            let is_newly_required =
+                reader.required.contains(name) && !writer.required.contains(name);
+            if is_newly_required && !self.reader.nodes[*expected].has_default {
                 let problem = "the reader requires this property but the writer may omit it";
                 self.out.refuse(
                     &format!("required/{name}"),
@@ -56,15 +56,14 @@ impl Judge<'_> {
             }
         }
 
-        for (name, written) in writer
-            .named
-            .iter()
-            .filter(|(name, _)| !reader.named.contains_key(*name))
-        {
-            self.only_in_writer(name, *written, reader);
+        for (name, written) in &writer.named {
+            if !reader.named.contains_key(name) {
+                self.only_in_writer(name, *written, reader);
+            }
         }
 
         self.dependencies(reader, writer);
+
         let kinds = [
             "ADDITIONAL_PROPERTIES_REMOVED",
             "ADDITIONAL_PROPERTIES_NARROWED",
@@ -90,17 +89,16 @@ impl Judge<'_> {
 
     /// What `object` allows for a property that it does not declare.
     fn undeclared(&mut self, object: &Properties, name: &str) -> Rest {
-        match (
-            object
-                .patterns
-                .iter()
-                .find(|(pattern, _)| self.matches(pattern, name)),
-            object.additional.or(object.unevaluated),
-        ) {
-            (Some((_, id)), _) => Rest::Matching(*id),
+        for (pattern, id) in &object.patterns {
+            if self.matches(pattern, name) {
+                return Rest::Matching(*id);
+            }
+        }
+
+        match object.additional.or(object.unevaluated) {
             // Confluent takes an object with patterns as closed to other names.
-            (None, Rest::Open) if !object.patterns.is_empty() => Rest::Closed,
-            (None, rest) => rest,
+            Rest::Open if !object.patterns.is_empty() => Rest::Closed,
+            rest => rest,
         }
     }
 
@@ -135,7 +133,8 @@ impl Judge<'_> {
             } else {
                 "OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL"
             };
-            let problem = "the writer allows additional properties, so its records may contain this one with a value that the reader refuses";
+            let problem = "the writer allows additional properties, so its records may contain \
+                this one with a value that the reader refuses";
             self.out.refuse(step, kind, problem, OPEN_MODEL);
         }
 
@@ -176,6 +175,8 @@ impl Judge<'_> {
         }
     }
 
+    /// Requires that content which only one side declares fits the other side's schema for the
+    /// rest.
     fn covered(&mut self, step: &str, expected: NodeId, written: NodeId, kind: &'static str) {
         if !self.require(step, expected, written) {
             self.out.refuse(
@@ -282,15 +283,13 @@ impl Judge<'_> {
 
     fn position(&mut self, index: usize, reader: &Items, writer: &Items) {
         let step = &format!("items/{index}");
-        let at = |items: &Items| {
-            items
-                .positions
-                .get(index)
-                .copied()
-                .ok_or(items.additional.or(items.unevaluated))
+        // The schema of this position, or else what applies to undeclared items.
+        let declared = |items: &Items| match items.positions.get(index) {
+            Some(id) => Ok(*id),
+            None => Err(items.additional.or(items.unevaluated)),
         };
 
-        match (at(reader), at(writer)) {
+        match (declared(reader), declared(writer)) {
             (Ok(expected), Ok(written)) => _ = self.require(step, expected, written),
             (Ok(expected), Err(Rest::Matching(written))) => {
                 self.covered(

@@ -9,7 +9,7 @@ use super::{
     BOUNDS, Combinator, Items, JsonSchema, Node, NodeId, Pattern, Properties, Rest, Shape,
 };
 use crate::document::{Json, Object};
-use crate::error::{Error, Result, excerpt, refuse};
+use crate::error::{Result, excerpt, refuse};
 use crate::{Dependency, MAX_DEPTH};
 
 /// Beside the bounds, the keywords that constrain a type even if `type` is missing.
@@ -20,8 +20,8 @@ const KEYWORDS: [(&str, &str); 4] = [
     ),
     (
         "object",
-        "properties required patternProperties additionalProperties unevaluatedProperties propertyNames \
-                dependencies dependentRequired dependentSchemas",
+        "properties required patternProperties additionalProperties unevaluatedProperties \
+         propertyNames dependencies dependentRequired dependentSchemas",
     ),
     ("number", "multipleOf"),
     ("string", "pattern format"),
@@ -43,10 +43,13 @@ struct Loader<'a> {
 
 impl JsonSchema {
     pub fn load(root: &Json, dependencies: &[Dependency]) -> Result<JsonSchema> {
-        let parse = |each: &Dependency| {
-            Json::parse(&each.text).map_err(|error| error.in_reference(&each.name))
-        };
-        let documents = dependencies.iter().map(parse).collect::<Result<Vec<_>>>()?;
+        let mut documents = Vec::new();
+        for dependency in dependencies {
+            let document = Json::parse(&dependency.text)
+                .map_err(|error| error.in_reference(&dependency.name))?;
+            documents.push(document);
+        }
+
         let mut loader = Loader::default();
         let scope = loader.addresses.add("", root, &Scope::default())?;
         for (dependency, document) in dependencies.iter().zip(&documents) {
@@ -69,21 +72,31 @@ impl JsonSchema {
             title,
         };
 
+        // Point each reference at the end of its chain.
         for id in (0..schema.nodes.len()).rev() {
-            let mut chain =
-                std::iter::successors(Some(id), |id| Some(schema.target(*id))).take(MAX_DEPTH);
-            match chain.find(|id| !matches!(schema.nodes[*id].shape, Shape::Reference(_))) {
-                Some(end) if end != id => schema.nodes[id].shape = Shape::Reference(end),
-                Some(_) => {}
-                None => {
-                    refuse!(
-                        "a `$ref` leads only to other `$ref`s, in a cycle or more than {MAX_DEPTH} times"
-                    )
-                }
+            let Some(end) = schema.end_of_references(id) else {
+                refuse!(
+                    "a `$ref` leads only to other `$ref`s, in a cycle or more than {MAX_DEPTH} \
+                     times"
+                )
+            };
+            if end != id {
+                schema.nodes[id].shape = Shape::Reference(end);
             }
         }
 
         Ok(schema)
+    }
+
+    /// The first node from `id` on that is not a reference. `None` if the chain is too long.
+    fn end_of_references(&self, mut id: NodeId) -> Option<NodeId> {
+        for _ in 0..MAX_DEPTH {
+            match self.nodes[id].shape {
+                Shape::Reference(target) => id = target,
+                _ => return Some(id),
+            }
+        }
+        None
     }
 }
 
@@ -111,6 +124,7 @@ impl<'a> Loader<'a> {
         }
     }
 
+    /// The node of `target`, which is read from `pending` if it is new.
     fn later(&mut self, address: &'a str, target: Target<'a>) -> NodeId {
         let (id, new) = self.reserve(target.0);
         if new {
@@ -119,6 +133,7 @@ impl<'a> Loader<'a> {
         id
     }
 
+    /// Reads a subschema.
     fn inner(&mut self, json: &'a Json, outer: &Scope) -> Result<NodeId> {
         if self.depth == MAX_RECURSION {
             return Ok(self.later("…", (json, outer.enter(json))));
@@ -133,24 +148,25 @@ impl<'a> Loader<'a> {
         Ok(id)
     }
 
+    /// Reads the subschema under `key`, if there is one.
     fn one(&mut self, object: &'a Object, key: &str, scope: &Scope) -> Result<Option<NodeId>> {
-        object
-            .get(key)
-            .map(|json| self.inner(json, scope).map_err(|error| error.within(key)))
-            .transpose()
+        let Some(json) = object.get(key) else {
+            return Ok(None);
+        };
+        let id = self.inner(json, scope).map_err(|error| error.within(key))?;
+        Ok(Some(id))
     }
 
     fn list(&mut self, object: &'a Object, key: &str, scope: &Scope) -> Result<Vec<NodeId>> {
-        let items = keyword(object, key, "an array", Json::as_array)?
-            .unwrap_or_default()
-            .iter()
-            .enumerate();
-        items
-            .map(|(index, json)| {
-                self.inner(json, scope)
-                    .map_err(|error| error.within(index).within(key))
-            })
-            .collect()
+        let items = keyword(object, key, "an array", Json::as_array)?.unwrap_or_default();
+        let mut ids = Vec::new();
+        for (index, json) in items.iter().enumerate() {
+            let id = self
+                .inner(json, scope)
+                .map_err(|error| error.within(index).within(key))?;
+            ids.push(id);
+        }
+        Ok(ids)
     }
 
     fn map(
@@ -161,11 +177,10 @@ impl<'a> Loader<'a> {
     ) -> Result<Vec<(String, NodeId)>> {
         let mut nodes = Vec::new();
         for (name, json) in entries(object, key)? {
-            nodes.push((
-                name.into(),
-                self.inner(json, scope)
-                    .map_err(|error| error.within(name).within(key))?,
-            ));
+            let id = self
+                .inner(json, scope)
+                .map_err(|error| error.within(name).within(key))?;
+            nodes.push((name.into(), id));
         }
 
         Ok(nodes)
@@ -220,24 +235,19 @@ impl<'a> Loader<'a> {
     }
 
     fn combine(&mut self, combinator: Combinator, parts: Vec<Node>) -> Node {
-        Shape::Combined(
-            combinator,
-            parts.into_iter().map(|part| self.add(part)).collect(),
-        )
-        .into()
+        let ids = parts.into_iter().map(|part| self.add(part)).collect();
+        Shape::Combined(combinator, ids).into()
     }
 
     /// The constraints that apply to values of every type.
     fn general(&mut self, object: &'a Object, scope: &Scope) -> Result<Vec<Shape>> {
-        let values = keyword(object, "enum", "an array", Json::as_array)?;
-        let mut shapes = Vec::from_iter(
-            values.map(|values| Shape::Enum(values.iter().map(Json::identity).collect())),
-        );
-        shapes.extend(
-            object
-                .get("const")
-                .map(|value| Shape::Const(value.identity())),
-        );
+        let mut shapes = Vec::new();
+        if let Some(values) = keyword(object, "enum", "an array", Json::as_array)? {
+            shapes.push(Shape::Enum(values.iter().map(Json::identity).collect()));
+        }
+        if let Some(value) = object.get("const") {
+            shapes.push(Shape::Const(value.identity()));
+        }
 
         for combinator in [Combinator::All, Combinator::Any, Combinator::One] {
             let Some(written) = object.get(combinator.keyword()) else {
@@ -246,12 +256,13 @@ impl<'a> Loader<'a> {
 
             let ids = self.list(object, combinator.keyword(), scope)?;
             let mut seen = BTreeSet::new();
-            let branches = ids.into_iter().zip(written.as_array().unwrap_or_default());
-            let distinct = branches.filter(|(_, json)| seen.insert(json.to_string()));
-            shapes.push(Shape::Combined(
-                combinator,
-                distinct.map(|(id, _)| id).collect(),
-            ));
+            let mut distinct = Vec::new();
+            for (id, json) in ids.into_iter().zip(written.as_array().unwrap_or_default()) {
+                if seen.insert(json.to_string()) {
+                    distinct.push(id);
+                }
+            }
+            shapes.push(Shape::Combined(combinator, distinct));
         }
 
         shapes.extend(self.one(object, "not", scope)?.map(Shape::Not));
@@ -272,40 +283,36 @@ impl<'a> Loader<'a> {
             return Ok(vec![self.of_type(name, object, scope)?]);
         }
 
-        if let Some(names) = keyword(
-            object,
-            "type",
-            "a string or an array of strings",
-            Json::as_strings,
-        )? {
-            let parts = BTreeSet::from_iter(names)
-                .into_iter()
-                .map(|name| self.of_type(name, object, scope));
-            let parts = parts.collect::<Result<_>>()?;
+        let expected = "a string or an array of strings";
+        let mut parts = Vec::new();
+        if let Some(names) = keyword(object, "type", expected, Json::as_strings)? {
+            for name in BTreeSet::from_iter(names) {
+                parts.push(self.of_type(name, object, scope)?);
+            }
             return Ok(vec![self.combine(Combinator::Any, parts)]);
         }
 
-        let implied = KEYWORDS.into_iter().filter(|(name, keywords)| {
-            let bounds = BOUNDS
+        // Without `type`, the keywords that are present imply the types.
+        for (name, keywords) in KEYWORDS {
+            let has_keyword = keywords.split(' ').any(|key| object.has(key));
+            let has_bound = BOUNDS
                 .iter()
-                .filter(|bound| bound.of_type == *name)
-                .map(|bound| bound.keyword);
-            keywords.split(' ').chain(bounds).any(|key| object.has(key))
-        });
-        implied
-            .map(|(name, _)| self.of_type(name, object, scope))
-            .collect()
+                .any(|bound| bound.of_type == name && object.has(bound.keyword));
+            if has_keyword || has_bound {
+                parts.push(self.of_type(name, object, scope)?);
+            }
+        }
+        Ok(parts)
     }
 
     fn of_type(&mut self, name: &str, object: &'a Object, scope: &Scope) -> Result<Node> {
         let shape = match name {
             "null" => Shape::Null,
             "boolean" => Shape::Boolean,
-            "string" => Shape::String(
-                keyword(object, "pattern", "a string", Json::as_str)?
-                    .map(pattern)
-                    .transpose()?,
-            ),
+            "string" => match keyword(object, "pattern", "a string", Json::as_str)? {
+                Some(source) => Shape::String(Some(pattern(source)?)),
+                None => Shape::String(None),
+            },
             "number" | "integer" => Shape::Number {
                 integer: name == "integer",
                 multiple_of: keyword(object, "multipleOf", "a number", Json::as_number)?,
@@ -338,10 +345,9 @@ impl<'a> Loader<'a> {
                 _ => bound.keyword,
             };
 
-            node.bounds.extend(
-                keyword(object, key, "a number", Json::as_number::<f64>)?
-                    .map(|limit| (bound, limit)),
-            );
+            if let Some(limit) = keyword(object, key, "a number", Json::as_number::<f64>)? {
+                node.bounds.push((bound, limit));
+            }
         }
 
         Ok(node)
@@ -391,17 +397,17 @@ impl<'a> Loader<'a> {
     }
 
     fn items(&mut self, object: &'a Object, scope: &Scope) -> Result<Box<Items>> {
-        let (every, positions, rest) = match object.get("items") {
-            _ if scope.modern && object.has("prefixItems") => {
-                (None, self.list(object, "prefixItems", scope)?, "items")
-            }
-            Some(Json::Array(_)) => (None, self.list(object, "items", scope)?, "additionalItems"),
-            _ => (
-                self.one(object, "items", scope)?,
-                Vec::new(),
-                "additionalItems",
-            ),
-        };
+        let mut every = None;
+        let mut positions = Vec::new();
+        let mut rest = "additionalItems";
+        if scope.modern && object.has("prefixItems") {
+            positions = self.list(object, "prefixItems", scope)?;
+            rest = "items";
+        } else if let Some(Json::Array(_)) = object.get("items") {
+            positions = self.list(object, "items", scope)?;
+        } else {
+            every = self.one(object, "items", scope)?;
+        }
 
         Ok(Box::new(Items {
             every,
@@ -414,24 +420,27 @@ impl<'a> Loader<'a> {
     }
 }
 
+/// The value of `key`, if it is present. It is an error if `read` does not accept it.
 fn keyword<'a, T>(
     object: &'a Object,
     key: &str,
     expected: &str,
     read: impl Fn(&'a Json) -> Option<T>,
 ) -> Result<Option<T>> {
-    let invalid = |json| Error::new(format!("`{key}` must be {expected}, not {}", excerpt(json)));
-    object
-        .get(key)
-        .map(|json| read(json).ok_or_else(|| invalid(json)))
-        .transpose()
+    let Some(json) = object.get(key) else {
+        return Ok(None);
+    };
+    match read(json) {
+        Some(value) => Ok(Some(value)),
+        None => refuse!("`{key}` must be {expected}, not {}", excerpt(json)),
+    }
 }
 
 fn entries<'a>(object: &'a Object, key: &str) -> Result<Vec<(&'a str, &'a Json)>> {
-    Ok(keyword(object, key, "an object", Json::as_object)?
-        .into_iter()
-        .flat_map(Object::entries)
-        .collect())
+    match keyword(object, key, "an object", Json::as_object)? {
+        Some(members) => Ok(members.entries().collect()),
+        None => Ok(Vec::new()),
+    }
 }
 
 /// Refuses only what is wrong in the dialects of Java and JavaScript too.

@@ -105,11 +105,30 @@ struct Bound {
     tightened: &'static str,
 }
 
+impl Bound {
+    /// Whether `value` is strictly on the side of `limit` that this bound forbids.
+    fn is_beyond(&self, value: f64, limit: f64) -> bool {
+        value != limit && (value > limit) == self.upper
+    }
+}
+
 macro_rules! bounds {
     ($($type:literal: $max:literal $upper:literal, $min:literal $lower:literal;)*) => {
         &[$(
-            Bound { keyword: $max, of_type: $type, upper: true, added: concat!($upper, "_ADDED"), tightened: concat!($upper, "_DECREASED") },
-            Bound { keyword: $min, of_type: $type, upper: false, added: concat!($lower, "_ADDED"), tightened: concat!($lower, "_INCREASED") },
+            Bound {
+                keyword: $max,
+                of_type: $type,
+                upper: true,
+                added: concat!($upper, "_ADDED"),
+                tightened: concat!($upper, "_DECREASED"),
+            },
+            Bound {
+                keyword: $min,
+                of_type: $type,
+                upper: false,
+                added: concat!($lower, "_ADDED"),
+                tightened: concat!($lower, "_INCREASED"),
+            },
         )*]
     };
 }

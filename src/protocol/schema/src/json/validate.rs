@@ -78,13 +78,12 @@ impl Validator<'_> {
                 parts.iter().try_for_each(|part| self.check(*part, value))
             }
             (Shape::Combined(combinator, branches), _) => {
+                // For `oneOf`, a second branch that fits is a violation.
                 let enough = if *combinator == Combinator::One { 2 } else { 1 };
-                match branches
+                let fitting = branches
                     .iter()
-                    .filter(|branch| self.check(**branch, value).is_ok())
-                    .take(enough)
-                    .count()
-                {
+                    .filter(|branch| self.check(**branch, value).is_ok());
+                match fitting.take(enough).count() {
                     0 => refuse!("the value fits none of the alternatives"),
                     fitting => ensure(fitting == 1, "oneOf"),
                 }
@@ -156,41 +155,34 @@ impl Validator<'_> {
     }
 
     fn object(&mut self, properties: &Properties, object: &Object, whole: &Json) -> Result<()> {
-        let dependent = properties
-            .dependent_required
-            .iter()
-            .filter(|(name, _)| object.has(name));
-        let mut required = properties
-            .required
-            .iter()
-            .chain(dependent.flat_map(|(_, names)| names));
-        if let Some(name) = required.find(|name| !object.has(name)) {
-            refuse!("the required property `{}` is missing", excerpt(name));
+        require(&properties.required, object)?;
+        for (name, required) in &properties.dependent_required {
+            if object.has(name) {
+                require(required, object)?;
+            }
         }
 
         for (name, value) in object.sorted_entries() {
             self.property(properties, name, value)
                 .map_err(|error| error.within(name))?;
-            properties
-                .dependent_schemas
-                .get(name)
-                .map_or(Ok(()), |id| self.check(*id, whole))?;
+            if let Some(id) = properties.dependent_schemas.get(name) {
+                self.check(*id, whole)?;
+            }
         }
 
         Ok(())
     }
 
     fn property(&mut self, properties: &Properties, name: &str, value: &Json) -> Result<()> {
-        properties
-            .names
-            .map_or(Ok(()), |id| self.check(id, &name.into()))?;
-        let mut declared = properties
-            .named
-            .get(name)
-            .map(|id| self.check(*id, value))
-            .transpose()?
-            .is_some();
+        if let Some(id) = properties.names {
+            self.check(id, &name.into())?;
+        }
 
+        let mut declared = false;
+        if let Some(id) = properties.named.get(name) {
+            declared = true;
+            self.check(*id, value)?;
+        }
         for (pattern, id) in &properties.patterns {
             if self.finds(pattern, name)? {
                 declared = true;
@@ -222,11 +214,10 @@ impl Validator<'_> {
         };
 
         for (index, value) in values.iter().enumerate() {
-            let rule = items
-                .positions
-                .get(index)
-                .copied()
-                .map_or(beyond, Rest::Matching);
+            let rule = match items.positions.get(index) {
+                Some(id) => Rest::Matching(*id),
+                None => beyond,
+            };
             self.rest(rule, value)
                 .map_err(|error| error.within(index))?;
         }
@@ -236,29 +227,38 @@ impl Validator<'_> {
                 .iter()
                 .filter(|value| self.check(id, value).is_ok())
                 .count() as f64;
-            let allowed = node.bound("minContains").unwrap_or(1.0)
-                ..=node.bound("maxContains").unwrap_or(f64::MAX);
-            ensure(allowed.contains(&count), "contains")?;
+            let min = node.bound("minContains").unwrap_or(1.0);
+            let max = node.bound("maxContains").unwrap_or(f64::MAX);
+            ensure((min..=max).contains(&count), "contains")?;
         }
 
-        let mut seen = BTreeSet::new();
-        ensure(
-            !items.unique || values.iter().all(|value| seen.insert(value.identity())),
-            "uniqueItems",
-        )
+        if items.unique {
+            let mut seen = BTreeSet::new();
+            let are_distinct = values.iter().all(|value| seen.insert(value.identity()));
+            ensure(are_distinct, "uniqueItems")?;
+        }
+        Ok(())
     }
 }
 
+fn require(names: &BTreeSet<String>, object: &Object) -> Result<()> {
+    if let Some(name) = names.iter().find(|name| !object.has(name)) {
+        refuse!("the required property `{}` is missing", excerpt(name));
+    }
+    Ok(())
+}
+
 fn bounds(node: &Node, measure: f64) -> Result<()> {
-    for (bound, limit) in node
-        .bounds
-        .iter()
-        .filter(|(bound, _)| !bound.keyword.ends_with("Contains"))
-    {
+    for (bound, limit) in &node.bounds {
+        // These limit the items that fit `contains`, which `array` counts.
+        if bound.keyword.ends_with("Contains") {
+            continue;
+        }
+
         let outside = if measure == *limit {
             bound.keyword.starts_with("exclusive")
         } else {
-            (measure > *limit) == bound.upper
+            bound.is_beyond(measure, *limit)
         };
         if outside {
             refuse!("the value violates `{}: {limit}`", bound.keyword);

@@ -38,14 +38,16 @@ fn google_type(name: &str) -> Option<String> {
             import("duration"),
             numbered(
                 1,
-                "int32 year, int32 month, int32 day, int32 hours, int32 minutes, int32 seconds, int32 nanos"
+                "int32 year, int32 month, int32 day, int32 hours, int32 minutes, int32 seconds, \
+                 int32 nanos"
             ),
             numbered(8, "protobuf.Duration utc_offset, TimeZone time_zone"),
             message("TimeZone", "string id, string version"),
         ),
         "dayofweek" => enumeration(
             "DayOfWeek",
-            "DAY_OF_WEEK_UNSPECIFIED, MONDAY, TUESDAY, WEDNESDAY, THURSDAY, FRIDAY, SATURDAY, SUNDAY",
+            "DAY_OF_WEEK_UNSPECIFIED, MONDAY, TUESDAY, WEDNESDAY, THURSDAY, FRIDAY, SATURDAY, \
+             SUNDAY",
         ),
         "decimal" => message("Decimal", "string value"),
         "expr" => message(
@@ -65,8 +67,8 @@ fn google_type(name: &str) -> Option<String> {
         "money" => message("Money", "string currency_code, int64 units, int32 nanos"),
         "month" => enumeration(
             "Month",
-            "MONTH_UNSPECIFIED, JANUARY, FEBRUARY, MARCH, APRIL, MAY, JUNE, JULY, AUGUST, SEPTEMBER, \
-             OCTOBER, NOVEMBER, DECEMBER",
+            "MONTH_UNSPECIFIED, JANUARY, FEBRUARY, MARCH, APRIL, MAY, JUNE, JULY, AUGUST, \
+             SEPTEMBER, OCTOBER, NOVEMBER, DECEMBER",
         ),
         "phone_number" => format!(
             "message PhoneNumber {{ {} oneof kind {{ {} }} string extension = 3; }}",
@@ -98,21 +100,21 @@ fn meta() -> String {
     ];
 
     // `params` is a map. A list of entries has the same text and encoding, and keeps their order.
-    import("descriptor")
-        + &message(
-            "Meta",
-            "string doc, repeated MetaParamsEntry params, repeated string tags, repeated Rule rules",
-        )
-        + &message("Rule", "string name, string doc, string expr, string sql")
-        + &message(
-            "MetaParamsEntry",
-            "optional string key, optional string value",
-        )
-        + &targets
-            .map(|(of, name)| {
-                format!("extend google.protobuf.{of}Options {{ Meta {name}_meta = 1088; }}")
-            })
-            .concat()
+    let mut source = import("descriptor");
+    source += &message(
+        "Meta",
+        "string doc, repeated MetaParamsEntry params, repeated string tags, repeated Rule rules",
+    );
+    source += &message("Rule", "string name, string doc, string expr, string sql");
+    source += &message(
+        "MetaParamsEntry",
+        "optional string key, optional string value",
+    );
+    for (element, name) in targets {
+        source +=
+            &format!("extend google.protobuf.{element}Options {{ Meta {name}_meta = 1088; }}");
+    }
+    source
 }
 
 fn import(name: &str) -> String {

@@ -139,12 +139,7 @@ fn field(
             "FIELD_SCALAR_KIND_CHANGED"
         }
         (Kind::String | Kind::Bytes, _) => return,
-        _ if label(reader)
-            .zip(label(writer))
-            .is_some_and(|(a, b)| a != b) =>
-        {
-            "FIELD_NUMERIC_LABEL_CHANGED"
-        }
+        _ if labels_differ(reader, writer) => "FIELD_NUMERIC_LABEL_CHANGED",
         _ => return,
     };
 
@@ -173,6 +168,14 @@ fn encoding(kind: &Kind) -> Kind {
     }
 }
 
+/// A field without a label agrees with every other.
+fn labels_differ(reader: &FieldDescriptor, writer: &FieldDescriptor) -> bool {
+    match (label(reader), label(writer)) {
+        (Some(expected), Some(written)) => expected != written,
+        _ => false,
+    }
+}
+
 /// The label that the source spells out.
 fn label(field: &FieldDescriptor) -> Option<&'static str> {
     let proto2 =
@@ -197,9 +200,10 @@ fn describe(field: &FieldDescriptor) -> String {
 
 /// The oneof that the source declares; `optional` in proto3 also creates one.
 fn declared_oneof(field: &FieldDescriptor) -> Option<OneofDescriptor> {
-    field
-        .containing_oneof()
-        .filter(|_| !field.field_descriptor_proto().proto3_optional())
+    if field.field_descriptor_proto().proto3_optional() {
+        return None;
+    }
+    field.containing_oneof()
 }
 
 fn merged_oneofs(
@@ -210,10 +214,10 @@ fn merged_oneofs(
     for oneof in reader.oneofs() {
         let mut independent = 0;
         let mut oneofs = BTreeSet::new();
-        for written in oneof
-            .fields()
-            .filter_map(|field| writer.get_field(field.number()))
-        {
+        for field in oneof.fields() {
+            let Some(written) = writer.get_field(field.number()) else {
+                continue;
+            };
             match declared_oneof(&written) {
                 Some(origin) => _ = oneofs.insert(origin.name().to_owned()),
                 None => independent += 1,
@@ -221,14 +225,16 @@ fn merged_oneofs(
         }
 
         if independent + oneofs.len() > 1 {
+            let kind = if independent > 1 {
+                "MULTIPLE_FIELDS_MOVED_TO_ONEOF"
+            } else {
+                "FIELD_MOVED_TO_EXISTING_ONEOF"
+            };
             out.refuse(
                 oneof.name(),
-                if independent > 1 {
-                    "MULTIPLE_FIELDS_MOVED_TO_ONEOF"
-                } else {
-                    "FIELD_MOVED_TO_EXISTING_ONEOF"
-                },
-                "the writer may set several fields of the reader's oneof, and the reader would keep only one",
+                kind,
+                "the writer may set several fields of the reader's oneof, and the reader would \
+                 keep only one",
                 [
                     "Move at most one existing field, and only into a new oneof",
                     "Keep the fields in their oneof",
@@ -256,10 +262,11 @@ fn reduced_oneofs(
             members.partition(|field| reader.get_field(field.number()).is_some());
 
         // A oneof may be removed as a whole.
-        for field in lost
-            .iter()
-            .filter(|_| !kept.is_empty() || names.contains(oneof.name()))
-        {
+        if kept.is_empty() && !names.contains(oneof.name()) {
+            continue;
+        }
+
+        for field in &lost {
             let problem = format!(
                 "the reader lacks field {} of the oneof `{}`",
                 field.number(),

@@ -6,13 +6,14 @@ use prost_reflect::{DynamicMessage, Kind, SerializeOptions};
 
 use super::Protobuf;
 use crate::MAX_DECODED_BYTES;
-use crate::document::Json;
+use crate::document::{Json, Object};
 use crate::error::{Error, Result, deeper};
 
 impl Protobuf {
     pub fn decode(&self, mut payload: &[u8]) -> Result<String> {
-        let of = self.message(&mut payload)?;
-        let message = DynamicMessage::decode(of.clone(), payload).map_err(Error::new)?;
+        let descriptor = self.message(&mut payload)?;
+        let message = DynamicMessage::decode(descriptor.clone(), payload).map_err(Error::new)?;
+
         let options = SerializeOptions::new()
             .use_proto_field_name(true)
             .stringify_64_bit_integers(false)
@@ -21,8 +22,10 @@ impl Protobuf {
         message
             .serialize_with_options(&mut serializer, &options)
             .map_err(Error::new)?;
-        let json = Json::parse(&String::from_utf8_lossy(&serializer.into_inner().0))?;
-        Ok(sort_maps(&json, &Kind::Message(of)).to_string())
+        let Output(bytes) = serializer.into_inner();
+
+        let json = Json::parse(&String::from_utf8_lossy(&bytes))?;
+        Ok(sort_maps(&json, &Kind::Message(descriptor)).to_string())
     }
 }
 
@@ -34,23 +37,20 @@ fn sort_maps(json: &Json, kind: &Kind) -> Json {
         }
         (Json::Object(map), Kind::Message(of)) if of.is_map_entry() => {
             let kind = of.map_entry_value_field().kind();
-            Json::Object(
-                map.sorted_entries()
-                    .map(|(key, value)| (key, sort_maps(value, &kind)))
-                    .collect(),
-            )
+            let entries = map
+                .sorted_entries()
+                .map(|(key, value)| (key, sort_maps(value, &kind)));
+            Json::Object(entries.collect())
         }
         (Json::Object(fields), Kind::Message(of)) if of.package_name() != "google.protobuf" => {
-            let kind = |name| {
-                of.get_field_by_name(name)
-                    .map_or(Kind::Bytes, |field| field.kind())
-            };
-            Json::Object(
-                fields
-                    .entries()
-                    .map(|(name, value)| (name, sort_maps(value, &kind(name))))
-                    .collect(),
-            )
+            let mut sorted = Object::default();
+            for (name, value) in fields.entries() {
+                let kind = of
+                    .get_field_by_name(name)
+                    .map_or(Kind::Bytes, |field| field.kind());
+                sorted.set(name, sort_maps(value, &kind));
+            }
+            Json::Object(sorted)
         }
         _ => json.sorted(),
     }

@@ -13,10 +13,13 @@ const WRITTEN: &str = "uninterpreted_option";
 /// Decodes a `FileDescriptorProto` with the custom options that `pool` declares.
 pub(super) fn decode(bytes: &[u8], pool: &DescriptorPool) -> Result<DynamicMessage> {
     let standard = FileDescriptorProto::default().descriptor();
-    let extended = pool.get_message_by_name(standard.full_name());
-    let extended =
-        extended.filter(|found| found.parent_file().name() == standard.parent_file().name());
-    DynamicMessage::decode(extended.unwrap_or(standard), bytes).map_err(Error::new)
+    let descriptor = match pool.get_message_by_name(standard.full_name()) {
+        Some(extended) if extended.parent_file().name() == standard.parent_file().name() => {
+            extended
+        }
+        _ => standard,
+    };
+    DynamicMessage::decode(descriptor, bytes).map_err(Error::new)
 }
 
 /// A descriptor in which all options are uninterpreted.
@@ -30,25 +33,20 @@ pub(super) fn printable(
 
     each_options(&mut file, &|options| {
         // The printer writes `map<…>` for a map entry whose option is still interpreted.
-        if style == Style::Normalized
-            && options
-                .get_field_by_name("map_entry")
-                .is_some_and(|set| set.as_bool() == Some(true))
-        {
+        let map_entry = options.get_field_by_name("map_entry");
+        let is_map_entry = map_entry.is_some_and(|flag| flag.as_bool() == Some(true));
+        if style == Style::Normalized && is_map_entry {
             return Ok(());
         }
 
-        let Some(Kind::Message(of)) = options
-            .descriptor()
-            .get_field_by_name(WRITTEN)
-            .map(|field| field.kind())
-        else {
+        let field = options.descriptor().get_field_by_name(WRITTEN);
+        let Some(Kind::Message(option_type)) = field.map(|field| field.kind()) else {
             return Ok(());
         };
 
         let mut list = Vec::new();
         for option in spell_out(options, style) {
-            let mut message = DynamicMessage::new(of.clone());
+            let mut message = DynamicMessage::new(option_type.clone());
             message.transcode_from(&option).map_err(Error::new)?;
             list.push(Value::Message(message));
         }
@@ -70,10 +68,10 @@ pub(super) fn without_custom_options(
 ) -> Result<FileDescriptorProto> {
     let mut file = file.transcode_to_dynamic();
     each_options(&mut file, &|options| {
-        let of = options.descriptor();
+        let descriptor = options.descriptor();
         let stays = |option: UninterpretedOption| match &option.name[..] {
             [first, ..] if first.is_extension => is_kept(&first.name_part),
-            [only] => of.get_field_by_name(&only.name_part).is_some(),
+            [only] => descriptor.get_field_by_name(&only.name_part).is_some(),
             _ => false,
         };
 
@@ -92,20 +90,23 @@ pub(super) fn without_custom_options(
     file.transcode_to().map_err(Error::new)
 }
 
+/// Calls `change` for the options of `message` and of all elements in it.
 fn each_options(
     message: &mut DynamicMessage,
     change: &dyn Fn(&mut DynamicMessage) -> Result<()>,
 ) -> Result<()> {
-    message
-        .fields_mut()
-        .try_for_each(|(field, value)| match value {
-            Value::Message(options) if field.name() == "options" => change(options),
-            Value::List(items) => items
-                .iter_mut()
-                .filter_map(Value::as_message_mut)
-                .try_for_each(|item| each_options(item, change)),
-            _ => Ok(()),
-        })
+    for (field, value) in message.fields_mut() {
+        match value {
+            Value::Message(options) if field.name() == "options" => change(options)?,
+            Value::List(items) => {
+                for item in items.iter_mut().filter_map(Value::as_message_mut) {
+                    each_options(item, change)?;
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 fn spell_out(options: &DynamicMessage, style: Style) -> Vec<UninterpretedOption> {
@@ -115,41 +116,50 @@ fn spell_out(options: &DynamicMessage, style: Style) -> Vec<UninterpretedOption>
         .collect();
 
     // Confluent's order is that of the declarations, not of their numbers.
-    let of = options.descriptor();
+    let descriptor = options.descriptor();
+    let declarations = &descriptor.descriptor_proto().field;
     standard.sort_by_key(|(field, _)| {
-        of.descriptor_proto()
-            .field
+        declarations
             .iter()
             .position(|declared| declared.name() == field.name())
     });
 
-    let standard = standard
-        .into_iter()
-        .map(|(field, value)| (field.name().to_owned(), false, field.kind(), value));
-    let custom = options
-        .extensions()
-        .map(|(field, value)| (field.full_name().to_owned(), true, field.kind(), value));
     let mut written = Vec::new();
-    for (name_part, is_extension, kind, value) in standard.chain(custom) {
-        for item in value.as_list().unwrap_or(std::slice::from_ref(value)) {
-            let name = vec![NamePart {
-                name_part: name_part.clone(),
-                is_extension,
-            }];
+    for (field, value) in standard {
+        let name = NamePart {
+            name_part: field.name().to_owned(),
+            is_extension: false,
+        };
+        written.extend(uninterpreted(&name, value, &field.kind(), style));
+    }
+    for (field, value) in options.extensions() {
+        let name = NamePart {
+            name_part: field.full_name().to_owned(),
+            is_extension: true,
+        };
+        written.extend(uninterpreted(&name, value, &field.kind(), style));
+    }
+    written
+}
 
-            written.push(match item {
-                Value::Message(message) => UninterpretedOption {
-                    name,
-                    aggregate_value: Some(fields(message, style)),
-                    ..Default::default()
-                },
-                scalar => UninterpretedOption {
-                    name,
-                    identifier_value: Some(text(scalar, &kind, style)),
-                    ..Default::default()
-                },
-            });
+/// One option for a single value, or one for each item of a list.
+fn uninterpreted(
+    name: &NamePart,
+    value: &Value,
+    kind: &Kind,
+    style: Style,
+) -> Vec<UninterpretedOption> {
+    let mut written = Vec::new();
+    for item in value.as_list().unwrap_or(std::slice::from_ref(value)) {
+        let mut option = UninterpretedOption {
+            name: vec![name.clone()],
+            ..Default::default()
+        };
+        match item {
+            Value::Message(message) => option.aggregate_value = Some(fields(message, style)),
+            scalar => option.identifier_value = Some(text(scalar, kind, style)),
         }
+        written.push(option);
     }
 
     written
@@ -157,22 +167,20 @@ fn spell_out(options: &DynamicMessage, style: Style) -> Vec<UninterpretedOption>
 
 /// The text format with a space between tokens, as `protox` gives it.
 fn fields(message: &DynamicMessage, style: Style) -> String {
-    let own = message.fields().map(|(field, value)| {
+    let mut fields = Vec::new();
+    for (field, value) in message.fields() {
         let name = match field.kind() {
             Kind::Message(group) if field.is_group() => group.name().to_owned(),
             _ => field.name().to_owned(),
         };
-        format!("{name} : {}", text(value, &field.kind(), style))
-    });
+        let value = text(value, &field.kind(), style);
+        fields.push(format!("{name} : {value}"));
+    }
+    for (field, value) in message.extensions() {
+        let value = text(value, &field.kind(), style);
+        fields.push(format!("[ {} ] : {value}", field.full_name()));
+    }
 
-    let custom = message.extensions().map(|(field, value)| {
-        format!(
-            "[ {} ] : {}",
-            field.full_name(),
-            text(value, &field.kind(), style)
-        )
-    });
-    let mut fields: Vec<_> = own.chain(custom).collect();
     if style == Style::Normalized {
         fields.sort();
     }
@@ -203,23 +211,18 @@ fn text(value: &Value, kind: &Kind, style: Style) -> String {
         Value::Message(message) => format!("{{ {} }}", fields(message, style)),
         Value::List(items) => list(items.iter().map(|item| text(item, kind, style)).collect()),
         Value::Map(entries) => {
-            let of = kind
+            let value_kind = kind
                 .as_message()
                 .map_or(Kind::Int32, |entry| entry.map_entry_value_field().kind());
-            let entry = |key: Value, value| {
-                format!(
-                    "{{ key : {} value : {} }}",
-                    text(&key, kind, style),
-                    text(value, &of, style)
-                )
-            };
 
-            let mut entries: Vec<_> = entries
-                .iter()
-                .map(|(key, value)| entry(key.clone().into(), value))
-                .collect();
-            entries.sort();
-            list(entries)
+            let mut items = Vec::new();
+            for (key, value) in entries {
+                let key = text(&key.clone().into(), kind, style);
+                let value = text(value, &value_kind, style);
+                items.push(format!("{{ key : {key} value : {value} }}"));
+            }
+            items.sort();
+            list(items)
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use prost_reflect::MessageDescriptor;
 use prost_reflect::prost::encoding::decode_varint;
+use prost_reflect::prost_types::DescriptorProto;
 
 use super::Protobuf;
 use crate::error::{Error, Result, refuse};
@@ -35,12 +36,10 @@ impl Protobuf {
             _ => refuse!("the record does not start with message indexes"),
         };
         let missing = || Error::new("the record's message indexes name no message of the schema");
+
         let count = number()?;
-        let mut message = self
-            .file
-            .messages()
-            .nth(if count == 0 { 0 } else { number()? })
-            .ok_or_else(missing)?;
+        let first = if count == 0 { 0 } else { number()? };
+        let mut message = self.file.messages().nth(first).ok_or_else(missing)?;
 
         for _ in 1..count {
             // Serialisers count the messages that the text declares, which `map<…>` does not.
@@ -56,20 +55,21 @@ impl Protobuf {
         Ok(message)
     }
 
+    /// Whether `message` is the entry of a `map<…>` in the text.
     fn is_implied(&self, message: &MessageDescriptor) -> bool {
-        let mut indexes = message
-            .path()
-            .iter()
-            .skip(1)
-            .step_by(2)
-            .map(|index| *index as usize);
-        let outermost = indexes
-            .next()
-            .and_then(|index| self.written.message_type.get(index));
-        let written = outermost
-            .and_then(|outer| indexes.try_fold(outer, |outer, index| outer.nested_type.get(index)));
-        written
-            .and_then(|written| written.options.as_ref())
-            .is_some_and(|options| options.map_entry())
+        let options = self
+            .as_written(message)
+            .and_then(|written| written.options.as_ref());
+        options.is_some_and(|options| options.map_entry())
+    }
+
+    fn as_written(&self, message: &MessageDescriptor) -> Option<&DescriptorProto> {
+        // A path has the number of a field of `descriptor.proto` before each index.
+        let mut indexes = message.path().iter().skip(1).step_by(2);
+        let mut written = self.written.message_type.get(*indexes.next()? as usize)?;
+        for &index in indexes {
+            written = written.nested_type.get(index as usize)?;
+        }
+        Some(written)
     }
 }

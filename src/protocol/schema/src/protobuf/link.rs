@@ -40,17 +40,24 @@ impl Protobuf {
             .map(|each| (each.name.as_str(), each.text.as_str()))
             .collect();
 
-        Linker {
+        let mut linker = Linker {
             sources,
             pool: DescriptorPool::new(),
             open: vec![MAIN.into()],
             missing: None,
-        }
-        .file(MAIN, text)
+        };
+        linker.file(MAIN, text)
     }
 }
 
 impl Linker<'_> {
+    fn import_all(&mut self, names: &[String]) -> Result<()> {
+        for name in names {
+            self.import(name)?;
+        }
+        Ok(())
+    }
+
     fn import(&mut self, name: &str) -> Result<()> {
         if self.open.iter().any(|open| open == name) {
             refuse!("the imports of `{name}` form a cycle");
@@ -65,22 +72,18 @@ impl Linker<'_> {
         }
 
         if let Ok(file) = GoogleFileResolver::new().open_file(name) {
-            file.file_descriptor_proto()
-                .dependency
-                .iter()
-                .try_for_each(|name| self.import(name))?;
+            self.import_all(&file.file_descriptor_proto().dependency)?;
             return self
                 .pool
                 .add_file_descriptor_proto(file.into())
                 .map_err(Error::new);
         }
 
-        let Some(text) = self
-            .sources
-            .get(name)
-            .map(|text| text.to_string())
-            .or_else(|| builtin::source(name))
-        else {
+        let text = match self.sources.get(name) {
+            Some(text) => Some(text.to_string()),
+            None => builtin::source(name),
+        };
+        let Some(text) = text else {
             // As in Confluent's registry, this is an error only if a type of that file is needed.
             // Many imports serve only options, such as rules for validation.
             self.missing.get_or_insert_with(|| name.to_owned());
@@ -93,24 +96,19 @@ impl Linker<'_> {
         Ok(())
     }
 
+    /// Links source text, or a descriptor in base64.
     fn file(&mut self, name: &str, text: &str) -> Result<(Protobuf, String)> {
-        let bytes = BASE64_STANDARD_NO_PAD
-            .decode(text.trim().trim_end_matches('='))
-            .ok();
-        let Some((sent, bytes)) =
-            bytes.and_then(|bytes| Some((FileDescriptorProto::decode(&*bytes).ok()?, bytes)))
-        else {
+        let Ok(bytes) = BASE64_STANDARD_NO_PAD.decode(text.trim().trim_end_matches('=')) else {
+            return self.source(name, text);
+        };
+        let Ok(sent) = FileDescriptorProto::decode(&*bytes) else {
             return self.source(name, text);
         };
 
-        sent.dependency
-            .iter()
-            .try_for_each(|name| self.import(name))?;
-        let source = |pool: &_| {
-            print::file(
-                &descriptor::printable(&bytes, pool, Style::Stored)?,
-                Style::Stored,
-            )
+        self.import_all(&sent.dependency)?;
+        let source = |pool: &DescriptorPool| {
+            let printable = descriptor::printable(&bytes, pool, Style::Stored)?;
+            print::file(&printable, Style::Stored)
         };
 
         let mut text = source(&self.pool)?;
@@ -118,7 +116,8 @@ impl Linker<'_> {
             // Options that the file itself declares can be read only after it was resolved once.
             let before = self.pool.clone();
             self.source(name, &text)?;
-            text = source(&std::mem::replace(&mut self.pool, before))?;
+            let with_own_options = std::mem::replace(&mut self.pool, before);
+            text = source(&with_own_options)?;
         }
 
         self.source(name, &text)
@@ -129,25 +128,19 @@ impl Linker<'_> {
             .map_err(|error| located(name, error))?
             .into();
         check_name_length(written.package())?;
-        written
-            .message_type
-            .iter()
-            .try_for_each(|message| check_message(written.package(), message))?;
+        for message in &written.message_type {
+            check_message(written.package(), message)?;
+        }
 
         // Printing also checks the nesting of options, for which `prost-reflect` has no limit.
         let stored = print::file(&written, Style::Stored)?;
         let mut complete = written.clone();
-        if stored.contains("(confluent.")
-            && name != META
-            && !written.dependency.iter().any(|import| import == META)
-        {
+        let imports_meta = written.dependency.iter().any(|import| import == META);
+        if stored.contains("(confluent.") && name != META && !imports_meta {
             complete.dependency.push(META.into());
         }
 
-        complete
-            .dependency
-            .iter()
-            .try_for_each(|name| self.import(name))?;
+        self.import_all(&complete.dependency)?;
 
         let lacks_imports = complete
             .dependency
@@ -165,15 +158,13 @@ impl Linker<'_> {
             .next()
             .map(|message| message.full_name().to_owned());
 
-        Ok((
-            Protobuf {
-                file,
-                written,
-                is_partial: lacks_imports || lacks_options,
-                name,
-            },
-            stored,
-        ))
+        let protobuf = Protobuf {
+            file,
+            written,
+            is_partial: lacks_imports || lacks_options,
+            name,
+        };
+        Ok((protobuf, stored))
     }
 
     /// Resolves a file whose imports are in the pool. Returns whether options had to be left out:
@@ -217,11 +208,13 @@ fn drop_unusable_imports(file: &mut FileDescriptorProto, pool: &DescriptorPool) 
     let mut seen = BTreeSet::new();
     file.dependency
         .retain(|name| pool.get_file_by_name(name).is_some() && seen.insert(name.clone()));
-    file.public_dependency = (0..)
-        .zip(&file.dependency)
-        .filter(|(_, name)| public.contains(*name))
-        .map(|(index, _)| index)
-        .collect();
+
+    file.public_dependency.clear();
+    for (index, name) in (0..).zip(&file.dependency) {
+        if public.contains(name) {
+            file.public_dependency.push(index);
+        }
+    }
     file.weak_dependency.clear();
 }
 
@@ -229,10 +222,12 @@ fn drop_unusable_imports(file: &mut FileDescriptorProto, pool: &DescriptorPool) 
 fn located(name: &str, error: impl Debug) -> Error {
     let text = format!("{error:?}");
     let text = text.strip_prefix(&format!("{name}:")).unwrap_or(&text);
-    match text.splitn(3, ':').collect::<Vec<_>>()[..] {
-        _ if text.contains("found 'edition") || text.contains("'editions'") => {
-            Error::new("Protobuf editions are not supported; use the syntax proto2 or proto3")
-        }
+    if text.contains("found 'edition") || text.contains("'editions'") {
+        return Error::new("Protobuf editions are not supported; use the syntax proto2 or proto3");
+    }
+
+    let parts: Vec<&str> = text.splitn(3, ':').collect();
+    match parts[..] {
         [line, column, message] if line.parse::<u32>().is_ok() => {
             Error::new(format!("line {line}, column {column}:{message}"))
         }
@@ -249,35 +244,38 @@ fn check_message(scope: &str, message: &DescriptorProto) -> Result<()> {
         refuse!("`{name}` is built in; import google/protobuf/descriptor.proto");
     }
 
-    let mut options = message
-        .options
-        .iter()
-        .flat_map(|options| &options.uninterpreted_option);
-
-    if options.any(|option| {
-        option.name.iter().any(|part| part.name_part == "map_entry")
-            && option.identifier_value() != "false"
-    }) {
-        let field = |number| {
-            message
-                .field
-                .iter()
-                .find(|field| field.number() == number && field.label() == Label::Optional)
-        };
-        let key = field(1).filter(|key| {
-            key.type_name.is_none()
-                && !matches!(key.r#type(), Type::Float | Type::Double | Type::Bytes)
-        });
-
-        if message.field.len() != 2 || key.is_none() || field(2).is_none() {
-            refuse!(
-                "the map entry `{name}` needs an integer, bool or string key as field 1 and a value as field 2"
-            );
-        }
+    if declares_map_entry(message) && !is_valid_map_entry(message) {
+        refuse!(
+            "the map entry `{name}` needs an integer, bool or string key as field 1 and a value \
+             as field 2"
+        );
     }
 
-    message
-        .nested_type
-        .iter()
-        .try_for_each(|nested| check_message(name, nested))
+    for nested in &message.nested_type {
+        check_message(name, nested)?;
+    }
+    Ok(())
+}
+
+fn declares_map_entry(message: &DescriptorProto) -> bool {
+    let Some(options) = &message.options else {
+        return false;
+    };
+    options.uninterpreted_option.iter().any(|option| {
+        option.name.iter().any(|part| part.name_part == "map_entry")
+            && option.identifier_value() != "false"
+    })
+}
+
+fn is_valid_map_entry(message: &DescriptorProto) -> bool {
+    let field = |number| {
+        message
+            .field
+            .iter()
+            .find(|field| field.number() == number && field.label() == Label::Optional)
+    };
+    let Some(key) = field(1) else { return false };
+    let has_valid_key = key.type_name.is_none()
+        && !matches!(key.r#type(), Type::Float | Type::Double | Type::Bytes);
+    message.field.len() == 2 && has_valid_key && field(2).is_some()
 }

@@ -9,15 +9,16 @@ const MAX_OPTION_DEPTH: usize = 32;
 
 /// `name = value`.
 pub(super) fn assignment(option: &UninterpretedOption) -> Result<String> {
-    let parts = option.name.iter().map(|part| {
+    let mut parts = Vec::new();
+    for part in &option.name {
         if part.is_extension {
-            format!("({})", part.name_part)
+            parts.push(format!("({})", part.name_part));
         } else {
-            part.name_part.clone()
+            parts.push(part.name_part.clone());
         }
-    });
+    }
 
-    let name = parts.collect::<Vec<_>>().join(".");
+    let name = parts.join(".");
     if option.name.len() > MAX_OPTION_DEPTH {
         refuse!(
             "the option `{}` is nested deeper than the limit of {MAX_OPTION_DEPTH} levels",
@@ -25,30 +26,20 @@ pub(super) fn assignment(option: &UninterpretedOption) -> Result<String> {
         );
     }
 
-    let value = match option {
-        UninterpretedOption {
-            positive_int_value: Some(number),
-            ..
-        } => number.to_string(),
-        UninterpretedOption {
-            negative_int_value: Some(number),
-            ..
-        } => number.to_string(),
-        UninterpretedOption {
-            double_value: Some(number),
-            ..
-        } => format!("{number:?}").replace("inf", "1e999"),
-        UninterpretedOption {
-            string_value: Some(bytes),
-            ..
-        } => quote(bytes),
-        UninterpretedOption {
-            aggregate_value: Some(text),
-            ..
-        } => Tokens(text)
+    let value = if let Some(number) = option.positive_int_value {
+        number.to_string()
+    } else if let Some(number) = option.negative_int_value {
+        number.to_string()
+    } else if let Some(number) = option.double_value {
+        format!("{number:?}").replace("inf", "1e999")
+    } else if let Some(bytes) = &option.string_value {
+        quote(bytes)
+    } else if let Some(text) = &option.aggregate_value {
+        Tokens(text)
             .message("", 0)
-            .map_err(|error| error.within(&name))?,
-        _ => option.identifier_value().into(),
+            .map_err(|error| error.within(&name))?
+    } else {
+        option.identifier_value().into()
     };
     Ok(format!("{name} = {value}"))
 }
@@ -64,6 +55,7 @@ pub(super) fn bracketed(open: char, items: &[String], close: char) -> String {
     format!("{open}\n{}{close}", indent(&items.join(",\n")))
 }
 
+/// Bytes, each with the letter that stands for it after a backslash.
 const ESCAPES: [(u8, u8); 10] = [
     (7, b'a'),
     (8, b'b'),
@@ -81,10 +73,10 @@ pub(super) fn quote(bytes: &[u8]) -> String {
     let mut text = String::from('"');
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
-            match ESCAPES
+            let escape = ESCAPES
                 .iter()
-                .find(|(plain, _)| char::from(*plain) == character)
-            {
+                .find(|(plain, _)| char::from(*plain) == character);
+            match escape {
                 Some((_, letter)) => text.extend(['\\', char::from(*letter)]),
                 None if character.is_ascii_control() => {
                     text += &format!("\\{:03o}", u32::from(character))
@@ -120,10 +112,8 @@ impl<'a> Tokens<'a> {
     /// A name or a number.
     fn word(&mut self) -> Result<&'a str> {
         let word = self.peek();
-        if !word
-            .trim_start_matches('-')
-            .starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
-        {
+        let unsigned = word.trim_start_matches('-');
+        if !unsigned.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_') {
             refuse!(
                 "expected a name or a value in the option, but found `{}`",
                 excerpt(word)
@@ -144,7 +134,9 @@ impl<'a> Tokens<'a> {
             };
             self.eat(":");
             fields.push(format!("{name}: {}", self.value(depth + 1)?));
-            _ = self.eat(",") || self.eat(";");
+            if !self.eat(",") {
+                self.eat(";");
+            }
         }
 
         Ok(bracketed('{', &fields, '}'))
@@ -167,11 +159,11 @@ impl<'a> Tokens<'a> {
             refuse!("the option is nested deeper than the limit of {MAX_OPTION_DEPTH} levels");
         }
 
-        if let Some((_, close)) = [("{", "}"), ("<", ">")]
-            .into_iter()
-            .find(|(open, _)| self.eat(open))
-        {
-            return self.message(close, depth);
+        if self.eat("{") {
+            return self.message("}", depth);
+        }
+        if self.eat("<") {
+            return self.message(">", depth);
         }
 
         if self.eat("[") {
@@ -187,11 +179,8 @@ impl<'a> Tokens<'a> {
             return Ok(self.strings());
         }
 
-        Ok(format!(
-            "{}{}",
-            if self.eat("-") { "-" } else { "" },
-            self.word()?
-        ))
+        let sign = if self.eat("-") { "-" } else { "" };
+        Ok(format!("{sign}{}", self.word()?))
     }
 
     /// Joins adjacent strings, and undoes the escapes that `protox` gives to everything but ASCII.
@@ -204,10 +193,8 @@ impl<'a> Tokens<'a> {
                 rest = &rest[length..];
             }
 
-            self.0 = self
-                .0
-                .get(self.0.len() - rest.len() + 1..)
-                .unwrap_or_default();
+            let closing_quote = self.0.len() - rest.len();
+            self.0 = self.0.get(closing_quote + 1..).unwrap_or_default();
         }
 
         quote(&bytes)
@@ -223,7 +210,10 @@ fn next_byte(literal: &[u8]) -> Option<(u8, usize)> {
         [] | [b'"', ..] => None,
         [b'\\', b'x', _, _, ..] => Some((number(&literal[2..4], 16)?, 4)),
         [b'\\', b'0'..=b'3', _, _, ..] => Some((number(&literal[1..4], 8)?, 4)),
-        [b'\\', letter, ..] => Some((ESCAPES.iter().find(|(_, known)| known == letter)?.0, 2)),
+        [b'\\', letter, ..] => {
+            let (byte, _) = ESCAPES.iter().find(|(_, known)| known == letter)?;
+            Some((*byte, 2))
+        }
         [byte, ..] => Some((*byte, 1)),
     }
 }

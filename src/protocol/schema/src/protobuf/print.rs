@@ -16,9 +16,10 @@ const MAX_FIELD_NUMBER: i32 = (1 << 29) - 1;
 /// Field numbers of `descriptor.proto`, of which the paths to source positions are made.
 mod tag {
     pub const SYNTAX: i32 = 12;
-    /// Messages and enums.
-    pub const FILE_TYPES: [i32; 2] = [4, 5];
-    pub const NESTED_TYPES: [i32; 2] = [3, 4];
+    pub const FILE_MESSAGES: i32 = 4;
+    pub const FILE_ENUMS: i32 = 5;
+    pub const NESTED_MESSAGES: i32 = 3;
+    pub const NESTED_ENUMS: i32 = 4;
     /// Numbers and names.
     pub const MESSAGE_RESERVED: [i32; 2] = [9, 10];
     pub const ENUM_RESERVED: [i32; 2] = [4, 5];
@@ -61,17 +62,13 @@ pub(super) fn file(file: &FileDescriptorProto, style: Style) -> Result<String> {
     };
 
     for location in file.source_code_info.iter().flat_map(|info| &info.location) {
-        printer
-            .starts
-            .entry(&location.path)
-            .or_default()
-            .extend(location.span.get(..2));
+        let starts = printer.starts.entry(&location.path).or_default();
+        // A span begins with a line and a column.
+        starts.extend(location.span.get(..2));
     }
-
-    printer
-        .starts
-        .values_mut()
-        .for_each(|starts| starts.sort_unstable());
+    for starts in printer.starts.values_mut() {
+        starts.sort_unstable();
+    }
 
     let mut text = match file.syntax() {
         "" | "proto2" if style == Style::Normalized => String::new(),
@@ -83,12 +80,12 @@ pub(super) fn file(file: &FileDescriptorProto, style: Style) -> Result<String> {
         text += &format!("package {};\n", file.package());
     }
 
-    let mut messages = messages(&file.message_type, &[], tag::FILE_TYPES[0]);
+    let mut messages = messages(&file.message_type, &[], tag::FILE_MESSAGES);
     let extends = printer.extends(&file.extension, &mut messages)?;
     let sections = [
         printer.imports(file),
         printer.statements(options!(file))?,
-        printer.types(messages, &file.enum_type, &[tag::FILE_TYPES[1]])?,
+        printer.types(messages, &file.enum_type, &[tag::FILE_ENUMS])?,
         extends,
         file.service
             .iter()
@@ -96,20 +93,22 @@ pub(super) fn file(file: &FileDescriptorProto, style: Style) -> Result<String> {
             .collect::<Result<_>>()?,
     ];
 
-    text.extend(
-        sections
-            .iter()
-            .filter(|section| !section.is_empty())
-            .flat_map(|section| ["\n", section]),
-    );
+    for section in sections {
+        if !section.is_empty() {
+            text.push('\n');
+            text.push_str(&section);
+        }
+    }
     Ok(text)
 }
 
 fn messages<'a>(list: &'a [DescriptorProto], path: &[i32], tag: i32) -> Messages<'a> {
-    (0..)
-        .zip(list)
-        .map(|(index, message)| (message.name(), ([path, &[tag, index]].concat(), message)))
-        .collect()
+    let mut messages = Messages::new();
+    for (index, message) in (0..).zip(list) {
+        let message_path = [path, &[tag, index]].concat();
+        messages.insert(message.name(), (message_path, message));
+    }
+    messages
 }
 
 /// `head { … }` with an empty line between sections.
@@ -123,11 +122,18 @@ fn block(head: &str, sections: &[String]) -> String {
 }
 
 fn range(first: i32, last: i32, max: i32) -> String {
-    match last {
-        _ if last == first => first.to_string(),
-        _ if last >= max => format!("{first} to max"),
-        _ => format!("{first} to {last}"),
+    if last == first {
+        first.to_string()
+    } else if last >= max {
+        format!("{first} to max")
+    } else {
+        format!("{first} to {last}")
     }
+}
+
+/// The ranges of a message exclude their end, unlike those of an enum.
+fn field_range(start: i32, end: i32) -> String {
+    range(start, end.saturating_sub(1), MAX_FIELD_NUMBER)
 }
 
 fn type_name(field: &FieldDescriptorProto) -> String {
@@ -142,21 +148,41 @@ fn type_name(field: &FieldDescriptorProto) -> String {
 }
 
 fn default_json_name(name: &str) -> String {
-    let previous = [' '].into_iter().chain(name.chars());
-    let letters = name
-        .chars()
-        .zip(previous)
-        .filter(|(letter, _)| *letter != '_');
+    let mut json_name = String::new();
+    let mut follows_underscore = false;
+    for letter in name.chars() {
+        match letter {
+            '_' => {}
+            _ if follows_underscore => json_name.push(letter.to_ascii_uppercase()),
+            _ => json_name.push(letter),
+        }
+        follows_underscore = letter == '_';
+    }
+    json_name
+}
 
-    letters
-        .map(|(letter, previous)| {
-            if previous == '_' {
-                letter.to_ascii_uppercase()
-            } else {
-                letter
+fn default_option(field: &FieldDescriptorProto, value: &str) -> String {
+    match field.r#type() {
+        Type::String => format!("default = {}", quote(value.as_bytes())),
+        Type::Bytes => format!("default = \"{value}\""),
+        // Digits alone would be read as an integer, which has only 64 bits.
+        Type::Float | Type::Double if field.type_name.is_none() && value.len() > 18 => {
+            match value.parse::<f64>() {
+                Ok(number) => format!("default = {number:?}"),
+                Err(_) => format!("default = {value}"),
             }
-        })
-        .collect()
+        }
+        _ => format!("default = {value}"),
+    }
+}
+
+/// The key and the value, if `message` is the entry of a map.
+fn map_entry(message: &DescriptorProto) -> Option<(&FieldDescriptorProto, &FieldDescriptorProto)> {
+    if !message.options.as_ref()?.map_entry() {
+        return None;
+    }
+    let field = |number| message.field.iter().find(|field| field.number() == number);
+    Some((field(1)?, field(2)?))
 }
 
 impl Printer<'_> {
@@ -178,18 +204,16 @@ impl Printer<'_> {
         let mut imports = self.ordered((0..).zip(&file.dependency), |(_, name)| *name);
         imports.sort_by_key(|(index, _)| public.contains(index));
 
-        let modifier = |index| {
-            if public.contains(index) {
+        let mut text = String::new();
+        for (index, name) in imports {
+            let modifier = if public.contains(&index) {
                 "public "
             } else {
                 ""
-            }
-        };
-
-        imports
-            .iter()
-            .map(|(index, name)| format!("import {}{};\n", modifier(index), quote(name.as_bytes())))
-            .collect()
+            };
+            text += &format!("import {modifier}{};\n", quote(name.as_bytes()));
+        }
+        text
     }
 
     fn assignments(
@@ -216,13 +240,14 @@ impl Printer<'_> {
     }
 
     fn statements(&self, options: &[UninterpretedOption]) -> Result<String> {
-        Ok(self
-            .assignments(options, Vec::new())?
-            .iter()
-            .flat_map(|option| ["option ", option, ";\n"])
-            .collect())
+        let mut text = String::new();
+        for option in self.assignments(options, Vec::new())? {
+            text += &format!("option {option};\n");
+        }
+        Ok(text)
     }
 
+    /// The options in brackets after a field, a value or a range.
     fn suffix(&self, options: &[UninterpretedOption], more: Vec<String>) -> Result<String> {
         Ok(match &self.assignments(options, more)?[..] {
             [] => String::new(),
@@ -238,34 +263,36 @@ impl Printer<'_> {
         enums: &[EnumDescriptorProto],
         enums_path: &[i32],
     ) -> Result<String> {
-        let messages: BTreeMap<_, _> = messages.into_values().collect();
-        let messages = messages.iter().map(|(path, message)| {
-            self.message(&format!("message {}", message.name()), message, path)
-        });
-        messages
-            .chain(
-                (0..)
-                    .zip(enums)
-                    .map(|(index, of)| self.enumeration(of, &[enums_path, &[index]].concat())),
-            )
-            .collect()
+        let by_path: BTreeMap<_, _> = messages.into_values().collect();
+
+        let mut text = String::new();
+        for (path, message) in by_path {
+            let head = format!("message {}", message.name());
+            text += &self.message(&head, message, &path)?;
+        }
+        for (index, enumeration) in (0..).zip(enums) {
+            let path = [enums_path, &[index]].concat();
+            text += &self.enumeration(enumeration, &path)?;
+        }
+        Ok(text)
     }
 
     fn message(&self, head: &str, message: &DescriptorProto, path: &[i32]) -> Result<String> {
-        let mut nested = messages(&message.nested_type, path, tag::NESTED_TYPES[0]);
+        let mut nested = messages(&message.nested_type, path, tag::NESTED_MESSAGES);
         let mut fields = String::new();
         let mut groups = String::new();
+        // For each oneof, the number of its first field and the text of all.
         let mut members = BTreeMap::new();
         for field in self.ordered(&message.field, |field| field.number) {
-            let section = match field.oneof_index.filter(|_| !field.proto3_optional()) {
-                Some(index) => {
-                    &mut members
+            let section = match field.oneof_index {
+                Some(index) if !field.proto3_optional() => {
+                    let (_, text) = members
                         .entry(index)
-                        .or_insert((field.number, String::new()))
-                        .1
+                        .or_insert((field.number, String::new()));
+                    text
                 }
-                None if field.r#type() == Type::Group => &mut groups,
-                None => &mut fields,
+                _ if field.r#type() == Type::Group => &mut groups,
+                _ => &mut fields,
             };
             section.push_str(&self.field(field, &mut nested)?);
         }
@@ -279,42 +306,29 @@ impl Printer<'_> {
                 );
             };
 
-            oneofs += &block(
-                &format!("oneof {}", oneof.name()),
-                &[self.statements(options!(oneof))?, fields],
-            );
+            let options = self.statements(options!(oneof))?;
+            oneofs += &block(&format!("oneof {}", oneof.name()), &[options, fields]);
         }
 
         let mut extensions = String::new();
-        let ranges = message
-            .extension_range
-            .iter()
-            .filter(|_| self.style != Style::WithoutExtensions);
-
-        for numbers in self.ordered(ranges, |numbers| numbers.start) {
-            let options = self.suffix(options!(numbers), Vec::new())?;
-            extensions += &format!(
-                "extensions {}{options};\n",
-                range(
-                    numbers.start(),
-                    numbers.end().saturating_sub(1),
-                    MAX_FIELD_NUMBER
-                )
-            );
+        if self.style != Style::WithoutExtensions {
+            for numbers in self.ordered(&message.extension_range, |numbers| numbers.start) {
+                let options = self.suffix(options!(numbers), Vec::new())?;
+                let range = field_range(numbers.start(), numbers.end());
+                extensions += &format!("extensions {range}{options};\n");
+            }
         }
 
         let reserved = self.ordered(&message.reserved_range, |numbers| numbers.start);
-        let reserved = reserved.iter().map(|numbers| {
-            range(
-                numbers.start(),
-                numbers.end().saturating_sub(1),
-                MAX_FIELD_NUMBER,
-            )
-        });
+        let reserved = reserved
+            .iter()
+            .map(|numbers| field_range(numbers.start(), numbers.end()))
+            .collect();
 
+        let enums_path = [path, &[tag::NESTED_ENUMS]].concat();
         let sections = [
             self.reserved(
-                reserved.collect(),
+                reserved,
                 &message.reserved_name,
                 path,
                 tag::MESSAGE_RESERVED,
@@ -325,11 +339,7 @@ impl Printer<'_> {
             groups,
             extensions,
             self.extends(&message.extension, &mut nested)?,
-            self.types(
-                nested,
-                &message.enum_type,
-                &[path, &[tag::NESTED_TYPES[1]]].concat(),
-            )?,
+            self.types(nested, &message.enum_type, &enums_path)?,
         ];
         Ok(block(head, &sections))
     }
@@ -351,13 +361,13 @@ impl Printer<'_> {
         let mut statements: BTreeMap<Vec<i32>, Vec<String>> = BTreeMap::new();
         for (tag, items) in tags.into_iter().zip([numbers, names]) {
             for (index, item) in (0..).zip(items) {
-                let start = self
-                    .statement_start(&[path, &[tag, index]].concat())
-                    .filter(|_| self.style != Style::Normalized);
-                statements
-                    .entry(start.unwrap_or_else(|| vec![tag, index]))
-                    .or_default()
-                    .push(item);
+                let start = match self.style {
+                    Style::Normalized => None,
+                    _ => self.statement_start(&[path, &[tag, index]].concat()),
+                };
+                // Without a place in the source, an item gets a statement of its own.
+                let statement = start.unwrap_or_else(|| vec![tag, index]);
+                statements.entry(statement).or_default().push(item);
             }
         }
 
@@ -367,61 +377,40 @@ impl Printer<'_> {
             .collect()
     }
 
+    /// Where the statement starts that contains the element with the path `item`.
     fn statement_start(&self, item: &[i32]) -> Option<Vec<i32>> {
         let own = self.starts.get(item)?.first()?;
-        let statements = self.starts.get(item.split_last()?.1)?;
-        statements[..statements.partition_point(|start| start <= own)]
-            .last()
-            .map(|start| start.to_vec())
+        let (_, list) = item.split_last()?;
+        let statements = self.starts.get(list)?;
+        let earlier = &statements[..statements.partition_point(|start| start <= own)];
+        earlier.last().map(|start| start.to_vec())
     }
 
     fn field(&self, field: &FieldDescriptorProto, nested: &mut Messages) -> Result<String> {
+        let spells_optional =
+            field.proto3_optional() || (!self.proto3 && field.oneof_index.is_none());
         let label = match field.label() {
             Label::Repeated => "repeated ",
             Label::Required => "required ",
-            Label::Optional
-                if field.proto3_optional() || !(self.proto3 || field.oneof_index.is_some()) =>
-            {
-                "optional "
-            }
+            Label::Optional if spells_optional => "optional ",
             Label::Optional => "",
         };
 
-        let default =
-            field
-                .default_value
-                .as_ref()
-                .filter(|_| !self.proto3)
-                .map(|value| match field.r#type() {
-                    Type::String => format!("default = {}", quote(value.as_bytes())),
-                    Type::Bytes => format!("default = \"{value}\""),
-                    // Digits alone would be read as an integer, which has only 64 bits.
-                    Type::Float | Type::Double if field.type_name.is_none() && value.len() > 18 => {
-                        format!(
-                            "default = {}",
-                            value
-                                .parse()
-                                .map_or(value.clone(), |number: f64| format!("{number:?}"))
-                        )
-                    }
-                    _ => format!("default = {value}"),
-                });
+        let mut pseudo_options = Vec::new();
+        if let Some(value) = &field.default_value
+            && !self.proto3
+        {
+            pseudo_options.push(default_option(field, value));
+        }
+        let json_name = field.json_name();
+        let is_implied =
+            self.style == Style::Normalized && json_name == default_json_name(field.name());
+        if !json_name.is_empty() && field.extendee().is_empty() && !is_implied {
+            pseudo_options.push(format!("json_name = {}", quote(json_name.as_bytes())));
+        }
 
-        let json_name = (field.json_name.as_ref())
-            .filter(|name| !name.is_empty() && field.extendee().is_empty())
-            .filter(|name| {
-                self.style != Style::Normalized || **name != default_json_name(field.name())
-            })
-            .map(|name| format!("json_name = {}", quote(name.as_bytes())));
-
-        let tail = format!(
-            "= {}{}",
-            field.number(),
-            self.suffix(
-                options!(field),
-                default.into_iter().chain(json_name).collect()
-            )?
-        );
+        let options = self.suffix(options!(field), pseudo_options)?;
+        let tail = format!("= {}{options}", field.number());
 
         let local = field.type_name().rsplit('.').next().unwrap_or_default();
         if field.r#type() == Type::Group
@@ -430,14 +419,10 @@ impl Printer<'_> {
             return self.message(&format!("{label}group {local} {tail}"), group, &path);
         }
 
-        if (field.r#type(), field.label()) == (Type::Message, Label::Repeated)
+        if field.r#type() == Type::Message
+            && field.label() == Label::Repeated
             && let Some(&(_, entry)) = nested.get(local)
-            && entry
-                .options
-                .as_ref()
-                .is_some_and(|options| options.map_entry())
-            && let [Some(key), Some(value)] =
-                [1, 2].map(|number| entry.field.iter().find(|field| field.number() == number))
+            && let Some((key, value)) = map_entry(entry)
         {
             nested.remove(local);
             return Ok(format!(
@@ -456,19 +441,17 @@ impl Printer<'_> {
     }
 
     fn extends(&self, fields: &[FieldDescriptorProto], nested: &mut Messages) -> Result<String> {
+        if self.style == Style::WithoutExtensions {
+            return Ok(String::new());
+        }
+
         let mut text = String::new();
-        for run in fields
-            .chunk_by(|a, b| a.extendee == b.extendee)
-            .filter(|_| self.style != Style::WithoutExtensions)
-        {
-            let fields = self
-                .ordered(run, |field| field.number)
-                .into_iter()
-                .map(|field| self.field(field, nested));
-            text += &block(
-                &format!("extend {}", run[0].extendee()),
-                &[fields.collect::<Result<_>>()?],
-            );
+        for run in fields.chunk_by(|field, next| field.extendee == next.extendee) {
+            let mut body = String::new();
+            for field in self.ordered(run, |field| field.number) {
+                body += &self.field(field, nested)?;
+            }
+            text += &block(&format!("extend {}", run[0].extendee()), &[body]);
         }
 
         Ok(text)
@@ -484,19 +467,13 @@ impl Printer<'_> {
             + &self.statements(options!(of))?;
 
         // In proto3, zero must stay before negative values.
-        for value in self.ordered(&of.value, |value| {
-            (
-                self.proto3 && value.number() != 0,
-                value.number,
-                value.name.clone(),
-            )
-        }) {
-            body += &format!(
-                "{} = {}{};\n",
-                value.name(),
-                value.number(),
-                self.suffix(options!(value), Vec::new())?
-            );
+        let values = self.ordered(&of.value, |value| {
+            let is_after_zero = self.proto3 && value.number() != 0;
+            (is_after_zero, value.number, value.name.clone())
+        });
+        for value in values {
+            let options = self.suffix(options!(value), Vec::new())?;
+            body += &format!("{} = {}{options};\n", value.name(), value.number());
         }
 
         Ok(block(&format!("enum {}", of.name()), &[body]))
@@ -510,20 +487,18 @@ impl Printer<'_> {
             let output = side(method.server_streaming(), method.output_type());
             let head = format!("rpc {} {input} returns {output}", method.name());
             let options = self.statements(options!(method))?;
-            methods += &format!(
-                "{};\n",
-                if options.is_empty() {
-                    head
-                } else {
-                    block(&head, &[options])
-                }
-                .trim_end()
-            );
+            let declaration = if options.is_empty() {
+                head
+            } else {
+                block(&head, &[options])
+            };
+            methods += &format!("{};\n", declaration.trim_end());
         }
 
+        let options = self.statements(options!(service))?;
         Ok(block(
             &format!("service {}", service.name()),
-            &[self.statements(options!(service))?, methods],
+            &[options, methods],
         ))
     }
 }

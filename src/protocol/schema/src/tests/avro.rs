@@ -93,9 +93,9 @@ fn a_refusal_names_the_field_the_reader_and_the_remedy() {
     let with = order(r#"{"name":"email","type":"string"}"#);
     assert_eq!(
         with.check(Level::Full, Policy::Strict, &[(3, without.clone())])[0].to_string(),
-        "A reader with the new schema cannot read records of version 3: at #/buyer/email, the reader's field \
-         `email` has no default and the writer does not write it. Give the field a `default`, or list its old \
-         name in `aliases` if it was renamed."
+        "A reader with the new schema cannot read records of version 3: at #/buyer/email, the \
+         reader's field `email` has no default and the writer does not write it. Give the field a \
+         `default`, or list its old name in `aliases` if it was renamed."
     );
 
     let forward = without.check(Level::Full, Policy::Strict, &[(3, with)])[0].to_string();

@@ -22,22 +22,26 @@ impl Schemas {
         let earlier = match version {
             None => self.versions(subject, false).collect(),
             Some(LATEST) => self.version(subject, LATEST, false).into_iter().collect(),
-            Some(number) => vec![
-                self.version(subject, number, false)
-                    .ok_or_else(|| no_version(number))?,
-            ],
+            Some(number) => {
+                let found = self.version(subject, number, false);
+                vec![found.ok_or_else(|| no_version(number))?]
+            }
         };
 
         let config = self.config(subject)?;
         let mut draft = call.body::<Submission>()?.draft(subject)?;
-        let parsed = self.canonicalize(&mut draft, config.normalizes(call));
-        let messages = match parsed
-            .and_then(|parsed| self.validate(&config, &draft, &parsed).map(|()| parsed))
-        {
+        let checked = self
+            .canonicalize(&mut draft, config.normalizes(call))
+            .and_then(|parsed| {
+                self.validate(&config, &draft, &parsed)?;
+                Ok(parsed)
+            });
+        let messages = match checked {
+            Ok(parsed) => self.conflicts(&config, &draft, &parsed, &earlier)?,
             Err(error) if error.code == Code::InvalidSchema && call.flag("verbose") => {
                 vec![error.message]
             }
-            parsed => self.conflicts(&config, &draft, &parsed?, &earlier)?,
+            Err(error) => return Err(error),
         };
 
         if call.flag("verbose") {
@@ -61,18 +65,19 @@ impl Schemas {
             .as_ref()
             .and_then(|name| name.parse().ok())
             .unwrap_or_default();
+
         let validates = config.validate_fields == Some(true);
         let mut messages = if validates {
             reserved_conflicts(draft, parsed, earlier)
         } else {
             Vec::new()
         };
+
         let count = if level.is_transitive() {
             usize::MAX
         } else {
             usize::from(level != Level::None)
         };
-
         let group = config.compatibility_group.as_ref();
         let in_group = earlier
             .iter()
@@ -104,28 +109,34 @@ impl Schemas {
     }
 }
 
-fn reserved_conflicts(draft: &Version, parsed: &Schema, earlier: &[&Stored]) -> Vec<String> {
-    const KEY: &str = "confluent:reserved";
+const RESERVED_PROPERTY: &str = "confluent:reserved";
 
-    let reserved = |version: &Version| -> BTreeSet<String> {
-        let names = version
-            .property(KEY)
-            .unwrap_or_default()
-            .split(',')
-            .map(str::trim);
-        names
-            .filter(|name| !name.is_empty())
-            .map(str::to_owned)
-            .collect()
-    };
-    let now = reserved(draft);
-    let fields = parsed.field_names();
-    let before = earlier.last().map(|old| reserved(old)).unwrap_or_default();
-    let freed = before
-        .difference(&now)
-        .map(|name| format!("The reserved name '{name}' must stay in {KEY}."));
-    let used = now
-        .intersection(&fields)
-        .map(|name| format!("Field '{name}' is listed in {KEY}; rename it."));
-    freed.chain(used).collect()
+fn reserved_names(version: &Version) -> BTreeSet<String> {
+    let list = version.property(RESERVED_PROPERTY).unwrap_or_default();
+    let names = list.split(',').map(str::trim);
+    names
+        .filter(|name| !name.is_empty())
+        .map(str::to_owned)
+        .collect()
+}
+
+fn reserved_conflicts(draft: &Version, parsed: &Schema, earlier: &[&Stored]) -> Vec<String> {
+    let reserved = reserved_names(draft);
+    let reserved_before = earlier
+        .last()
+        .map(|old| reserved_names(old))
+        .unwrap_or_default();
+
+    let mut messages = Vec::new();
+    for name in reserved_before.difference(&reserved) {
+        messages.push(format!(
+            "The reserved name '{name}' must stay in {RESERVED_PROPERTY}."
+        ));
+    }
+    for name in reserved.intersection(&parsed.field_names()) {
+        messages.push(format!(
+            "Field '{name}' is listed in {RESERVED_PROPERTY}; rename it."
+        ));
+    }
+    messages
 }

@@ -32,20 +32,16 @@ impl Schemas {
         self.check_writable(subject)?;
         self.check_unreferenced(&[found], permanent)?;
 
-        let records = match (permanent, found.deleted) {
-            (false, _) => vec![Entry::put(
-                &found.key(),
-                &Version {
-                    deleted: true,
-                    ..found.value.clone()
-                },
-            )],
-            (true, false) => {
-                return Err(
-                    Code::VersionNotSoftDeleted.with(format!("{name} {IS_NOT_SOFT_DELETED}"))
-                );
-            }
-            (true, true) => self.erase_from(subject, &[found]),
+        let records = if !permanent {
+            let deleted = Version {
+                deleted: true,
+                ..found.value.clone()
+            };
+            vec![Entry::put(&found.key(), &deleted)]
+        } else if found.deleted {
+            self.erase_from(subject, &[found])
+        } else {
+            return Err(Code::VersionNotSoftDeleted.with(format!("{name} {IS_NOT_SOFT_DELETED}")));
         };
         store(records, &found.version)
     }
@@ -69,10 +65,8 @@ impl Schemas {
             // it covers deleted versions too, since compaction drops the earlier record with this
             // key
             let value = json!({ "subject": subject, "version": last.version });
-            vec![Entry::put(
-                &Key::of_scope(KeyType::DeleteSubject, subject),
-                &value,
-            )]
+            let key = Key::of_scope(KeyType::DeleteSubject, subject);
+            vec![Entry::put(&key, &value)]
         } else if versions.iter().all(|stored| stored.deleted) {
             self.erase_from(subject, &versions)
         } else {
@@ -80,13 +74,8 @@ impl Schemas {
                 .with(format!("Subject '{subject}' {IS_NOT_SOFT_DELETED}")));
         };
 
-        store(
-            records,
-            &versions
-                .iter()
-                .map(|stored| stored.version)
-                .collect::<Vec<_>>(),
-        )
+        let numbers: Vec<i32> = versions.iter().map(|stored| stored.version).collect();
+        store(records, &numbers)
     }
 
     pub(super) fn delete_context(&self, context: &str) -> Result<Decision> {
@@ -97,29 +86,29 @@ impl Schemas {
             )));
         }
 
+        let key = Key::of_context(KeyType::Context, context);
         Ok(Decision {
-            records: vec![Entry::tombstone(&Key::of_context(
-                KeyType::Context,
-                context,
-            ))],
+            records: vec![Entry::tombstone(&key)],
             reply: None,
         })
     }
 
     /// Fails if a version that stays refers to one of `versions`.
     pub(super) fn check_unreferenced(&self, versions: &[&Stored], permanent: bool) -> Result<()> {
-        let going: BTreeSet<_> = versions
+        let deleting: BTreeSet<_> = versions
             .iter()
             .map(|stored| (&stored.subject, stored.version))
             .collect();
-        let stays = |one: &&Stored| {
-            (permanent || !one.deleted) && !going.contains(&(&one.subject, one.version))
+        let stays = |stored: &&Stored| {
+            let is_deleted_too = deleting.contains(&(&stored.subject, stored.version));
+            (permanent || !stored.deleted) && !is_deleted_too
         };
 
         for target in versions {
             if let Some(referrer) = self.referrers(target).find(stays) {
                 return Err(Code::Referenced.with(format!(
-                    "Version {} of subject '{}' references version {} of subject '{}', and must be deleted first",
+                    "Version {} of subject '{}' references version {} of subject '{}', and must \
+                     be deleted first",
                     referrer.version, referrer.subject, target.version, target.subject
                 )));
             }
@@ -131,14 +120,15 @@ impl Schemas {
     /// The config and mode of a subject go with its last version.
     fn erase_from(&self, subject: &str, versions: &[&Stored]) -> Vec<Entry> {
         let mut records = self.erase(versions);
-        if !subject.is_empty() && self.versions(subject, true).nth(versions.len()).is_none() {
+        let is_emptied = self.versions(subject, true).nth(versions.len()).is_none();
+        if is_emptied && !subject.is_empty() {
             let tombstone = |keytype| Entry::tombstone(&Key::of_scope(keytype, subject));
-            records.extend(self.modes.get(subject).map(|_| tombstone(KeyType::Mode)));
-            records.extend(
-                self.configs
-                    .get(subject)
-                    .map(|_| tombstone(KeyType::Config)),
-            );
+            if self.modes.contains_key(subject) {
+                records.push(tombstone(KeyType::Mode));
+            }
+            if self.configs.contains_key(subject) {
+                records.push(tombstone(KeyType::Config));
+            }
         }
 
         records
@@ -148,16 +138,15 @@ impl Schemas {
     /// used.
     pub(super) fn erase(&self, versions: &[&Stored]) -> Vec<Entry> {
         let contexts: BTreeSet<&str> = versions.iter().map(|stored| stored.context()).collect();
-        let note = |context| {
-            Entry::put(
-                &Key::of_context(KeyType::Noop, context),
-                &json!({ "id": self.max_id(context) }),
-            )
-        };
-        let tombstones = versions
-            .iter()
-            .rev()
-            .map(|stored| Entry::tombstone(&stored.key()));
-        contexts.into_iter().map(note).chain(tombstones).collect()
+
+        let mut records = Vec::new();
+        for context in contexts {
+            let key = Key::of_context(KeyType::Noop, context);
+            records.push(Entry::put(&key, &json!({ "id": self.max_id(context) })));
+        }
+        for stored in versions.iter().rev() {
+            records.push(Entry::tombstone(&stored.key()));
+        }
+        records
     }
 }

@@ -45,13 +45,14 @@ impl Schemas {
 
         match (call.method.as_str(), &path[..]) {
             ("GET" | "POST", []) => reply(&json!({})),
-            ("DELETE", []) => {
-                self.delete_context(call.context.as_ref().ok_or_else(|| call.not_allowed())?)
+            ("DELETE", []) => match &call.context {
+                Some(context) => self.delete_context(context),
+                None => Err(call.not_allowed()),
+            },
+            ("GET", ["contexts"]) => {
+                let prefix = call.text("contextPrefix");
+                call.page(self.contexts().filter(|name| name.starts_with(prefix)))
             }
-            ("GET", ["contexts"]) => call.page(
-                self.contexts()
-                    .filter(|name| name.starts_with(call.text("contextPrefix"))),
-            ),
             ("GET", ["subjects"]) => self.list_subjects(call),
             (_, ["subjects", name, rest @ ..]) => self.about_subject(call, &subject(name), rest),
             ("GET", ["schemas"]) => self.list_schemas(call),
@@ -70,16 +71,10 @@ impl Schemas {
             ("GET", ["mode"] | ["mode", _]) => self.get_mode(call, &scope()),
             ("PUT", ["mode"] | ["mode", _]) => self.put_mode(call, &scope()),
             ("DELETE", ["mode"] | ["mode", _]) => self.delete_mode(call, &scope()),
-            (
-                _,
-                []
-                | ["contexts" | "subjects" | "schemas" | "config" | "mode"]
-                | ["config" | "mode", _],
-            )
-            | (
-                _,
-                ["schemas", "ids" | "guids", _] | ["compatibility", "subjects", _, "versions", ..],
-            ) => Err(call.not_allowed()),
+            (_, [] | ["contexts" | "subjects" | "schemas" | "config" | "mode"])
+            | (_, ["config" | "mode", _])
+            | (_, ["schemas", "ids" | "guids", _])
+            | (_, ["compatibility", "subjects", _, "versions", ..]) => Err(call.not_allowed()),
             _ => Err(call.not_found()),
         }
     }

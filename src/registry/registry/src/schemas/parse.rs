@@ -12,6 +12,14 @@ use super::state::{Schemas, Stored};
 use crate::error::{ApiError, Code, Result};
 use crate::subject;
 
+/// A version on the way from the root to the reference that is being followed.
+struct Visit<'a> {
+    /// The name under which it is referred to; `None` for the root.
+    name: Option<&'a str>,
+    version: &'a Version,
+    remaining: std::slice::Iter<'a, Reference>,
+}
+
 pub(super) fn invalid(reason: impl Display) -> ApiError {
     Code::InvalidSchema.with(format!("Invalid schema: {reason}"))
 }
@@ -63,6 +71,7 @@ impl Schemas {
         parsed.validate().map_err(invalid)
     }
 
+    /// The version that `reference` names.
     fn target(&self, context: &str, reference: &Reference, with_deleted: bool) -> Result<&Stored> {
         let Reference { name, version, .. } = reference;
         let subject = subject::within(context, &reference.subject);
@@ -74,7 +83,8 @@ impl Schemas {
 
         self.version(&subject, *version, with_deleted).ok_or_else(|| {
             invalid(format!(
-                "reference '{name}' needs version {version} of subject '{subject}', which is not registered"
+                "reference '{name}' needs version {version} of subject '{subject}', which is not \
+                 registered"
             ))
         })
     }
@@ -85,14 +95,21 @@ impl Schemas {
         let mut found = Vec::new();
         let mut seen = BTreeSet::new();
         let mut bytes = 0;
-        let mut path = vec![(None, root, root.references.iter())];
+        let mut path = vec![Visit {
+            name: None,
+            version: root,
+            remaining: root.references.iter(),
+        }];
         let mut on_path = BTreeSet::new();
-        while let Some((name, version, references)) = path.last_mut() {
-            let Some(reference) = references.next() else {
-                found.extend(name.take().map(|name| Dependency {
-                    name,
-                    text: version.schema.clone(),
-                }));
+        while let Some(visit) = path.last_mut() {
+            let version = visit.version;
+            let Some(reference) = visit.remaining.next() else {
+                if let Some(name) = visit.name {
+                    found.push(Dependency {
+                        name: name.to_owned(),
+                        text: version.schema.clone(),
+                    });
+                }
                 on_path.remove(&(&version.subject, version.version));
                 path.pop();
                 continue;
@@ -109,11 +126,11 @@ impl Schemas {
             if seen.insert(&reference.name) {
                 bytes += target.schema.len();
                 on_path.insert((&target.subject, target.version));
-                path.push((
-                    Some(reference.name.clone()),
-                    target,
-                    target.references.iter(),
-                ));
+                path.push(Visit {
+                    name: Some(&reference.name),
+                    version: target,
+                    remaining: target.references.iter(),
+                });
             }
 
             if seen.len() > MAX_DEPENDENCIES || bytes > MAX_TOTAL_BYTES {
@@ -130,12 +147,14 @@ impl Schemas {
     /// Another registry may have stored it with another layout, so it is parsed, but only once
     /// unless it matches.
     pub(super) fn resolves_to(&self, stored: &Stored, text: &str, hash: [u8; 16]) -> bool {
-        let own = || {
-            self.parse(stored)
-                .map(|parsed| resolved(&parsed))
-                .unwrap_or_default()
+        let stored_text = || match self.parse(stored) {
+            Ok(parsed) => resolved(&parsed),
+            Err(_) => String::new(),
         };
-        *stored.fingerprint.get_or_init(|| md5::compute(own()).0) == hash && own() == text
+        let fingerprint = stored
+            .fingerprint
+            .get_or_init(|| md5::compute(stored_text()).0);
+        *fingerprint == hash && stored_text() == text
     }
 }
 

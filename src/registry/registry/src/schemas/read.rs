@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde_json::json;
 
-use super::record::{Reference, Version};
+use super::record::{Reference, Version, parse_guid};
 use super::state::{Schemas, Stored, no_schema, no_subject, no_version};
 use crate::call::{Call, Decision, reply};
 use crate::contract::{Metadata, RuleSet};
@@ -93,11 +93,9 @@ impl<'a> View<'a> {
 impl Schemas {
     /// Applies the parameters `format` and `referenceFormat`.
     pub(super) fn formatted<'a>(&self, call: &Call, mut view: View<'a>) -> Result<View<'a>> {
-        if !call.text("format").is_empty() {
-            view.schema = self
-                .parse(view.source)?
-                .formatted(call.text("format"))
-                .into();
+        let format = call.text("format");
+        if !format.is_empty() {
+            view.schema = self.parse(view.source)?.formatted(format).into();
         }
 
         if call.text("referenceFormat") == "qualified" {
@@ -120,12 +118,13 @@ impl Schemas {
     pub(super) fn list_subjects(&self, call: &Call) -> Result<Decision> {
         let everything = if call.context.is_some() { "" } else { ":*:" };
         let prefix = call.subject(call.target.value("subjectPrefix").unwrap_or(everything));
+
+        // A subject is deleted if all its versions are.
         let mut is_deleted: BTreeMap<&str, bool> = BTreeMap::new();
-        for stored in self
-            .all()
-            .filter(|stored| subject::has_prefix(&stored.subject, &prefix))
-        {
-            *is_deleted.entry(&stored.subject).or_insert(true) &= stored.deleted;
+        for stored in self.all() {
+            if subject::has_prefix(&stored.subject, &prefix) {
+                *is_deleted.entry(&stored.subject).or_insert(true) &= stored.deleted;
+            }
         }
 
         is_deleted.retain(|name, deleted| call.shows(*deleted) && call.may_read(name));
@@ -133,16 +132,21 @@ impl Schemas {
     }
 
     pub(super) fn list_versions(&self, call: &Call, subject: &str) -> Result<Decision> {
-        self.versions(subject, call.shows(true))
-            .next()
-            .ok_or_else(|| no_subject(subject))?;
-        let signed = call.flag("deletedAsNegative");
-        let shown = self
-            .versions(subject, true)
-            .filter(|stored| signed || call.shows(stored.deleted));
-        call.page(shown.map(|stored| {
-            i64::from(stored.version) * if signed && stored.deleted { -1 } else { 1 }
-        }))
+        if self.versions(subject, call.shows(true)).next().is_none() {
+            return Err(no_subject(subject));
+        }
+
+        let deleted_as_negative = call.flag("deletedAsNegative");
+        let mut numbers = Vec::new();
+        for stored in self.versions(subject, true) {
+            let number = i64::from(stored.version);
+            if deleted_as_negative {
+                numbers.push(if stored.deleted { -number } else { number });
+            } else if call.shows(stored.deleted) {
+                numbers.push(number);
+            }
+        }
+        call.page(numbers)
     }
 
     pub(super) fn list_schemas(&self, call: &Call) -> Result<Decision> {
@@ -151,10 +155,8 @@ impl Schemas {
         for (name, config) in self.configs.iter().filter(|(name, _)| call.may_read(name)) {
             if config.alias.is_some() && call.flag("aliases") && subject::has_prefix(name, &prefix)
             {
-                aliases
-                    .entry(self.resolve_alias(name.clone()))
-                    .or_default()
-                    .push(name);
+                let target = self.resolve_alias(name.clone());
+                aliases.entry(target).or_default().push(name);
             }
         }
 
@@ -162,24 +164,30 @@ impl Schemas {
             |name: &str| subject::has_prefix(name, &prefix) || aliases.contains_key(name);
         let mut found: Vec<&Stored> = self
             .all()
-            .filter(|one| call.shows(one.deleted) && is_wanted(&one.subject))
+            .filter(|stored| call.shows(stored.deleted) && is_wanted(&stored.subject))
             .collect();
-        found.retain(|one| call.may_read(&one.subject));
+        found.retain(|stored| call.may_read(&stored.subject));
 
         if call.flag("latestOnly") {
             found = found
-                .chunk_by(|a, b| a.subject == b.subject)
-                .filter_map(|all| all.last().copied())
+                .chunk_by(|stored, next| stored.subject == next.subject)
+                .filter_map(|versions| versions.last().copied())
                 .collect();
         }
 
         let executor = call.text("ruleType");
-        found.retain(|one| {
-            executor.is_empty() || one.rule_set.iter().any(|rules| rules.has_type(executor))
-        });
-        call.page(found.iter().map(|one| View {
-            aliases: aliases.get(&one.subject),
-            ..View::stored(one)
+        if !executor.is_empty() {
+            found.retain(|stored| {
+                stored
+                    .rule_set
+                    .as_ref()
+                    .is_some_and(|rules| rules.has_type(executor))
+            });
+        }
+
+        call.page(found.iter().map(|stored| View {
+            aliases: aliases.get(&stored.subject),
+            ..View::stored(stored)
         }))
     }
 
@@ -203,11 +211,8 @@ impl Schemas {
                 let referrers = self
                     .referrers(found)
                     .filter(|referrer| call.shows(referrer.deleted));
-                call.page(
-                    referrers
-                        .map(|referrer| referrer.id)
-                        .collect::<BTreeSet<_>>(),
-                )
+                let ids: BTreeSet<i32> = referrers.map(|referrer| referrer.id).collect();
+                call.page(ids)
             }
             _ => Err(call.not_found()),
         }
@@ -231,51 +236,52 @@ impl Schemas {
         let scope = self.resolve_alias(call.subject(call.text("subject")));
         let readable = |context: &str| {
             self.with_id(context, id)
-                .filter(|one| call.may_read(&one.subject))
+                .filter(|stored| call.may_read(&stored.subject))
         };
-        let in_subject =
-            |name: String| readable(subject::context(&name)).find(|one| one.subject == name);
-        let found = self.candidates(&scope).find_map(in_subject);
-        let found = found.or_else(|| readable(subject::context(&scope)).next());
-        let found =
-            found.ok_or_else(|| Code::SchemaNotFound.with(format!("Schema {id} not found")))?;
+
+        // A use in that subject is preferred to any other in its context.
+        let found = self.candidates(&scope).find_map(|name| {
+            readable(subject::context(&name)).find(|stored| stored.subject == name)
+        });
+        let Some(found) = found.or_else(|| readable(subject::context(&scope)).next()) else {
+            return Err(Code::SchemaNotFound.with(format!("Schema {id} not found")));
+        };
         let uses = readable(found.context()).filter(|stored| call.shows(stored.deleted));
 
         match path {
             [] => {
-                let view = if scope.is_empty() {
+                let mut view = if scope.is_empty() {
                     View::without_place(found)
                 } else {
                     View::stored(found)
                 };
-
-                let max_id = call
-                    .flag("fetchMaxId")
-                    .then(|| self.max_id(found.context()));
-                reply(&self.formatted(
-                    call,
-                    View {
-                        id: None,
-                        max_id,
-                        ..view
-                    },
-                )?)
+                view.id = None;
+                if call.flag("fetchMaxId") {
+                    view.max_id = Some(self.max_id(found.context()));
+                }
+                reply(&self.formatted(call, view)?)
             }
             ["schema"] => self.text_only(call, found),
             ["subjects"] => call.page(uses.map(|stored| &stored.subject).collect::<BTreeSet<_>>()),
             ["versions"] => {
-                call.page(uses.map(|one| json!({ "subject": one.subject, "version": one.version })))
+                let places = uses
+                    .map(|stored| json!({ "subject": stored.subject, "version": stored.version }));
+                call.page(places)
             }
             _ => Err(call.not_found()),
         }
     }
 
     pub(super) fn about_guid(&self, call: &Call, guid: &str, path: &[&str]) -> Result<Decision> {
-        let number = u128::from_str_radix(&guid.replace('-', ""), 16);
-        let uses = number.into_iter().flat_map(|number| self.with_guid(number));
-        let uses = uses.filter(|one| call.may_read(&one.subject));
-        let ids: BTreeMap<(&str, i32), &Stored> =
-            uses.map(|one| ((one.context(), one.id), one)).collect();
+        let mut ids: BTreeMap<(&str, i32), &Stored> = BTreeMap::new();
+        if let Some(number) = parse_guid(guid) {
+            for stored in self.with_guid(number) {
+                if call.may_read(&stored.subject) {
+                    ids.insert((stored.context(), stored.id), stored);
+                }
+            }
+        }
+
         match (path, ids.values().next()) {
             ([], Some(found)) => reply(&self.formatted(call, View::without_place(found))?),
             ([], None) => Err(Code::SchemaNotFound.with(format!("Schema {guid} not found"))),

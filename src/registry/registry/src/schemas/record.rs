@@ -86,6 +86,11 @@ pub(super) fn avro() -> String {
     "AVRO".to_owned()
 }
 
+/// A GUID in a path, with or without hyphens.
+pub(super) fn parse_guid(text: &str) -> Option<u128> {
+    u128::from_str_radix(&text.replace('-', ""), 16).ok()
+}
+
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Reference {
@@ -118,34 +123,36 @@ impl Version {
     /// Whether both may have the same id. Equal GUIDs do not prove that: the hash leaves out the
     /// type and the boundaries between texts.
     pub fn has_content_of(&self, other: &Version) -> bool {
-        (&self.schema_type, &self.schema, &self.references)
-            == (&other.schema_type, &other.schema, &other.references)
-            && (&self.metadata, &self.rule_set) == (&other.metadata, &other.rule_set)
+        self.schema_type == other.schema_type
+            && self.schema == other.schema
+            && self.references == other.references
+            && self.metadata == other.metadata
+            && self.rule_set == other.rule_set
     }
 
     /// Confluent's hash of the content. Records carry it in headers, so it must never change.
     pub fn guid(&self) -> u128 {
-        let stored = self
-            .md5
-            .as_ref()
-            .and_then(|text| BASE64_STANDARD.decode(text).ok()?.try_into().ok());
-        let mut hash = md5::Context::new();
-        hash.consume(&self.schema);
-
-        for Reference {
-            name,
-            subject,
-            version,
-        } in &self.references
+        if let Some(text) = &self.md5
+            && let Ok(bytes) = BASE64_STANDARD.decode(text)
+            && let Ok(stored) = bytes.try_into()
         {
-            hash.consume([name.as_bytes(), subject.as_bytes(), &version.to_be_bytes()].concat());
+            return u128::from_be_bytes(stored);
         }
 
-        self.metadata
-            .iter()
-            .for_each(|metadata| metadata.hash(&mut hash));
-        self.rule_set.iter().for_each(|rules| rules.hash(&mut hash));
-        u128::from_be_bytes(stored.unwrap_or(hash.finalize().0))
+        let mut hash = md5::Context::new();
+        hash.consume(&self.schema);
+        for reference in &self.references {
+            hash.consume(&reference.name);
+            hash.consume(&reference.subject);
+            hash.consume(reference.version.to_be_bytes());
+        }
+        if let Some(metadata) = &self.metadata {
+            metadata.hash(&mut hash);
+        }
+        if let Some(rules) = &self.rule_set {
+            rules.hash(&mut hash);
+        }
+        u128::from_be_bytes(hash.finalize().0)
     }
 }
 

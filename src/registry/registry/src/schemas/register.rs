@@ -45,15 +45,19 @@ impl Submission {
     /// The version that is asked for. Its id is negative unless the request fixes it.
     pub fn draft(self, subject: &str) -> Result<Version> {
         // ignoring this could leave a field unencrypted
-        if self.propagate_schema_tags
-            || self.schema_tags_to_add.len() + self.schema_tags_to_remove.len() > 0
-        {
+        let edits_tags = self.propagate_schema_tags
+            || !self.schema_tags_to_add.is_empty()
+            || !self.schema_tags_to_remove.is_empty();
+        if edits_tags {
             return Err(invalid(
                 "this registry does not edit tags; put them in the schema or in metadata.tags",
             ));
         }
 
-        self.rule_set.iter().try_for_each(RuleSet::check)?;
+        if let Some(rules) = &self.rule_set {
+            rules.check()?;
+        }
+
         Ok(Version {
             subject: subject.to_owned(),
             version: self.version.max(LATEST),
@@ -86,36 +90,29 @@ impl Schemas {
 
         let imports = matches!(self.mode(subject), Mode::Import | Mode::Forward);
         let latest = self.version(subject, LATEST, false);
-        if let Some(latest) = latest.filter(|_| !imports && draft.schema.trim().is_empty()) {
-            let Version {
-                schema,
-                schema_type,
-                references,
-                ..
-            } = latest.value.clone();
-            draft = Version {
-                schema,
-                schema_type,
-                references,
-                ..draft
-            };
+        // A request without a schema takes that of the latest version.
+        if let Some(latest) = latest
+            && !imports
+            && draft.schema.trim().is_empty()
+        {
+            draft.schema = latest.schema.clone();
+            draft.schema_type = latest.schema_type.clone();
+            draft.references = latest.references.clone();
         }
 
         let parsed = self.canonicalize(&mut draft, !imports && config.normalizes(call))?;
         let answer = |version: &Version, records| {
-            store(
-                records,
-                &View {
-                    subject: None,
-                    ..self.formatted(call, View::of(version))?
-                },
-            )
+            let mut view = self.formatted(call, View::of(version))?;
+            view.subject = None;
+            store(records, &view)
         };
 
-        // before the mode is checked, so that producers keep working with a read-only registry
-        let mut known = self
-            .registered(&draft, &parsed)
-            .filter(|_| imports || !config.adds_contracts());
+        // Look for the schema before the mode is checked, so that producers keep working with a
+        // read-only registry.
+        let mut known = None;
+        if imports || !config.adds_contracts() {
+            known = self.registered(&draft, &parsed);
+        }
         if known.is_none() && !imports {
             inherit(&mut draft, latest, &config);
             known = self.registered(&draft, &parsed);
@@ -126,7 +123,8 @@ impl Schemas {
         }
 
         self.check_writable(subject)?;
-        if imports != (draft.id >= 0) {
+        let has_id = draft.id >= 0;
+        if imports != has_id {
             let problem = if imports {
                 "is not in read-write mode: in IMPORT mode a schema needs an id"
             } else {
@@ -157,14 +155,18 @@ impl Schemas {
         }
 
         let earlier: Vec<&Stored> = self.versions(&draft.subject, false).collect();
-        match &self.conflicts(config, draft, parsed, &earlier)?[..] {
-            [] => Ok(()),
-            // applications search the message for these words
-            conflicts => Err(Code::Incompatible.with(format!(
-                "Schema being registered is incompatible with an earlier schema for subject \"{}\", details: [{}]",
-                draft.subject, conflicts.join(", ")
-            ))),
+        let conflicts = self.conflicts(config, draft, parsed, &earlier)?;
+        if conflicts.is_empty() {
+            return Ok(());
         }
+
+        // applications search the message for these words
+        Err(Code::Incompatible.with(format!(
+            "Schema being registered is incompatible with an earlier schema for subject \"{}\", \
+             details: [{}]",
+            draft.subject,
+            conflicts.join(", ")
+        )))
     }
 
     fn assign_version(&self, draft: &mut Version, imports: bool) -> Result<()> {
@@ -174,33 +176,31 @@ impl Schemas {
             .map_or(0, |last| last.version);
         let subject = &draft.subject;
 
-        let asked = draft.version;
-        if imports && asked > 0 {
-            return match self
-                .version(subject, asked, true)
-                .filter(|old| old.id != draft.id)
+        let requested = draft.version;
+        if imports && requested > 0 {
+            if let Some(old) = self.version(subject, requested, true)
+                && old.id != draft.id
             {
-                Some(old) => Err(Code::NotPermitted.with(format!(
-                    "Version {asked} of subject {subject} exists with id {}",
+                return Err(Code::NotPermitted.with(format!(
+                    "Version {requested} of subject {subject} exists with id {}",
                     old.id
-                ))),
-                None => Ok(()),
-            };
+                )));
+            }
+            return Ok(());
         }
 
         let next = last
             .checked_add(1)
             .ok_or_else(|| Code::NotPermitted.with("No version number is left"))?;
-        if asked > 0 && asked != next {
+        if requested > 0 && requested != next {
             return Err(invalid(format!(
-                "the next version of subject {subject} is {next}, not {asked}"
+                "the next version of subject {subject} is {next}, not {requested}"
             )));
         }
 
-        if !imports && (asked != 0 || draft.property(VERSION_PROPERTY).is_some()) {
-            draft
-                .metadata
-                .get_or_insert_default()
+        if !imports && (requested != 0 || draft.property(VERSION_PROPERTY).is_some()) {
+            let metadata = draft.metadata.get_or_insert_default();
+            metadata
                 .properties
                 .insert(VERSION_PROPERTY.to_owned(), next.to_string());
         }
@@ -213,26 +213,26 @@ impl Schemas {
         let context = draft.context();
         let id = draft.id;
         if id >= 0 {
-            return match self
-                .with_id(context, id)
-                .next()
-                .filter(|old| !old.has_content_of(draft))
+            if let Some(old) = self.with_id(context, id).next()
+                && !old.has_content_of(draft)
             {
-                Some(old) => Err(Code::NotPermitted.with(format!(
+                return Err(Code::NotPermitted.with(format!(
                     "Id {id} already names another schema, in subject {}",
                     old.subject
-                ))),
-                None => Ok(id),
-            };
+                )));
+            }
+            return Ok(id);
         }
 
         let same = self
             .with_guid(draft.guid())
             .find(|old| old.context() == context && old.has_content_of(draft));
-        let id = same
-            .map(|old| old.id)
-            .or(self.max_id(context).checked_add(1));
-        id.ok_or_else(|| Code::NotPermitted.with(format!("No id is left in context {context}")))
+        if let Some(same) = same {
+            return Ok(same.id);
+        }
+
+        let next = self.max_id(context).checked_add(1);
+        next.ok_or_else(|| Code::NotPermitted.with(format!("No id is left in context {context}")))
     }
 
     fn records_for(&self, new: &Version) -> Vec<Entry> {
@@ -245,19 +245,13 @@ impl Schemas {
                 && old.version < new.version
                 && self.referrers(old).next().is_none()
         };
-        let mut records = self.erase(
-            &self
-                .versions(&new.subject, true)
-                .filter(is_twin)
-                .collect::<Vec<_>>(),
-        );
+        let twins: Vec<&Stored> = self.versions(&new.subject, true).filter(is_twin).collect();
+        let mut records = self.erase(&twins);
 
         if !self.contexts().any(|known| known == context) {
             let value = json!({ "tenant": TENANT, "context": context });
-            records.push(Entry::put(
-                &Key::of_context(KeyType::Context, context),
-                &value,
-            ));
+            let key = Key::of_context(KeyType::Context, context);
+            records.push(Entry::put(&key, &value));
         }
 
         records.push(Entry::put(&new.key(), new));
@@ -277,6 +271,8 @@ impl Schemas {
         self.find(&among, draft, parsed)
     }
 
+    /// The newest version with the content of `draft`, or else the newest that resolves to the same
+    /// schema.
     fn find<'a>(
         &self,
         among: &[&'a Stored],
@@ -291,7 +287,8 @@ impl Schemas {
         let text = resolved(parsed);
         let hash = md5::compute(&text).0;
         newest_first.find(|old| {
-            (&old.schema_type, &old.rule_set) == (&draft.schema_type, &draft.rule_set)
+            old.schema_type == draft.schema_type
+                && old.rule_set == draft.rule_set
                 && (draft.references.is_empty() || draft.references == old.references)
                 && self.resolves_to(old, &text, hash)
                 && has_metadata_of(old, draft)
@@ -299,28 +296,30 @@ impl Schemas {
     }
 
     pub(super) fn look_up(&self, call: &Call, subject: &str) -> Result<Decision> {
-        let asked = call.body::<Submission>()?.draft(subject)?;
+        let requested = call.body::<Submission>()?.draft(subject)?;
         let deleted = call.flag("deleted");
 
         for name in self.candidates(subject) {
             let among: Vec<&Stored> = self.versions(&name, deleted).collect();
-            if among.is_empty() || asked.schema.trim().is_empty() {
+            if among.is_empty() || requested.schema.trim().is_empty() {
                 continue;
             }
 
             let mut draft = Version {
                 subject: name.clone(),
-                ..asked.clone()
+                ..requested.clone()
             };
             let config = self.config(&name)?;
             let parsed = match self.canonicalize(&mut draft, config.normalizes(call)) {
                 Err(_) if name != subject => continue,
                 parsed => parsed?,
             };
-            let found = self.find(&among, &draft, &parsed).or_else(|| {
+
+            let mut found = self.find(&among, &draft, &parsed);
+            if found.is_none() {
                 inherit(&mut draft, self.version(&name, LATEST, false), &config);
-                self.find(&among, &draft, &parsed)
-            });
+                found = self.find(&among, &draft, &parsed);
+            }
             if let Some(found) = found {
                 return reply(&self.formatted(call, View::stored(found))?);
             }
@@ -334,18 +333,10 @@ impl Schemas {
         let old = self
             .version(subject, number, false)
             .ok_or_else(|| self.missing(subject, false, no_version(number)))?;
-        let Version {
-            schema,
-            schema_type,
-            references,
-            metadata,
-            ..
-        } = old.value.clone();
-
         let mut new = Submission {
-            schema,
-            schema_type,
-            references,
+            schema: old.schema.clone(),
+            schema_type: old.schema_type.clone(),
+            references: old.references.clone(),
             ..call.body()?
         };
 
@@ -364,7 +355,9 @@ impl Schemas {
             new.rule_set = Some(merged.without(&new.rules_to_remove));
         }
 
-        new.metadata = new.metadata.or(metadata);
+        if new.metadata.is_none() {
+            new.metadata = old.metadata.clone();
+        }
         if new.version == 0 {
             new.version = LATEST;
         }
@@ -395,13 +388,16 @@ fn inherit(draft: &mut Version, latest: Option<&Stored>, config: &Config) {
 
 /// [`VERSION_PROPERTY`] counts only if the request has it.
 fn has_metadata_of(old: &Version, draft: &Version) -> bool {
-    let rest = |version: &Version| {
+    if let Some(requested) = draft.property(VERSION_PROPERTY)
+        && requested.parse() != Ok(old.version)
+    {
+        return false;
+    }
+
+    let other_metadata = |version: &Version| {
         let mut metadata = version.metadata.clone().unwrap_or_default();
         metadata.properties.remove(VERSION_PROPERTY);
         metadata
     };
-    draft
-        .property(VERSION_PROPERTY)
-        .is_none_or(|asked| asked.parse() == Ok(old.version))
-        && rest(old) == rest(draft)
+    other_metadata(old) == other_metadata(draft)
 }

@@ -7,6 +7,7 @@ use milena_access::Need;
 use milena_access::Operation::{Alter, Describe};
 use milena_access::SubjectUse::{self, Configure, Delete, Read, Register};
 
+use super::record::parse_guid;
 use super::register::Submission;
 use super::state::{Schemas, Stored};
 use crate::call::{Call, version_number};
@@ -19,22 +20,21 @@ impl Schemas {
         match (call.method.as_str(), &call.path()[..]) {
             ("GET" | "POST", []) | ("GET", ["contexts"] | ["schemas", "types"]) => Rule::ANYONE,
             ("GET", ["subjects" | "schemas"]) => {
-                let stored = self.all().map(|one| one.subject.as_str());
-                Rule::Filter(reading(
-                    stored.chain(self.configs.keys().map(String::as_str)),
-                ))
+                let with_versions = self.all().map(|stored| stored.subject.as_str());
+                let with_configs = self.configs.keys().map(String::as_str);
+                Rule::Filter(reading(with_versions.chain(with_configs)))
             }
-            ("GET", ["schemas", "ids", id, ..]) => {
-                let ids = id.parse().into_iter();
-                self.of_uses(ids.flat_map(|id| {
+            ("GET", ["schemas", "ids", id, ..]) => match id.parse() {
+                Ok(id) => self.of_uses(
                     self.contexts()
-                        .flat_map(move |context| self.with_id(context, id))
-                }))
-            }
-            ("GET", ["schemas", "guids", guid, ..]) => {
-                let guids = u128::from_str_radix(&guid.replace('-', ""), 16).into_iter();
-                self.of_uses(guids.flat_map(|guid| self.with_guid(guid)))
-            }
+                        .flat_map(|context| self.with_id(context, id)),
+                ),
+                Err(_) => Rule::ANYONE,
+            },
+            ("GET", ["schemas", "guids", guid, ..]) => match parse_guid(guid) {
+                Some(guid) => self.of_uses(self.with_guid(guid)),
+                None => Rule::ANYONE,
+            },
             (
                 "GET",
                 ["subjects", name, "versions", version]
@@ -66,39 +66,38 @@ impl Schemas {
 
     /// A schema may be read through any subject that has it.
     fn of_uses<'a>(&self, uses: impl Iterator<Item = &'a Stored>) -> Rule {
-        match reading(uses.map(|one| one.subject.as_str())) {
-            none if none.is_empty() => Rule::ANYONE,
-            needs => Rule::Any(needs, "Describe on a topic that has this schema".to_owned()),
+        let needs = reading(uses.map(|stored| stored.subject.as_str()));
+        if needs.is_empty() {
+            return Rule::ANYONE;
         }
+        Rule::Any(needs, "Describe on a topic that has this schema".to_owned())
     }
 
     /// A version is part of every schema that refers to it, so the readers of those may read it
     /// too.
     fn of_version(&self, call: &Call, subject: &str, version: &str) -> Rule {
-        let own = Need::subject(Read, subject);
-        let find = |number| {
-            self.candidates(subject)
-                .find_map(|name| self.version(&name, number, call.flag("deleted")))
-        };
-
-        let mut open = Vec::from_iter(version_number(version).ok().and_then(find));
-        let mut seen = BTreeSet::new();
-        while let Some(target) = open.pop() {
-            open.extend(
-                self.referrers(target)
-                    .filter(|one| seen.insert((one.subject.as_str(), one.version))),
-            );
+        let mut open = Vec::new();
+        if let Ok(number) = version_number(version) {
+            let found = self
+                .candidates(subject)
+                .find_map(|name| self.version(&name, number, call.flag("deleted")));
+            open.extend(found);
         }
 
+        let mut seen = BTreeSet::new();
+        while let Some(target) = open.pop() {
+            for referrer in self.referrers(target) {
+                if seen.insert((referrer.subject.as_str(), referrer.version)) {
+                    open.push(referrer);
+                }
+            }
+        }
+
+        let own = Need::subject(Read, subject);
         let text = own.to_string();
-        Rule::Any(
-            [
-                vec![own],
-                reading(seen.into_iter().map(|(subject, _)| subject)),
-            ]
-            .concat(),
-            text,
-        )
+        let mut needs = vec![own];
+        needs.extend(reading(seen.into_iter().map(|(subject, _)| subject)));
+        Rule::Any(needs, text)
     }
 
     /// A reference would make its target readable.
@@ -114,15 +113,11 @@ impl Schemas {
         let kept: BTreeSet<_> = kept
             .map(|reference| (&reference.subject, reference.version))
             .collect();
-        for reference in body
-            .references
-            .iter()
-            .filter(|it| !kept.contains(&(&it.subject, it.version)))
-        {
-            needs.push(Need::subject(
-                Read,
-                &subject::within(subject::context(&subject), &reference.subject),
-            ));
+        for reference in &body.references {
+            if !kept.contains(&(&reference.subject, reference.version)) {
+                let target = subject::within(subject::context(&subject), &reference.subject);
+                needs.push(Need::subject(Read, &target));
+            }
         }
 
         Rule::All(needs)

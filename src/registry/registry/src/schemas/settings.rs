@@ -8,7 +8,6 @@ use serde_json::{Map, Value, json};
 use super::record::{Config, Key, KeyType, Mode};
 use super::state::{Schemas, no_subject};
 use crate::call::{Call, Decision, Entry, fields, patched, reply, store};
-use crate::contract::RuleSet;
 use crate::error::{Code, Result};
 use crate::subject::{self, GLOBAL};
 
@@ -29,24 +28,26 @@ impl Config {
 impl Schemas {
     /// The config in effect.
     pub(super) fn config(&self, scope: &str) -> Result<Config> {
-        let default = Config {
+        let mut config = Config {
             compatibility_level: Some(self.default_level),
             ..Config::default()
         };
-        layers(&self.configs, scope)
-            .try_fold(default, |below, layer| patched(&below, fields(layer)))
+        for layer in layers(&self.configs, scope) {
+            config = patched(&config, fields(layer))?;
+        }
+        Ok(config)
     }
 
-    /// The mode in effect.
+    /// The mode in effect: the innermost one, unless an outer one overrides it.
     pub(super) fn mode(&self, scope: &str) -> Mode {
-        let inner = |outer, inner: &Mode| {
-            if outer == Mode::ReadonlyOverride {
-                outer
-            } else {
-                *inner
+        let mut mode = Mode::Readwrite;
+        for &layer in layers(&self.modes, scope) {
+            mode = layer;
+            if mode == Mode::ReadonlyOverride {
+                break;
             }
-        };
-        layers(&self.modes, scope).fold(Mode::Readwrite, inner)
+        }
+        mode
     }
 
     pub(super) fn check_writable(&self, scope: &str) -> Result<()> {
@@ -64,11 +65,11 @@ impl Schemas {
 
     /// An alias is followed once, so aliases cannot loop.
     pub(super) fn resolve_alias(&self, name: String) -> String {
-        match self
+        let alias = self
             .configs
             .get(&name)
-            .and_then(|config| config.alias.as_ref())
-        {
+            .and_then(|config| config.alias.as_ref());
+        match alias {
             Some(alias) if !alias.is_empty() && !name.is_empty() => {
                 subject::within(subject::context(&name), alias)
             }
@@ -79,12 +80,12 @@ impl Schemas {
     /// Clients expect a level in every config.
     fn own_config(&self, scope: &str) -> Result<Option<Config>> {
         let compatibility_level = self.config(scope)?.compatibility_level;
-        let own = self
-            .configs
-            .get(scope)
-            .cloned()
-            .or(is_top(scope).then(Config::default));
-        Ok(own.map(|own| Config {
+        let own = match self.configs.get(scope) {
+            Some(own) => own.clone(),
+            None if is_top(scope) => Config::default(),
+            None => return Ok(None),
+        };
+        Ok(Some(Config {
             compatibility_level,
             ..own
         }))
@@ -117,18 +118,19 @@ impl Schemas {
 
         if let Some(value) = changes.get_mut("compatibilityPolicy") {
             let policy = word(value).map(|name| name.parse::<Policy>()).transpose();
-            *value = json!(policy.map_err(|error| Code::InvalidLevel.with(error.to_string()))?);
+            let policy = policy.map_err(|error| Code::InvalidLevel.with(error.to_string()))?;
+            *value = json!(policy);
         }
 
-        let config = patched(
-            &self.configs.get(scope).cloned().unwrap_or_default(),
-            changes,
-        )?;
-        config
+        let old = self.configs.get(scope).cloned().unwrap_or_default();
+        let config = patched(&old, changes)?;
+        for rules in config
             .default_rule_set
             .iter()
             .chain(&config.override_rule_set)
-            .try_for_each(RuleSet::check)?;
+        {
+            rules.check()?;
+        }
         self.check_writable(scope)?;
 
         let mut answer = fields(&config);
@@ -143,10 +145,8 @@ impl Schemas {
     pub(super) fn delete_config(&self, scope: &str) -> Result<Decision> {
         let old = self.own_config(scope)?.ok_or_else(|| no_subject(scope))?;
         self.check_writable(scope)?;
-        store(
-            vec![Entry::tombstone(&Key::of_scope(KeyType::Config, scope))],
-            &old,
-        )
+        let tombstone = Entry::tombstone(&Key::of_scope(KeyType::Config, scope));
+        store(vec![tombstone], &old)
     }
 
     fn own_mode(&self, scope: &str) -> Option<Mode> {
@@ -171,22 +171,20 @@ impl Schemas {
     pub(super) fn put_mode(&self, call: &Call, scope: &str) -> Result<Decision> {
         subject::check_scope(scope)?;
         let body: Map<String, Value> = call.body()?;
-        let mode = match body
-            .get("mode")
-            .map(|mode| serde_json::from_value::<Option<Mode>>(json!(word(mode))))
-        {
-            Some(Ok(Some(mode))) if mode != Mode::Forward || scope == GLOBAL => mode,
-            Some(Ok(None)) => {
-                return store(
-                    vec![Entry::tombstone(&Key::of_scope(KeyType::Mode, scope))],
-                    &body,
-                );
-            }
-            _ => {
-                return Err(Code::InvalidMode
-                    .with("Invalid mode: use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT"));
-            }
+        let invalid = || {
+            Code::InvalidMode
+                .with("Invalid mode: use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT")
         };
+
+        // Null removes the mode of the scope.
+        let Some(name) = word(body.get("mode").ok_or_else(invalid)?) else {
+            let tombstone = Entry::tombstone(&Key::of_scope(KeyType::Mode, scope));
+            return store(vec![tombstone], &body);
+        };
+        let mode: Mode = serde_json::from_value(Value::String(name)).map_err(|_| invalid())?;
+        if mode == Mode::Forward && scope != GLOBAL {
+            return Err(invalid());
+        }
 
         let mut records = Vec::new();
         if mode == Mode::Import && self.mode(scope) != Mode::Import && !call.flag("force") {
@@ -215,13 +213,17 @@ impl Schemas {
             return Err(no_subject(scope));
         }
 
-        let inner = self
-            .modes
-            .keys()
-            .filter(|name| recursive && *name != scope && subject::is_in(name, scope));
-        let scopes = inner.map(String::as_str).chain([scope]);
-        let records = scopes.map(|scope| Entry::tombstone(&Key::of_scope(KeyType::Mode, scope)));
-        store(records.collect(), &json!({ "mode": old }))
+        let tombstone = |scope: &str| Entry::tombstone(&Key::of_scope(KeyType::Mode, scope));
+        let mut records = Vec::new();
+        if recursive {
+            for name in self.modes.keys() {
+                if name != scope && subject::is_in(name, scope) {
+                    records.push(tombstone(name));
+                }
+            }
+        }
+        records.push(tombstone(scope));
+        store(records, &json!({ "mode": old }))
     }
 }
 
@@ -240,11 +242,11 @@ fn is_top(scope: &str) -> bool {
 
 /// The name of a constant, in upper case. `None` for null.
 fn word(value: &Value) -> Option<String> {
-    (!value.is_null()).then(|| {
-        value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_uppercase)
-    })
+    match value {
+        Value::Null => None,
+        Value::String(text) => Some(text.to_uppercase()),
+        other => Some(other.to_string()),
+    }
 }
 
 fn scoped(keytype: KeyType, scope: &str, mut value: Map<String, Value>) -> Entry {

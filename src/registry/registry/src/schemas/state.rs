@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 
 use bytes::Bytes;
+use milena_probe::{always, reachable};
 use milena_schema::Level;
 use milena_types::Timestamp;
 
@@ -58,10 +59,10 @@ impl<K: Ord + Clone> Index<K> {
     fn set(&mut self, key: K, version: &Version, is_present: bool) {
         let entry = (key, (version.subject.clone(), version.version));
         if is_present {
-            self.0.insert(entry)
+            self.0.insert(entry);
         } else {
-            self.0.remove(&entry)
-        };
+            self.0.remove(&entry);
+        }
     }
 
     fn get(&self, key: K) -> impl Iterator<Item = &Place> {
@@ -85,10 +86,8 @@ impl Schemas {
 
         let usual = to_json(&key);
         if usual != entry.key && entry.value.is_some() {
-            self.spellings
-                .entry(usual)
-                .or_default()
-                .insert(Bytes::copy_from_slice(&entry.key));
+            let spellings = self.spellings.entry(usual).or_default();
+            spellings.insert(Bytes::copy_from_slice(&entry.key));
         }
 
         let small = || entry.value::<SmallValue>().map(Option::unwrap_or_default);
@@ -108,20 +107,18 @@ impl Schemas {
             KeyType::Context => _ = self.contexts.remove(&key.context),
             KeyType::DeleteSubject => {
                 let range = (key.subject.clone(), i32::MIN)..=(key.subject, small()?.version);
-                self.versions
-                    .range_mut(range)
-                    .for_each(|(_, stored)| stored.value.deleted = true);
+                for (_, stored) in self.versions.range_mut(range) {
+                    stored.value.deleted = true;
+                }
             }
             KeyType::ClearSubject if entry.value.is_some() => {
-                let cleared = self
-                    .in_scope(&key.subject)
-                    .into_iter()
-                    .filter(|stored| stored.deleted);
-
-                for place in cleared
-                    .map(|stored| (stored.subject.clone(), stored.version))
-                    .collect::<Vec<_>>()
-                {
+                let mut cleared = Vec::new();
+                for stored in self.in_scope(&key.subject) {
+                    if stored.deleted {
+                        cleared.push((stored.subject.clone(), stored.version));
+                    }
+                }
+                for place in cleared {
                     self.remove(&place);
                 }
             }
@@ -136,14 +133,16 @@ impl Schemas {
     pub(super) fn with_all_spellings(&self, records: Vec<Entry>) -> Vec<Entry> {
         let mut all = Vec::new();
         for record in records {
-            let others = self
-                .spellings
-                .get(&record.key)
-                .filter(|_| record.value.is_none());
-            all.extend(others.into_iter().flatten().map(|key| Entry {
-                key: key.clone(),
-                value: None,
-            }));
+            if record.value.is_none()
+                && let Some(others) = self.spellings.get(&record.key)
+            {
+                for key in others {
+                    all.push(Entry {
+                        key: key.clone(),
+                        value: None,
+                    });
+                }
+            }
             all.push(record);
         }
 
@@ -152,11 +151,9 @@ impl Schemas {
 
     fn insert(&mut self, value: Version, time: Timestamp) -> Result<(), String> {
         // two of Confluent's leaders can write the same id; there too, the first one wins
-        if self
-            .with_id(value.context(), value.id)
-            .next()
-            .is_some_and(|first| first.schema != value.schema)
-        {
+        let first = self.with_id(value.context(), value.id).next();
+        if first.is_some_and(|first| first.schema != value.schema) {
+            reachable!("registry: a record gives a used id to another schema");
             return Err(format!("id {} already names another schema", value.id));
         }
 
@@ -165,13 +162,15 @@ impl Schemas {
         self.use_id(value.context(), value.id);
         self.index(&value, true);
 
-        self.versions.insert(
-            place,
-            Box::new(Stored {
-                value,
-                time,
-                fingerprint: OnceCell::new(),
-            }),
+        let stored = Stored {
+            value,
+            time,
+            fingerprint: OnceCell::new(),
+        };
+        let replaced = self.versions.insert(place, Box::new(stored));
+        always!(
+            replaced.is_none(),
+            "a replaced version has left the indexes"
         );
 
         Ok(())
@@ -184,19 +183,14 @@ impl Schemas {
     }
 
     fn index(&mut self, version: &Version, is_present: bool) {
-        self.by_id.set(
-            (version.context().to_owned(), version.id),
-            version,
-            is_present,
-        );
+        let id = (version.context().to_owned(), version.id);
+        self.by_id.set(id, version, is_present);
         self.by_guid.set(version.guid(), version, is_present);
 
         for reference in &version.references {
-            let target = (
-                subject::within(version.context(), &reference.subject),
-                reference.version,
-            );
-            self.by_reference.set(target, version, is_present);
+            let subject = subject::within(version.context(), &reference.subject);
+            self.by_reference
+                .set((subject, reference.version), version, is_present);
         }
     }
 
@@ -238,7 +232,7 @@ impl Schemas {
         match subject::split(scope) {
             (_, "") => self
                 .all()
-                .filter(|one| scope.is_empty() || subject::is_in(&one.subject, scope))
+                .filter(|stored| scope.is_empty() || subject::is_in(&stored.subject, scope))
                 .collect(),
             _ => self.versions(scope, true).collect(),
         }

@@ -12,21 +12,24 @@ use crate::source::tests::settings;
 
 fn variants() -> [(&'static str, Modes); 5] {
     let modes = |line: &str| settings(line).modes.clone();
-    let strings = "decimal.handling.mode=string time.precision.mode=isostring binary.handling.mode=hex \
-        interval.handling.mode=string hstore.handling.mode=map include.unknown.datatypes=true";
+    let strings = "decimal.handling.mode=string time.precision.mode=isostring \
+        binary.handling.mode=hex interval.handling.mode=string hstore.handling.mode=map \
+        include.unknown.datatypes=true";
     [
         ("plain", modes("")),
         ("strings", modes(strings)),
         (
             "doubles",
             modes(
-                "decimal.handling.mode=double time.precision.mode=connect binary.handling.mode=base64",
+                "decimal.handling.mode=double time.precision.mode=connect \
+                 binary.handling.mode=base64",
             ),
         ),
         (
             "micros",
             modes(
-                "time.precision.mode=microseconds binary.handling.mode=base64-url-safe money.fraction.digits=3",
+                "time.precision.mode=microseconds binary.handling.mode=base64-url-safe \
+                 money.fraction.digits=3",
             ),
         ),
         (
