@@ -264,7 +264,7 @@ impl Connection {
     fn count(&self, moved: std::io::Result<usize>) -> Result<usize> {
         match moved {
             Ok(0) => Err(unreachable(&self.address, "it closed the connection")),
-            // with TLS 1.3, that is how the server refuses our certificate
+            // With TLS 1.3, that is how the server refuses our certificate.
             Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {
                 Err(tls::unusable(error))
             }
@@ -342,7 +342,7 @@ impl Connection {
                 }
                 Ok(_) => {}
                 Err(failure @ Failure::Refused { .. }) => refusal = refusal.or(Some(failure)),
-                // the server says why before it closes the connection
+                // The server says why before it closes the connection.
                 Err(failure) => return Err(refusal.unwrap_or(failure)),
             }
         }

@@ -100,14 +100,14 @@ impl Tls {
         }
 
         if mode == Mode::VerifyCa && roots.is_none() {
-            // without the host name, a certificate of a public CA proves nothing
+            // Without the host name, a certificate of a public CA proves nothing.
             return Err(("sslmode", "verify-ca needs sslrootcert"));
         }
         if certificate.is_some() && key.is_none() {
             return Err(("sslcert", "sslcert needs sslkey"));
         }
 
-        // Java's own factory checks the certificate in every mode
+        // Java's own factory checks the certificate in every mode.
         let verifies = mode >= Mode::VerifyCa || is_java_default;
         Ok(Tls {
             mode,

@@ -148,7 +148,7 @@ impl Core for Keys {
 
         let on_subject = |usage, subject: &str| Rule::subject(usage, &call.subject(subject));
         match (call.method.as_str(), path) {
-            // serialisers read the description of a key encryption key, which holds no key
+            // Serialisers read the description of a key encryption key, which holds no key.
             ("GET", [_]) => Rule::ANYONE,
             ("GET", [] | [_, "deks"]) => Rule::cluster(Operation::Describe),
             ("GET", [_, "deks", subject, ..]) => on_subject(SubjectUse::ReadKeys, subject),
@@ -284,7 +284,7 @@ impl Keys {
         require("kmsType", !kek.kms_type.is_empty())?;
         require("kmsKeyId", !kek.kms_key_id.is_empty())?;
 
-        // creating a key again may only restore or delete it
+        // Creating a key again may only restore or delete it.
         if let Some(old) = self.keks.get(&kek.name) {
             let toggled = Kek {
                 ts: kek.ts,
@@ -378,7 +378,7 @@ impl Keys {
 
         let (version, action) = match (method, path) {
             ("GET", ["versions"]) => return call.page(deks.iter().map(|dek| dek.version)),
-            // records without a key version were encrypted with the first one
+            // Records without a key version were encrypted with the first one.
             ("GET", []) => (Some(1), path),
             (_, ["versions", version, action @ ..]) => (Some(version_number(version)?), action),
             _ => (None, path),

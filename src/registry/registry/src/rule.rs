@@ -54,7 +54,7 @@ impl Rule {
             Rule::Any(needs, _) if needs.iter().any(|need| grants.allows(need)) => Ok(()),
             Rule::Any(_, text) => Err(Code::Forbidden.with(text)),
             Rule::Filter(_) => Ok(()),
-            // serialisers probe paths that are not served, and expect this answer
+            // Serialisers probe paths that are not served, and expect this answer.
             Rule::NoRoute => Err(call.not_found()),
         }
     }

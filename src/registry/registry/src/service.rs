@@ -131,7 +131,7 @@ impl Registry {
 impl Service for Registry {
     fn call(&self, request: Request) -> BoxFuture<'_, Response> {
         Box::pin(async move {
-            // some clients parse only the media type that they asked for
+            // Some clients parse only the media type that they asked for.
             let accepted = request
                 .headers()
                 .get("accept")

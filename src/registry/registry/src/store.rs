@@ -19,9 +19,9 @@ use crate::topic::{Topic, TopicError};
 
 /// How long a request waits for the end of the topic before it is answered from memory, if it can
 /// be.
-const READ_PATIENCE: Duration = Duration::from_secs(2);
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time limit of a request that needs the brokers.
-const WRITE_PATIENCE: Duration = Duration::from_secs(15);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often permissions are asked for while other writers change what a request needs.
 const PERMISSION_ATTEMPTS: u32 = 3;
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
@@ -121,7 +121,7 @@ impl<C: Core> Store<C> {
     async fn answer(&self, call: &Call) -> Result<Decision, ApiError> {
         let mut health = self.state.lock().await.health;
         if health == Health::Current {
-            let caught_up = self.runtime.timeout(READ_PATIENCE, self.catch_up()).await;
+            let caught_up = self.runtime.timeout(READ_TIMEOUT, self.catch_up()).await;
             if !matches!(caught_up, Ok(Ok(()))) {
                 reachable!("registry: a request cannot read the topic to its end");
                 health = Health::Behind;
@@ -137,17 +137,17 @@ impl<C: Core> Store<C> {
                 decision if health == Health::Current => {
                     decided = Some((state.position, decision?))
                 }
-                // serialisers probe paths that are not served, and must not stall on that in an
-                // outage
+                // Serialisers probe paths that are not served, and must not stall on that in an
+                // outage.
                 Err(error) if error.code == Code::NotFound => return Err(error),
-                // clients take "not found" as final, so old state never refuses a request
+                // Clients take "not found" as final, so old state never refuses a request.
                 _ => {}
             }
         }
 
         match self
             .runtime
-            .timeout(WRITE_PATIENCE, self.commit(call, decided))
+            .timeout(WRITE_TIMEOUT, self.commit(call, decided))
             .await
         {
             Ok(result) => result,

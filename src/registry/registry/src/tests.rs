@@ -79,7 +79,7 @@ impl<C: Core + Default> World<C> {
             .log
             .iter()
             .rev()
-            .filter(|one| keys.insert(&one.key) && one.value.is_some())
+            .filter(|entry| keys.insert(&entry.key) && entry.value.is_some())
             .collect();
         let mut core = C::default();
         kept.into_iter()
@@ -269,7 +269,8 @@ proptest! {
 
     #[test]
     fn damaged_requests_in_any_order_survive_compaction(requests in prop::collection::vec(any_request(), 0..100)) {
-        let (mut schemas, mut keys) = (World::<Schemas>::default(), World::<Keys>::default());
+        let mut schemas = World::<Schemas>::default();
+        let mut keys = World::<Keys>::default();
         for request in &requests {
             let _ = (schemas.send_to_both(request), keys.send_to_both(request));
         }

@@ -41,7 +41,7 @@ pub fn parameter(number: usize, schema: &Schema, target: &str) -> String {
         (Some(source @ ("float4" | "float8" | "numeric")), "smallint" | "integer" | "bigint") => {
             source
         }
-        // as text, money would take the point for a separator of thousands in some locales
+        // As text, money would take the point for a separator of thousands in some locales.
         (Some("float4" | "float8" | "numeric"), "money") => "numeric",
         (Some(source @ "timestamptz"), DATE | TIME | TIME_WITH_ZONE | TIMESTAMP) => source,
         (Some(source @ ("timestamp" | "interval")), TIME) => source,

@@ -29,7 +29,7 @@ pub async fn has_locks(connection: &mut Connection) -> Result<bool> {
     let sql = format!("SELECT pg_advisory_xact_lock({LOCK_CLASS}, hashtext(''))");
     match connection.query(&sql).await {
         Ok(_) => Ok(true),
-        // feature not supported, no such function, no right
+        // The feature is not supported, the function is missing, or the user may not call it.
         Err(failure) if failure.is_one_of(&["0A000", "42883", "42501"]) => Ok(false),
         Err(failure) => Err(failure.into()),
     }
@@ -68,7 +68,7 @@ async fn begin_with_lock(connection: &mut Connection, key: &str) -> Result<bool>
 
     match connection.query(&sql).await {
         Ok(_) => Ok(true),
-        // lock_timeout, or a shorter statement_timeout of the user
+        // The lock_timeout has expired, or a shorter statement_timeout of the user.
         Err(failure) if failure.is_one_of(&["55P03", "57014"]) => {
             connection.query("ROLLBACK").await?;
             Ok(false)

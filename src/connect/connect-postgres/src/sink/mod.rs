@@ -120,8 +120,8 @@ struct Prepared {
     parameters: Vec<(usize, String)>,
 }
 
-/// Wrong values and broken constraints are the fault of a record.
-fn blame(failure: Failure) -> Error {
+/// Decides whether a failure is the fault of a record, is worth a retry, or is fatal.
+fn classify(failure: Failure) -> Error {
     let is_data = failure.is_one_of(DATA_STATES);
     // The task has waited for its group longer than a transaction may be idle.
     let was_idle = failure.is_one_of(&["25P03"]);
@@ -215,10 +215,10 @@ impl Task {
         frontend::sync(&mut messages);
         connection.output = messages;
         connection.send().await?;
-        match connection.finish().await.map_err(blame) {
-            // deferred constraints are checked now
-            Ok(_) => connection.query("COMMIT").await.map(drop).map_err(blame),
-            // only after this error the connection is used again
+        match connection.finish().await.map_err(classify) {
+            // Deferred constraints are checked now.
+            Ok(_) => connection.query("COMMIT").await.map(drop).map_err(classify),
+            // The connection is used again only after this kind of error.
             Err(error @ Error::Data(_)) => {
                 connection.query("ROLLBACK").await?;
                 Err(error)
@@ -309,9 +309,9 @@ impl Database {
             tracing::info!("{change} the table {table}");
 
             match self.connection.query(&sql).await {
-                // another task has just created it
+                // Another task has just created it.
                 Err(failure) if failure.is_one_of(&["23505", "42P07", "42710"]) => {}
-                other => other.map(drop).map_err(blame)?,
+                other => other.map(drop).map_err(classify)?,
             }
 
             columns = self.columns(&table).await?;

@@ -166,7 +166,8 @@ impl Rows {
                     "The record is a tombstone or a delete, and delete.enabled is false".to_owned(),
                 ));
             }
-            // a tombstone does not name the table, and the delete event before it has done the work
+            // A tombstone does not name the table, and the delete event before it has done the
+            // work.
             Action::Delete => {
                 !settings.deletes
                     || (value.is_none() && settings.table_format.contains("${source."))

@@ -177,7 +177,7 @@ impl Flavor {
             return config.get("collection.name.format").is_none();
         }
 
-        // the one value that these may have says what the sink does
+        // These count as read, since the only value that they may have is what the sink does.
         self.choose(CONFLUENT_UNSUPPORTED, DEBEZIUM_UNSUPPORTED)
             .iter()
             .any(|(name, _)| *name == key)
@@ -335,7 +335,7 @@ fn login(flavor: Flavor, config: &Config) -> Result<Login, Option<Problem>> {
     let url = config.get("connection.url").ok_or(None)?;
 
     // Confluent's sink passes other keys under `connection.` to the driver, where those in the URL
-    // win
+    // win.
     let mut options = String::new();
     for name in ["currentSchema"].into_iter().chain(tls::PARAMETERS) {
         if let Some(value) = config.get(&format!("connection.{name}")) {

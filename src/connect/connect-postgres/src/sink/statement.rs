@@ -269,7 +269,7 @@ pub fn statement(
             if row.cells.iter().all(|cell| cell.content == Content::Given) {
                 format!("{insert} VALUES ({parameters}) {conflict}")
             } else {
-                // Postgres checks the constraints of a new row before it looks for a conflict
+                // Postgres checks the constraints of a new row before it looks for a conflict.
                 let update = update(" RETURNING 1");
                 format!(
                     "WITH kept AS ({update}) {insert} SELECT {parameters} \

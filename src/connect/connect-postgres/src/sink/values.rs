@@ -106,7 +106,7 @@ pub fn column_type(schema: &Schema, flavor: Flavor) -> Option<String> {
 /// The text of a value that is not null, for a column of the type `target`. `None` if it does not
 /// fit its schema, or is too large.
 pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
-    // a column that was created for the physical type gets the physical value
+    // A column that was created for the physical type gets the physical value.
     let is_physical =
         ["smallint", "integer", "bigint", "bytea", "text"].contains(&target.trim_end_matches("[]"));
 
@@ -135,7 +135,7 @@ pub fn text(schema: &Schema, value: &Value, target: &str) -> Option<String> {
         (Some(logical), Value::Int32(_) | Value::Int64(_))
             if !is_physical || target.starts_with("text") =>
         {
-            moment(logical, integer(value)?)?
+            temporal(logical, integer(value)?)?
         }
         (_, Value::String(text)) if text == PLACEHOLDER && target.starts_with("json") => {
             format!("\"{text}\"")
@@ -255,7 +255,7 @@ fn days_and_micros(number: i64, units: i64) -> (i64, i64) {
 }
 
 /// The text of a date, a time, a timestamp or a duration.
-fn moment(logical: Logical, number: i64) -> Option<String> {
+fn temporal(logical: Logical, number: i64) -> Option<String> {
     let mut text = String::with_capacity(32);
     let (days, micros) = match (logical, number) {
         (Logical::Date, LAST_DAY) | (Logical::Timestamp(_), LAST_MILLISECOND..) => {

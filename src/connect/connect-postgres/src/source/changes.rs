@@ -195,7 +195,7 @@ impl Changes {
                 output.message(prefix, content)?;
                 self.position.commit = self.position.commit.max(lsn);
             }
-            // this is what lets the slot of a quiet table advance
+            // This is what lets the slot of a quiet table advance.
             Message::Keepalive { .. } if self.current.is_none() => {
                 self.position.commit = self.position.commit.max(lsn)
             }
@@ -242,8 +242,8 @@ impl Changes {
         self.output.place.lsn = lsn;
         let before = self.output.records.len();
 
-        // a delivered change is still emitted, so that the later events of its transaction get
-        // their numbers
+        // A delivered change is still emitted, so that the later events of its transaction get
+        // their numbers.
         emit(self)?;
         if self.position.covers(&change) {
             reachable!("postgres source: a change that was delivered comes again");

@@ -57,7 +57,7 @@ fn decode_value(text: &str, column_type: u8, variant: u8) {
 
     let modifier = match name {
         _ if variant < 128 => -1,
-        // numeric(10, 2)
+        // This is numeric(10, 2).
         "numeric" => (10 << 16 | 2) + 4,
         _ => 3,
     };

@@ -435,7 +435,7 @@ pub fn refusals(config: &Config) -> Vec<Problem> {
         ));
     }
 
-    // the rest of such a key is a secret salt
+    // The rest of such a key is a secret salt.
     if !config.under("column.mask.hash.").0.is_empty() {
         problems.push(Problem::new(
             "column.mask.hash",

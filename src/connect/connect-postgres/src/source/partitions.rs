@@ -97,8 +97,8 @@ pub fn judge(
     let captured = captured(settings, tables)?;
     let is_captured = |table: &Name| captured.contains(table);
 
-    // for each table, the names under which its changes come, and whether they are those of its
-    // partitions
+    // For each table, the names under which its changes come, and whether they are those of its
+    // partitions.
     let mut senders: BTreeMap<&Name, Vec<(&Name, bool)>> = BTreeMap::new();
     for (partition, ancestor) in lineage {
         for (table, sender, is_below) in [(ancestor, partition, true), (partition, ancestor, false)]

@@ -149,7 +149,7 @@ impl Position {
             .or(number("lsn_proc"))
             .or(number("lsn"))?;
 
-        // Debezium 2 wrote `true`
+        // Debezium 2 wrote `true`.
         let is_snapshot = offset["snapshot"] == "INITIAL" || offset["snapshot"] == true;
         let is_completed =
             offset["snapshot_completed"] == true || offset["last_snapshot_record"] == true;

@@ -68,7 +68,7 @@ pub async fn missing_values(
         .collect();
     let source = qualified(&definition.schema, &definition.name);
 
-    // without row_security, a policy that would hide the row is an error
+    // Without row_security, a policy that would hide the row is an error.
     let sql = format!(
         "SET LOCAL row_security = off; SELECT {} FROM {} AND {} LIMIT 2",
         list.join(", "),
@@ -77,7 +77,7 @@ pub async fn missing_values(
     );
 
     let rows = match connection.query(&sql).await {
-        // the table has been altered since, or the user may not read it
+        // The table has been altered since, or the user may not read it.
         Err(failure) if failure.is_one_of(&["22", "3F", "42"]) => {
             let code = match &failure {
                 Failure::Refused { code, .. } => code.as_str(),

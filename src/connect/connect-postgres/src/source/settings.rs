@@ -190,7 +190,7 @@ impl Reader {
     }
 
     /// `None` for 0.
-    fn span(&self, key: &str) -> Option<Duration> {
+    fn duration(&self, key: &str) -> Option<Duration> {
         self.config
             .parse(key)
             .ok()
@@ -234,7 +234,7 @@ impl Reader {
             has_transactions: self.config.flag("provide.transaction.metadata"),
             has_context_headers: self.config.flag("extended.headers.enabled"),
             is_strict: self.choice("event.converting.failure.handling.mode") == "fail",
-            heartbeat: self.span("heartbeat.interval.ms"),
+            heartbeat: self.duration("heartbeat.interval.ms"),
             heartbeat_query: self.given("heartbeat.action.query"),
             batch_records: self
                 .config
@@ -260,7 +260,7 @@ impl Reader {
         let usual = self.read_tls(false);
         let with_driver_mode = self.read_tls(true);
 
-        // to ignore the stricter of two modes would weaken the connection without a word
+        // To ignore the stricter of two modes would weaken the connection without a word.
         match (usual, with_driver_mode) {
             (Ok(usual), Ok(other)) if other.mode > usual.mode => other,
             (Ok(usual), Ok(_)) => usual,
@@ -308,7 +308,7 @@ impl Reader {
             tls,
             parameters: Vec::new(),
             timeout: self
-                .span("database.query.timeout.ms")
+                .duration("database.query.timeout.ms")
                 .unwrap_or(Duration::from_secs(86_400)),
         }
     }
@@ -325,7 +325,7 @@ impl Reader {
             );
         }
 
-        // Debezium passes the name to Postgres without quotes
+        // Debezium passes the name to Postgres without quotes.
         let publication = self.text("publication.name");
         let quoted = publication
             .strip_prefix('"')
@@ -335,7 +335,9 @@ impl Reader {
             is_failover: self.config.flag("slot.failover"),
             is_confirmed: self.choice("lsn.flush.mode") != "manual",
             checks_offset: self.config.flag("internal.log.position.check.enable"),
-            quiet_interval: self.span("status.update.interval.ms").unwrap_or_default(),
+            quiet_interval: self
+                .duration("status.update.interval.ms")
+                .unwrap_or_default(),
             publication: quoted.map_or_else(|| publication.to_ascii_lowercase(), str::to_owned),
             publication_mode: self.choice("publication.autocreate.mode"),
             publishes_via_root: self.config.flag("publish.via.partition.root"),

@@ -177,7 +177,7 @@ pub async fn publish(connection: &mut Connection, settings: &Settings) -> Result
     };
 
     match connection.query(&sql).await {
-        // another connector has just created it
+        // Another connector has just created it.
         Err(failure) if failure.is_one_of(&["42710", "23505"]) => Ok(()),
         other => Ok(other.map(drop)?),
     }

@@ -68,7 +68,7 @@ impl Snapshot {
             .query("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY")
             .await?;
 
-        // without row_security, a policy that would hide rows is an error
+        // Without row_security, a policy that would hide rows is an error.
         let sql = format!(
             "{import} SET LOCAL statement_timeout = 0; SET LOCAL \
              idle_in_transaction_session_timeout = 0; SET LOCAL row_security = off; SELECT \

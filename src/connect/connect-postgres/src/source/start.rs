@@ -109,7 +109,7 @@ pub fn decide(
 
     if checks && stored.bounds_slot && slot.confirmed > position.commit {
         if slot.is_active {
-            // without transactions, the last owner of the task may still store offsets
+            // Without transactions, the last owner of the task may still store offsets.
             return Err(Error::Retriable(format!(
                 "Another client is reading the replication slot {name}"
             )));
@@ -120,7 +120,7 @@ pub fn decide(
         );
     }
 
-    // Postgres starts there anyway, and the slot must not go back
+    // Postgres starts there anyway, and the slot must not go back.
     let commit = position.commit.max(slot.confirmed);
     let keeps_anchor = checks && commit == position.commit;
     start(Some(Position {

@@ -335,7 +335,7 @@ async fn start_replication(
 ) -> Result<()> {
     let slot = escape_identifier(&settings.slot.name);
     let lsn = format_lsn(start);
-    // replication commands have no escapes with backslashes
+    // Replication commands have no escapes with backslashes.
     let publication = escape_identifier(&settings.slot.publication).replace('\'', "''");
     let messages = if connection.version >= 14 {
         ", messages 'true'"

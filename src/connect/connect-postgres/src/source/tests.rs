@@ -225,7 +225,8 @@ proptest! {
     ) {
         let settings = settings("provide.transaction.metadata=true");
         let run = |lives: &[usize]| {
-            let (mut position, mut records) = (Position::default(), Vec::new());
+            let mut position = Position::default();
+            let mut records = Vec::new();
             for &life in lives.iter().chain([&usize::MAX]) {
                 let mut changes = changes(&settings, position);
                 let sent = stream(&transactions).into_iter().filter(|(commit, _)| *commit >= position.commit);

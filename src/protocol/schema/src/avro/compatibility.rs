@@ -84,11 +84,11 @@ impl AvroRules<'_> {
     }
 }
 
-fn describe(of: &Type) -> String {
-    if of.name.is_empty() {
-        of.kind.name().into()
+fn describe(avro_type: &Type) -> String {
+    if avro_type.name.is_empty() {
+        avro_type.kind.name().into()
     } else {
-        format!("{} `{}`", of.kind.name(), of.name)
+        format!("{} `{}`", avro_type.kind.name(), avro_type.name)
     }
 }
 

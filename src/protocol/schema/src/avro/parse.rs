@@ -105,8 +105,8 @@ impl Parser {
         self.any(&json, "")
     }
 
-    fn add(&mut self, of: Type) -> TypeId {
-        self.avro.types.push(of);
+    fn add(&mut self, avro_type: Type) -> TypeId {
+        self.avro.types.push(avro_type);
         self.avro.types.len() - 1
     }
 

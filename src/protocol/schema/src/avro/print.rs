@@ -52,24 +52,24 @@ impl<'a> Printer<'a> {
     }
 
     fn any(&mut self, id: TypeId, namespace: &str, depth: usize) -> Result<Json> {
-        let of = &self.avro.types[id];
+        let avro_type = &self.avro.types[id];
         let depth = deeper(depth)?;
 
-        if !of.name.is_empty() {
+        if !avro_type.name.is_empty() {
             let wanted = match self.style {
-                Style::Stored | Style::Normalized => !of.imported,
+                Style::Stored | Style::Normalized => !avro_type.imported,
                 Style::Resolved => true,
                 Style::Outline => self.written.is_empty(),
             };
             return if wanted && self.written.insert(id) {
-                self.named(of, namespace, depth)
+                self.named(avro_type, namespace, depth)
             } else {
-                Ok(relative(&of.name, namespace).into())
+                Ok(relative(&avro_type.name, namespace).into())
             };
         }
 
-        let mut object = Object::from_iter([("type", of.kind.name().into())]);
-        match &of.kind {
+        let mut object = Object::from_iter([("type", avro_type.kind.name().into())]);
+        match &avro_type.kind {
             Kind::Union(branches) => {
                 let branches = branches
                     .iter()
@@ -78,31 +78,40 @@ impl<'a> Printer<'a> {
             }
             Kind::Array(items) => object.set("items", self.any(*items, namespace, depth)?),
             Kind::Map(values) => object.set("values", self.any(*values, namespace, depth)?),
-            kind if of.properties.sorted_entries().len() == 0 => return Ok(kind.name().into()),
+            kind if avro_type.properties.sorted_entries().len() == 0 => {
+                return Ok(kind.name().into());
+            }
             _ => {}
         }
 
-        self.type_properties(of, &mut object);
+        self.type_properties(avro_type, &mut object);
         Ok(Json::Object(object))
     }
 
-    fn named(&mut self, of: &Type, outer: &str, depth: usize) -> Result<Json> {
-        let (namespace, name) = split_name(&of.name);
+    fn named(&mut self, avro_type: &Type, outer: &str, depth: usize) -> Result<Json> {
+        let (namespace, name) = split_name(&avro_type.name);
         let normalized = self.style == Style::Normalized;
-        let error = matches!(of.kind, Kind::Record { error: true, .. }) && !normalized;
+        let error = matches!(avro_type.kind, Kind::Record { error: true, .. }) && !normalized;
         let mut object = Object::default();
-        object.set("type", if error { "error" } else { of.kind.name() });
+        object.set(
+            "type",
+            if error {
+                "error"
+            } else {
+                avro_type.kind.name()
+            },
+        );
         object.set("name", name);
         if namespace != outer {
             object.set("namespace", namespace);
         }
 
-        let doc = of.doc.as_deref();
+        let doc = avro_type.doc.as_deref();
         if !(normalized && doc == Some("")) {
             self.doc(doc, &mut object);
         }
 
-        match &of.kind {
+        match &avro_type.kind {
             Kind::Fixed(size) => object.set("size", Json::Number(size.to_string())),
             Kind::Enum { symbols, default } => {
                 let symbols = symbols.iter().cloned().map(Json::String).collect();
@@ -112,7 +121,7 @@ impl<'a> Printer<'a> {
                 }
             }
             _ => {
-                let fields = of
+                let fields = avro_type
                     .fields()
                     .iter()
                     .map(|field| self.field(field, namespace, depth));
@@ -120,8 +129,8 @@ impl<'a> Printer<'a> {
             }
         }
 
-        self.type_properties(of, &mut object);
-        self.aliases(&of.aliases, &mut object, |alias| {
+        self.type_properties(avro_type, &mut object);
+        self.aliases(&avro_type.aliases, &mut object, |alias| {
             relative(alias, namespace).into()
         });
         Ok(Json::Object(object))
@@ -176,8 +185,8 @@ impl<'a> Printer<'a> {
         }
     }
 
-    fn type_properties(&self, of: &Type, object: &mut Object) {
-        let first: &[&str] = match of.decimal() {
+    fn type_properties(&self, avro_type: &Type, object: &mut Object) {
+        let first: &[&str] = match avro_type.decimal() {
             _ if self.style != Style::Normalized => &[],
             Some((_, 0)) => &["logicalType", "precision"],
             Some(_) => &["logicalType", "precision", "scale"],
@@ -186,11 +195,11 @@ impl<'a> Printer<'a> {
 
         // This fixes their positions; the values follow.
         for key in first {
-            if of.properties.has(key) {
+            if avro_type.properties.has(key) {
                 object.set(key, Json::Null);
             }
         }
-        self.properties(&of.properties, object);
+        self.properties(&avro_type.properties, object);
     }
 
     fn properties(&self, properties: &Object, object: &mut Object) {

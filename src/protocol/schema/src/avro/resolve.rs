@@ -61,18 +61,18 @@ impl Avro {
                 put_long(index as i64, out);
                 self.put_default(branches[index], value, out)?;
             }
-            (Kind::Array(of), Json::Array(items)) => {
+            (Kind::Array(item_type), Json::Array(items)) => {
                 for item in items {
                     put_long(1, out);
-                    self.put_default(*of, item, out)?;
+                    self.put_default(*item_type, item, out)?;
                 }
                 put_long(0, out);
             }
-            (Kind::Map(of), Json::Object(map)) => {
+            (Kind::Map(item_type), Json::Object(map)) => {
                 for (key, item) in map.entries() {
                     put_long(1, out);
                     put_bytes(key.as_bytes(), out);
-                    self.put_default(*of, item, out)?;
+                    self.put_default(*item_type, item, out)?;
                 }
                 put_long(0, out);
             }
@@ -129,10 +129,11 @@ impl Resolver<'_> {
                     .iter()
                     .map(|branch| &reader.types[*branch])
                     .enumerate();
-                let able =
-                    types.filter(|(_, of)| kinds_match(of, written) && names_match(of, written));
-                let (index, _) = able
-                    .min_by_key(|(_, of)| of.label() != written.label())
+                let readable = types.filter(|(_, branch)| {
+                    kinds_match(branch, written) && names_match(branch, written)
+                });
+                let (index, _) = readable
+                    .min_by_key(|(_, branch)| branch.label() != written.label())
                     .ok_or_else(mismatch)?;
                 put_long(index as i64, out);
                 self.value(from, (reader, branches[index]), depth, out)?;

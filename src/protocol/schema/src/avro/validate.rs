@@ -28,9 +28,9 @@ impl Avro {
                 let place = |error: Error| error.within(&field.name).within(&named.name);
                 if !self.fits(field.of, default, 0, &mut steps).map_err(place)? {
                     let default = excerpt(default);
-                    let of = self.types[field.of].label();
+                    let label = self.types[field.of].label();
                     return Err(place(Error::new(format!(
-                        "the default {default} is not a value of the field's type, {of}"
+                        "the default {default} is not a value of the field's type, {label}"
                     ))));
                 }
             }
@@ -57,9 +57,8 @@ impl Avro {
             (Kind::Null, Json::Null)
             | (Kind::Boolean, Json::Bool(_))
             | (Kind::Float | Kind::Double, Json::Number(_))
-            | (Kind::String | Kind::Bytes | Kind::Fixed(_) | Kind::Enum { .. }, Json::String(_)) => {
-                Ok(true)
-            }
+            | (Kind::String | Kind::Bytes, Json::String(_))
+            | (Kind::Fixed(_) | Kind::Enum { .. }, Json::String(_)) => Ok(true),
             (Kind::Float | Kind::Double, Json::String(text)) => {
                 Ok(matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity"))
             }
@@ -73,17 +72,17 @@ impl Avro {
                 }
                 Ok(false)
             }
-            (Kind::Array(of), Json::Array(items)) => {
+            (Kind::Array(item_type), Json::Array(items)) => {
                 for item in items {
-                    if !self.fits(*of, item, depth, steps)? {
+                    if !self.fits(*item_type, item, depth, steps)? {
                         return Ok(false);
                     }
                 }
                 Ok(true)
             }
-            (Kind::Map(of), Json::Object(map)) => {
+            (Kind::Map(item_type), Json::Object(map)) => {
                 for (_, item) in map.sorted_entries() {
-                    if !self.fits(*of, item, depth, steps)? {
+                    if !self.fits(*item_type, item, depth, steps)? {
                         return Ok(false);
                     }
                 }

@@ -56,7 +56,7 @@ impl JsonSchema {
             loader.addresses.add(&dependency.name, document, &scope)?;
         }
 
-        loader.later("#", (root, scope));
+        loader.defer("#", (root, scope));
         while let Some((address, id, (json, scope))) = loader.pending.pop_front() {
             loader.nodes[id] = loader
                 .node(json, &scope)
@@ -125,22 +125,22 @@ impl<'a> Loader<'a> {
     }
 
     /// The node of `target`, which is read from `pending` if it is new.
-    fn later(&mut self, address: &'a str, target: Target<'a>) -> NodeId {
-        let (id, new) = self.reserve(target.0);
-        if new {
+    fn defer(&mut self, address: &'a str, target: Target<'a>) -> NodeId {
+        let (id, is_new) = self.reserve(target.0);
+        if is_new {
             self.pending.push_back((address, id, target));
         }
         id
     }
 
     /// Reads a subschema.
-    fn inner(&mut self, json: &'a Json, outer: &Scope) -> Result<NodeId> {
+    fn subschema(&mut self, json: &'a Json, outer: &Scope) -> Result<NodeId> {
         if self.depth == MAX_RECURSION {
-            return Ok(self.later("…", (json, outer.enter(json))));
+            return Ok(self.defer("…", (json, outer.enter(json))));
         }
 
-        let (id, new) = self.reserve(json);
-        if new {
+        let (id, is_new) = self.reserve(json);
+        if is_new {
             self.depth += 1;
             self.nodes[id] = self.node(json, &outer.enter(json))?;
             self.depth -= 1;
@@ -149,11 +149,18 @@ impl<'a> Loader<'a> {
     }
 
     /// Reads the subschema under `key`, if there is one.
-    fn one(&mut self, object: &'a Object, key: &str, scope: &Scope) -> Result<Option<NodeId>> {
+    fn subschema_at(
+        &mut self,
+        object: &'a Object,
+        key: &str,
+        scope: &Scope,
+    ) -> Result<Option<NodeId>> {
         let Some(json) = object.get(key) else {
             return Ok(None);
         };
-        let id = self.inner(json, scope).map_err(|error| error.within(key))?;
+        let id = self
+            .subschema(json, scope)
+            .map_err(|error| error.within(key))?;
         Ok(Some(id))
     }
 
@@ -162,7 +169,7 @@ impl<'a> Loader<'a> {
         let mut ids = Vec::new();
         for (index, json) in items.iter().enumerate() {
             let id = self
-                .inner(json, scope)
+                .subschema(json, scope)
                 .map_err(|error| error.within(index).within(key))?;
             ids.push(id);
         }
@@ -178,7 +185,7 @@ impl<'a> Loader<'a> {
         let mut nodes = Vec::new();
         for (name, json) in entries(object, key)? {
             let id = self
-                .inner(json, scope)
+                .subschema(json, scope)
                 .map_err(|error| error.within(name).within(key))?;
             nodes.push((name.into(), id));
         }
@@ -192,7 +199,7 @@ impl<'a> Loader<'a> {
             Some(Json::Bool(true)) => Rest::Open,
             Some(Json::Bool(false)) => Rest::Closed,
             _ => self
-                .one(object, key, scope)?
+                .subschema_at(object, key, scope)?
                 .map_or(Rest::Open, Rest::Matching),
         })
     }
@@ -213,7 +220,7 @@ impl<'a> Loader<'a> {
                     excerpt(address)
                 );
             };
-            parts.push(Shape::Reference(self.later(address, target)).into());
+            parts.push(Shape::Reference(self.defer(address, target)).into());
         }
 
         // Up to draft 7, `$ref` hides the keywords beside it.
@@ -265,11 +272,11 @@ impl<'a> Loader<'a> {
             shapes.push(Shape::Combined(combinator, distinct));
         }
 
-        shapes.extend(self.one(object, "not", scope)?.map(Shape::Not));
+        shapes.extend(self.subschema_at(object, "not", scope)?.map(Shape::Not));
         let conditional = [
-            self.one(object, "if", scope)?,
-            self.one(object, "then", scope)?,
-            self.one(object, "else", scope)?,
+            self.subschema_at(object, "if", scope)?,
+            self.subschema_at(object, "then", scope)?,
+            self.subschema_at(object, "else", scope)?,
         ];
         if conditional != [None; 3] {
             shapes.push(Shape::Conditional(conditional));
@@ -371,7 +378,7 @@ impl<'a> Loader<'a> {
             required: keyword(object, "required", "an array of names", names)?.unwrap_or_default(),
             dependent_required: BTreeMap::new(),
             dependent_schemas: BTreeMap::new(),
-            names: self.one(object, "propertyNames", scope)?,
+            names: self.subschema_at(object, "propertyNames", scope)?,
         });
 
         let keys: &[&str] = if scope.modern {
@@ -386,7 +393,7 @@ impl<'a> Loader<'a> {
                     properties.dependent_required.insert(name.into(), required);
                 } else {
                     let id = self
-                        .inner(json, scope)
+                        .subschema(json, scope)
                         .map_err(|error| error.within(name).within(key))?;
                     properties.dependent_schemas.insert(name.into(), id);
                 }
@@ -406,7 +413,7 @@ impl<'a> Loader<'a> {
         } else if let Some(Json::Array(_)) = object.get("items") {
             positions = self.list(object, "items", scope)?;
         } else {
-            every = self.one(object, "items", scope)?;
+            every = self.subschema_at(object, "items", scope)?;
         }
 
         Ok(Box::new(Items {
@@ -415,7 +422,7 @@ impl<'a> Loader<'a> {
             additional: self.rest(object, rest, scope)?,
             unevaluated: self.rest(object, "unevaluatedItems", scope)?,
             unique: matches!(object.get("uniqueItems"), Some(Json::Bool(true))),
-            contains: self.one(object, "contains", scope)?,
+            contains: self.subschema_at(object, "contains", scope)?,
         }))
     }
 }

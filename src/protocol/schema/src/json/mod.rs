@@ -215,10 +215,10 @@ impl JsonSchema {
 }
 
 /// Allows for the rounding of decimal fractions: 0.3 is a multiple of 0.1.
-fn is_multiple(number: f64, of: f64) -> bool {
-    if of.fract() == 0.0 {
-        return number % of == 0.0;
+fn is_multiple(number: f64, divisor: f64) -> bool {
+    if divisor.fract() == 0.0 {
+        return number % divisor == 0.0;
     }
-    let ratio = number / of;
+    let ratio = number / divisor;
     (ratio - ratio.round()).abs() <= 4.0 * f64::EPSILON * ratio.abs()
 }

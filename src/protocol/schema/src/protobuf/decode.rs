@@ -35,17 +35,19 @@ fn sort_maps(json: &Json, kind: &Kind) -> Json {
         (Json::Array(items), _) => {
             Json::Array(items.iter().map(|item| sort_maps(item, kind)).collect())
         }
-        (Json::Object(map), Kind::Message(of)) if of.is_map_entry() => {
-            let kind = of.map_entry_value_field().kind();
+        (Json::Object(map), Kind::Message(message)) if message.is_map_entry() => {
+            let kind = message.map_entry_value_field().kind();
             let entries = map
                 .sorted_entries()
                 .map(|(key, value)| (key, sort_maps(value, &kind)));
             Json::Object(entries.collect())
         }
-        (Json::Object(fields), Kind::Message(of)) if of.package_name() != "google.protobuf" => {
+        (Json::Object(fields), Kind::Message(message))
+            if message.package_name() != "google.protobuf" =>
+        {
             let mut sorted = Object::default();
             for (name, value) in fields.entries() {
-                let kind = of
+                let kind = message
                     .get_field_by_name(name)
                     .map_or(Kind::Bytes, |field| field.kind());
                 sorted.set(name, sort_maps(value, &kind));

@@ -206,7 +206,7 @@ fn text(value: &Value, kind: &Kind, style: Style) -> String {
         Value::Bytes(bytes) => quote(bytes),
         Value::EnumNumber(number) => kind
             .as_enum()
-            .and_then(|of| of.get_value(*number))
+            .and_then(|enumeration| enumeration.get_value(*number))
             .map_or(number.to_string(), |value| value.name().into()),
         Value::Message(message) => format!("{{ {} }}", fields(message, style)),
         Value::List(items) => list(items.iter().map(|item| text(item, kind, style)).collect()),

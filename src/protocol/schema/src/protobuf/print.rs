@@ -457,17 +457,21 @@ impl Printer<'_> {
         Ok(text)
     }
 
-    fn enumeration(&self, of: &EnumDescriptorProto, path: &[i32]) -> Result<String> {
-        let reserved = self.ordered(&of.reserved_range, |numbers| numbers.start);
+    fn enumeration(&self, descriptor: &EnumDescriptorProto, path: &[i32]) -> Result<String> {
+        let reserved = self.ordered(&descriptor.reserved_range, |numbers| numbers.start);
         let reserved = reserved
             .iter()
             .map(|numbers| range(numbers.start(), numbers.end(), i32::MAX))
             .collect();
-        let mut body = self.reserved(reserved, &of.reserved_name, path, tag::ENUM_RESERVED)
-            + &self.statements(options!(of))?;
+        let mut body = self.reserved(
+            reserved,
+            &descriptor.reserved_name,
+            path,
+            tag::ENUM_RESERVED,
+        ) + &self.statements(options!(descriptor))?;
 
         // In proto3, zero must stay before negative values.
-        let values = self.ordered(&of.value, |value| {
+        let values = self.ordered(&descriptor.value, |value| {
             let is_after_zero = self.proto3 && value.number() != 0;
             (is_after_zero, value.number, value.name.clone())
         });
@@ -476,7 +480,7 @@ impl Printer<'_> {
             body += &format!("{} = {}{options};\n", value.name(), value.number());
         }
 
-        Ok(block(&format!("enum {}", of.name()), &[body]))
+        Ok(block(&format!("enum {}", descriptor.name()), &[body]))
     }
 
     fn service(&self, service: &ServiceDescriptorProto) -> Result<String> {

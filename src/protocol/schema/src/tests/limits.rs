@@ -180,10 +180,12 @@ proptest! {
     ) {
         let format = Format::ALL[sample.min(2)];
         let text = if sample < 2 { [AVRO, JSON][sample] } else { protobuf::FILES[sample % 2] };
-        let (original, binary) = (parse(format, text), sample >= 4);
+        let original = parse(format, text);
+        let binary = sample >= 4;
         let mut bytes = if binary { BASE64_STANDARD.decode(original.formatted("serialized"))? } else { text.into() };
         for (to, removed, from, inserted) in edits {
-            let (to, from) = (to.index(bytes.len() - 4), from.index(bytes.len() - 4));
+            let to = to.index(bytes.len() - 4);
+            let from = from.index(bytes.len() - 4);
             let piece = bytes[from..][..if binary { removed } else { inserted }].to_vec();
             bytes.splice(to..to + removed, piece);
         }

@@ -62,8 +62,8 @@ impl Schemas {
         self.check_unreferenced(&versions, permanent)?;
 
         let records = if !permanent {
-            // it covers deleted versions too, since compaction drops the earlier record with this
-            // key
+            // It covers deleted versions too, since compaction drops the earlier record with this
+            // key.
             let value = json!({ "subject": subject, "version": last.version });
             let key = Key::of_scope(KeyType::DeleteSubject, subject);
             vec![Entry::put(&key, &value)]

@@ -52,7 +52,7 @@ impl Schemas {
             draft.schema = parsed.text().to_owned();
         }
 
-        // the stored text can be longer, and must be parsed again for the next version
+        // The stored text can be longer, and must be parsed again for the next version.
         check_size(&draft.schema)?;
         draft.schema_type = parsed.format().name().to_owned();
         Ok(parsed)

@@ -232,7 +232,7 @@ impl Schemas {
     pub(super) fn about_id(&self, call: &Call, id: &str, path: &[&str]) -> Result<Decision> {
         let id: i32 = id.parse().map_err(|_| call.not_found())?;
 
-        // each context has its own ids; the subject says which context is meant
+        // Each context has its own ids; the subject says which context is meant.
         let scope = self.resolve_alias(call.subject(call.text("subject")));
         let readable = |context: &str| {
             self.with_id(context, id)

@@ -44,7 +44,7 @@ pub(super) struct Submission {
 impl Submission {
     /// The version that is asked for. Its id is negative unless the request fixes it.
     pub fn draft(self, subject: &str) -> Result<Version> {
-        // ignoring this could leave a field unencrypted
+        // Ignoring this could leave a field unencrypted.
         let edits_tags = self.propagate_schema_tags
             || !self.schema_tags_to_add.is_empty()
             || !self.schema_tags_to_remove.is_empty();
@@ -160,7 +160,7 @@ impl Schemas {
             return Ok(());
         }
 
-        // applications search the message for these words
+        // Applications search the message for these words.
         Err(Code::Incompatible.with(format!(
             "Schema being registered is incompatible with an earlier schema for subject \"{}\", \
              details: [{}]",
@@ -238,7 +238,7 @@ impl Schemas {
     fn records_for(&self, new: &Version) -> Vec<Entry> {
         let context = new.context();
 
-        // a soft-deleted version with this id would be a twin of the new one
+        // A soft-deleted version with this id would be a twin of the new one.
         let is_twin = |old: &&Stored| {
             old.deleted
                 && old.id == new.id

@@ -56,7 +56,7 @@ impl Schemas {
             ("GET", ["config" | "mode", name]) => Rule::subject(Read, &scope(name)),
             ("PUT" | "DELETE", ["config", name]) => Rule::subject(Configure, &scope(name)),
             ("GET", ["config" | "mode"]) => Rule::cluster(Describe),
-            // in import mode a user chooses ids, which all subjects of a context share
+            // In import mode a user chooses ids, which all subjects of a context share.
             ("PUT" | "DELETE", ["config" | "mode"] | ["mode", _]) | ("DELETE", []) => {
                 Rule::cluster(Alter)
             }
@@ -106,7 +106,7 @@ impl Schemas {
         let body = call.body::<Submission>().unwrap_or_default();
         let mut needs = vec![Need::subject(usage, &subject)];
 
-        // a schema may keep the references that its subject has already
+        // A schema may keep the references that its subject has already.
         let kept = self
             .versions(&subject, true)
             .flat_map(|stored| &stored.references);

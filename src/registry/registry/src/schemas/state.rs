@@ -96,7 +96,7 @@ impl Schemas {
                 Ok(Some(version)) => self.insert(version, time)?,
                 Ok(None) => self.remove(&(key.subject, key.version.unwrap_or(0))),
                 Err(reason) => {
-                    // records may carry the id, so it must not go to another schema
+                    // Records may carry the id, so it must not go to another schema.
                     self.use_id(subject::context(&key.subject), small()?.id);
                     return Err(reason);
                 }
@@ -150,7 +150,7 @@ impl Schemas {
     }
 
     fn insert(&mut self, value: Version, time: Timestamp) -> Result<(), String> {
-        // two of Confluent's leaders can write the same id; there too, the first one wins
+        // Two of Confluent's leaders can write the same id; there too, the first one wins.
         let first = self.with_id(value.context(), value.id).next();
         if first.is_some_and(|first| first.schema != value.schema) {
             reachable!("registry: a record gives a used id to another schema");

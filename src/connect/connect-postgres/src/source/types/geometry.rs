@@ -104,7 +104,7 @@ impl Shape {
         let schema =
             Schema::new(Type::Struct(fields)).named(format!("io.debezium.data.geometry.{name}"));
 
-        // Debezium makes these optional even for a column that is NOT NULL
+        // Debezium makes these optional even for a column that is NOT NULL.
         let optional = !matches!(self, Shape::Point | Shape::Geography);
         Schema {
             doc: Some(doc.to_owned()),
@@ -200,7 +200,7 @@ impl Shape {
             Shape::Segment => "0,0,1,0",
             Shape::Rectangle => "0,0,1,1",
             Shape::Polygon => "0,0,1,0,0,1",
-            // an empty collection
+            // This is an empty collection.
             Shape::Geometry | Shape::Geography => "010700000000000000",
         };
         self.value(text).unwrap_or_default()

@@ -71,7 +71,7 @@ pub fn numeric(text: &str, scale: Option<i32>, mode: Decimals) -> Option<Value> 
             } = Digits::parse(text)?;
 
             Value::String(match scale.and_then(|scale| usize::try_from(scale).ok()) {
-                // a default may have fewer places than its column
+                // A default may have fewer places than its column.
                 Some(places @ 1..) => {
                     let sign = if is_negative { "-" } else { "" };
                     format!("{sign}{whole}.{fraction:0<places$}")

@@ -67,7 +67,7 @@ impl Types {
             (oid, modifier) = base;
         }
 
-        // a type that was dropped after the change
+        // The type may have been dropped after the change.
         let Some(info) = self.0.get(&oid) else {
             return Some(Kind::Text(None));
         };

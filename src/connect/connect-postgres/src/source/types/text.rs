@@ -59,7 +59,7 @@ fn item(rest: &mut &str) -> Option<Option<String>> {
 
 /// The items of an array with one dimension.
 pub fn items(text: &str) -> Option<Vec<Option<String>>> {
-    // bounds come first unless the array starts at 1
+    // Bounds come first unless the array starts at 1.
     let mut rest = text.split_once('{')?.1.strip_suffix('}')?;
     let mut items = Vec::new();
     while !rest.is_empty() {
@@ -73,7 +73,7 @@ pub fn items(text: &str) -> Option<Vec<Option<String>>> {
 pub fn pairs(mut rest: &str) -> Option<Vec<(String, Option<String>)>> {
     let mut pairs = Vec::new();
     while !rest.is_empty() {
-        let key = item(&mut rest)??;
+        let key = item(&mut rest).flatten()?;
         rest = rest.strip_prefix("=>")?;
         pairs.push((key, item(&mut rest)?));
         rest = rest.strip_prefix(", ").unwrap_or(rest);
