@@ -7,8 +7,9 @@ use super::types::{Binary, Decimals, Modes, TypeInfo, Types, Unit};
 use crate::frame::{self, Failure};
 
 /// One type for each decoder of values.
-const TYPES: &str = "bool int2 int4 int8 float4 float8 text numeric money bytea varbit date time timetz timestamp \
-    timestamptz interval hstore vector point line circle lseg box path polygon geometry geography";
+const TYPES: &str = "bool int2 int4 int8 float4 float8 text numeric money bytea varbit date time \
+    timetz timestamp timestamptz interval hstore vector point line circle lseg box path polygon \
+    geometry geography";
 const SCALAR_OID: u32 = 1;
 const ARRAY_OID: u32 = 2;
 
@@ -56,7 +57,7 @@ fn decode_value(text: &str, column_type: u8, variant: u8) {
 
     let modifier = match name {
         _ if variant < 128 => -1,
-        // numeric(10, 2)
+        // This is numeric(10, 2).
         "numeric" => (10 << 16 | 2) + 4,
         _ => 3,
     };

@@ -84,11 +84,11 @@ impl AvroRules<'_> {
     }
 }
 
-fn describe(of: &Type) -> String {
-    if of.name.is_empty() {
-        of.kind.name().into()
+fn describe(avro_type: &Type) -> String {
+    if avro_type.name.is_empty() {
+        avro_type.kind.name().into()
     } else {
-        format!("{} `{}`", of.kind.name(), of.name)
+        format!("{} `{}`", avro_type.kind.name(), avro_type.name)
     }
 }
 
@@ -104,8 +104,9 @@ pub(super) fn kinds_match(reader: &Type, writer: &Type) -> bool {
 }
 
 pub(super) fn names_match(reader: &Type, writer: &Type) -> bool {
-    split_name(&reader.name).1 == split_name(&writer.name).1
-        || reader.aliases.contains(&writer.name)
+    let (_, reader_name) = split_name(&reader.name);
+    let (_, writer_name) = split_name(&writer.name);
+    reader_name == writer_name || reader.aliases.contains(&writer.name)
 }
 
 fn same_kind(reader: &Type, writer: &Type, out: &mut Comparison<Pair>) {
@@ -182,7 +183,8 @@ fn fields(expected: &[Field], written: &[Field], out: &mut Comparison<Pair>) {
         .map(|field| (&field.name, field.of))
         .collect();
 
-    for field @ Field { name, .. } in expected {
+    for field in expected {
+        let name = &field.name;
         out.spend(1 + field.aliases.len());
         let mut sources = [name]
             .into_iter()
@@ -194,16 +196,26 @@ fn fields(expected: &[Field], written: &[Field], out: &mut Comparison<Pair>) {
             (Some(_), Some(_)) => out.refuse(
                 name,
                 "AMBIGUOUS_FIELD",
-                format!("the name and the aliases of the reader's field `{name}` match more than once"),
-                ["Remove the alias", "Do not name a field like an alias of another field"],
+                format!(
+                    "the name and the aliases of the reader's field `{name}` match more than \
+                    once"
+                ),
+                [
+                    "Remove the alias",
+                    "Do not name a field like an alias of another field",
+                ],
             ),
             (None, _) if field.default.is_some() => {}
             (None, _) => out.refuse(
                 name,
                 "READER_FIELD_MISSING_DEFAULT_VALUE",
-                format!("the reader's field `{name}` has no default and the writer does not write it"),
+                format!(
+                    "the reader's field `{name}` has no default and the writer does not write \
+                    it"
+                ),
                 [
-                    "Give the field a `default`, or list its old name in `aliases` if it was renamed",
+                    "Give the field a `default`, or list its old name in `aliases` if it was \
+                     renamed",
                     "Keep the field: only a field with a `default` can be removed",
                 ],
             ),

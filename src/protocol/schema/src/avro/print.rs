@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use milena_text::float::format_double;
 
 use super::model::{Avro, Field, Kind, Type, TypeId, split_name};
-use crate::document::{Json, Object};
+use crate::document::{Json, Object, parse_finite};
 use crate::error::{Result, deeper};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -28,98 +28,100 @@ struct Printer<'a> {
 
 impl Avro {
     pub(crate) fn print(&self, style: Style) -> Result<String> {
-        let text = Printer {
-            avro: self,
-            style,
-            written: BTreeSet::new(),
-        }
-        .any(self.root, "", 0)?
-        .to_string();
+        let text = Printer::new(self, style).any(self.root, "", 0)?.to_string();
 
         // A definition moves to the first use of its name, which can be deeper than a stored schema
         // may be.
-        Json::parse(&text).map(|_| text)
+        Json::parse(&text)?;
+        Ok(text)
     }
 
     pub(super) fn outline(&self, id: TypeId) -> Result<String> {
-        Ok(Printer {
-            avro: self,
-            style: Style::Outline,
-            written: BTreeSet::new(),
-        }
-        .any(id, "", 0)?
-        .identity())
+        let outline = Printer::new(self, Style::Outline).any(id, "", 0)?;
+        Ok(outline.identity())
     }
 }
 
-impl Printer<'_> {
+impl<'a> Printer<'a> {
+    fn new(avro: &'a Avro, style: Style) -> Printer<'a> {
+        Printer {
+            avro,
+            style,
+            written: BTreeSet::new(),
+        }
+    }
+
     fn any(&mut self, id: TypeId, namespace: &str, depth: usize) -> Result<Json> {
-        let of = &self.avro.types[id];
+        let avro_type = &self.avro.types[id];
         let depth = deeper(depth)?;
 
-        if !of.name.is_empty() {
+        if !avro_type.name.is_empty() {
             let wanted = match self.style {
-                Style::Stored | Style::Normalized => !of.imported,
+                Style::Stored | Style::Normalized => !avro_type.imported,
                 Style::Resolved => true,
                 Style::Outline => self.written.is_empty(),
             };
             return if wanted && self.written.insert(id) {
-                self.named(of, namespace, depth)
+                self.named(avro_type, namespace, depth)
             } else {
-                Ok(relative(&of.name, namespace).into())
+                Ok(relative(&avro_type.name, namespace).into())
             };
         }
 
-        let mut object = Object::from_iter([("type", of.kind.name().into())]);
-        match &of.kind {
+        let mut object = Object::from_iter([("type", avro_type.kind.name().into())]);
+        match &avro_type.kind {
             Kind::Union(branches) => {
-                return branches
+                let branches = branches
                     .iter()
-                    .map(|branch| self.any(*branch, namespace, depth))
-                    .collect::<Result<_>>()
-                    .map(Json::Array);
+                    .map(|branch| self.any(*branch, namespace, depth));
+                return Ok(Json::Array(branches.collect::<Result<_>>()?));
             }
             Kind::Array(items) => object.set("items", self.any(*items, namespace, depth)?),
             Kind::Map(values) => object.set("values", self.any(*values, namespace, depth)?),
-            kind if of.properties.sorted_entries().len() == 0 => return Ok(kind.name().into()),
+            kind if avro_type.properties.sorted_entries().len() == 0 => {
+                return Ok(kind.name().into());
+            }
             _ => {}
         }
 
-        self.type_properties(of, &mut object);
+        self.type_properties(avro_type, &mut object);
         Ok(Json::Object(object))
     }
 
-    fn named(&mut self, of: &Type, outer: &str, depth: usize) -> Result<Json> {
-        let (namespace, name) = split_name(&of.name);
+    fn named(&mut self, avro_type: &Type, outer: &str, depth: usize) -> Result<Json> {
+        let (namespace, name) = split_name(&avro_type.name);
         let normalized = self.style == Style::Normalized;
-        let error = matches!(of.kind, Kind::Record { error: true, .. }) && !normalized;
+        let error = matches!(avro_type.kind, Kind::Record { error: true, .. }) && !normalized;
         let mut object = Object::default();
-        object.set("type", if error { "error" } else { of.kind.name() });
+        object.set(
+            "type",
+            if error {
+                "error"
+            } else {
+                avro_type.kind.name()
+            },
+        );
         object.set("name", name);
         if namespace != outer {
             object.set("namespace", namespace);
         }
 
-        self.doc(
-            of.doc
-                .as_deref()
-                .filter(|doc| !(normalized && doc.is_empty())),
-            &mut object,
-        );
+        let doc = avro_type.doc.as_deref();
+        if !(normalized && doc == Some("")) {
+            self.doc(doc, &mut object);
+        }
 
-        match &of.kind {
+        match &avro_type.kind {
             Kind::Fixed(size) => object.set("size", Json::Number(size.to_string())),
             Kind::Enum { symbols, default } => {
-                object.set(
-                    "symbols",
-                    Json::Array(symbols.iter().cloned().map(Json::String).collect()),
-                );
+                let symbols = symbols.iter().cloned().map(Json::String).collect();
+                object.set("symbols", Json::Array(symbols));
                 if let Some(default) = default {
                     object.set("default", default.as_str());
                 }
             }
             _ => {
-                let fields = of
+                let fields = avro_type
                     .fields()
                     .iter()
                     .map(|field| self.field(field, namespace, depth));
@@ -127,8 +129,8 @@ impl Printer<'_> {
             }
         }
 
-        self.type_properties(of, &mut object);
-        self.aliases(&of.aliases, &mut object, |alias| {
+        self.type_properties(avro_type, &mut object);
+        self.aliases(&avro_type.aliases, &mut object, |alias| {
             relative(alias, namespace).into()
         });
         Ok(Json::Object(object))
@@ -144,14 +146,11 @@ impl Printer<'_> {
             (Some(Json::Number(digits)), Kind::Float | Kind::Double)
                 if self.style == Style::Normalized =>
             {
-                let number = digits
-                    .parse()
-                    .ok()
-                    .filter(|number: &f64| number.is_finite());
-                object.set(
-                    "default",
-                    Json::Number(number.map_or_else(|| digits.clone(), format_double)),
-                );
+                let digits = match parse_finite(digits) {
+                    Some(number) => format_double(number),
+                    None => digits.clone(),
+                };
+                object.set("default", Json::Number(digits));
             }
             (Some(default), _) => object.set("default", default.clone()),
             (None, _) => {}
@@ -167,7 +166,9 @@ impl Printer<'_> {
     }
 
     fn doc(&self, doc: Option<&str>, object: &mut Object) {
-        if let Some(doc) = doc.filter(|_| self.style != Style::Outline) {
+        if let Some(doc) = doc
+            && self.style != Style::Outline
+        {
             object.set("doc", doc);
         }
     }
@@ -179,15 +180,13 @@ impl Printer<'_> {
         }
 
         if !aliases.is_empty() {
-            object.set(
-                "aliases",
-                Json::Array(aliases.into_iter().map(spell).collect()),
-            );
+            let aliases = aliases.into_iter().map(spell).collect();
+            object.set("aliases", Json::Array(aliases));
         }
     }
 
-    fn type_properties(&self, of: &Type, object: &mut Object) {
-        let first: &[&str] = match of.decimal() {
+    fn type_properties(&self, avro_type: &Type, object: &mut Object) {
+        let first: &[&str] = match avro_type.decimal() {
             _ if self.style != Style::Normalized => &[],
             Some((_, 0)) => &["logicalType", "precision"],
             Some(_) => &["logicalType", "precision", "scale"],
@@ -195,21 +194,23 @@ impl Printer<'_> {
         };
 
         // This fixes their positions; the values follow.
-        first
-            .iter()
-            .filter(|key| of.properties.has(key))
-            .for_each(|key| object.set(key, Json::Null));
-        self.properties(&of.properties, object);
+        for key in first {
+            if avro_type.properties.has(key) {
+                object.set(key, Json::Null);
+            }
+        }
+        self.properties(&avro_type.properties, object);
     }
 
     fn properties(&self, properties: &Object, object: &mut Object) {
-        match self.style {
-            Style::Normalized => properties
-                .sorted_entries()
-                .for_each(|(key, value)| object.set(key, value.sorted())),
-            _ => properties
-                .entries()
-                .for_each(|(key, value)| object.set(key, value.clone())),
+        if self.style == Style::Normalized {
+            for (key, value) in properties.sorted_entries() {
+                object.set(key, value.sorted());
+            }
+        } else {
+            for (key, value) in properties.entries() {
+                object.set(key, value.clone());
+            }
         }
     }
 }

@@ -105,11 +105,30 @@ struct Bound {
     tightened: &'static str,
 }
 
+impl Bound {
+    /// Whether `value` is strictly on the side of `limit` that this bound forbids.
+    fn is_beyond(&self, value: f64, limit: f64) -> bool {
+        value != limit && (value > limit) == self.upper
+    }
+}
+
 macro_rules! bounds {
     ($($type:literal: $max:literal $upper:literal, $min:literal $lower:literal;)*) => {
         &[$(
-            Bound { keyword: $max, of_type: $type, upper: true, added: concat!($upper, "_ADDED"), tightened: concat!($upper, "_DECREASED") },
-            Bound { keyword: $min, of_type: $type, upper: false, added: concat!($lower, "_ADDED"), tightened: concat!($lower, "_INCREASED") },
+            Bound {
+                keyword: $max,
+                of_type: $type,
+                upper: true,
+                added: concat!($upper, "_ADDED"),
+                tightened: concat!($upper, "_DECREASED"),
+            },
+            Bound {
+                keyword: $min,
+                of_type: $type,
+                upper: false,
+                added: concat!($lower, "_ADDED"),
+                tightened: concat!($lower, "_INCREASED"),
+            },
         )*]
     };
 }
@@ -196,10 +215,10 @@ impl JsonSchema {
 }
 
 /// Allows for the rounding of decimal fractions: 0.3 is a multiple of 0.1.
-fn is_multiple(number: f64, of: f64) -> bool {
-    if of.fract() == 0.0 {
-        return number % of == 0.0;
+fn is_multiple(number: f64, divisor: f64) -> bool {
+    if divisor.fract() == 0.0 {
+        return number % divisor == 0.0;
     }
-    let ratio = number / of;
+    let ratio = number / divisor;
     (ratio - ratio.round()).abs() <= 4.0 * f64::EPSILON * ratio.abs()
 }
