@@ -91,10 +91,8 @@ pub fn closest<'a>(
         .into_iter()
         .filter(|candidate| candidate.len().abs_diff(written.len()) <= allowed)
         .map(|candidate| {
-            (
-                strsim::osa_distance(&written, &candidate.to_uppercase()),
-                candidate,
-            )
+            let distance = strsim::osa_distance(&written, &candidate.to_uppercase());
+            (distance, candidate)
         })
         .filter(|(distance, _)| *distance <= allowed && *distance < written.len())
         .min_by_key(|(distance, _)| *distance)

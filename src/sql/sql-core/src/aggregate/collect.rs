@@ -39,7 +39,9 @@ fn sort_key(value: &Value) -> &Value {
 /// Counts a value that enters the state.
 fn grow(size: &mut i64, value: &Value) -> Result<(), EvalError> {
     let grown = size.saturating_add(value.size() as i64);
-    check_size(grown as usize).map(|()| *size = grown)
+    check_size(grown as usize)?;
+    *size = grown;
+    Ok(())
 }
 
 fn shrink(size: &mut i64, value: &Value) {
@@ -94,7 +96,8 @@ impl Collect {
                             ..
                         }
                     );
-                    shrink(size, &entries.remove(if is_latest { 0 } else { limit }));
+                    let evicted = if is_latest { 0 } else { limit };
+                    shrink(size, &entries.remove(evicted));
                 }
             }
             (Self::Set, [Value::BigInt(size), Value::Map(places)])
@@ -130,13 +133,17 @@ impl Collect {
                 let index = entries
                     .partition_point(|other| order(sort_key(other), sort_key(entry)).is_ge());
                 let is_repeated = is_distinct && entries[..index].last() == Some(entry);
-                (index < count && !is_repeated && !sort_key(entry).is_null())
-                    .then_some((index, count))
+                let belongs = index < count && !is_repeated && !sort_key(entry).is_null();
+                belongs.then_some((index, count))
             }
             Self::ByOffset {
                 is_latest, count, ..
-            } => Some((entries.len(), count.unwrap_or(1)))
-                .filter(|(index, count)| is_latest || index < count),
+            } => {
+                let limit = count.unwrap_or(1);
+                // A full array takes a later entry only in exchange for its oldest.
+                let belongs = is_latest || entries.len() < limit;
+                belongs.then_some((entries.len(), limit))
+            }
             _ => Some((entries.len(), usize::MAX)),
         }
     }
@@ -162,15 +169,15 @@ impl Collect {
 
     pub(super) fn merged(self, earlier: &Value, later: &Value) -> Result<Value, EvalError> {
         let mut entries = [self.entries(earlier), self.entries(later)].concat();
-        let mut state = self.init();
         if matches!(self, Self::ByOffset { .. }) {
             entries.sort_by_key(|(entry, _)| sort_key(entry));
         }
 
-        entries
-            .into_iter()
-            .try_for_each(|(entry, times)| self.insert(&mut state, entry, times))
-            .map(|()| state)
+        let mut state = self.init();
+        for (entry, times) in entries {
+            self.insert(&mut state, entry, times)?;
+        }
+        Ok(state)
     }
 
     pub(super) fn result(self, state: &Value) -> Value {

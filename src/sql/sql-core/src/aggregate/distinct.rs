@@ -18,22 +18,25 @@ const REGISTERS: usize = 1 << INDEX_BITS;
 pub(super) fn add(state: &mut Value, value: &Value) {
     let mut key = Vec::with_capacity(64);
     value.encode_key(&mut key);
-    let word = |chunk: &[u8]| {
-        chunk
-            .iter()
-            .fold(1, |word: u64, byte| word << 8 | u64::from(*byte))
-    };
-    add_hash(
-        state,
-        key.chunks(7)
-            .fold(0, |hash, chunk| mix_bits(hash ^ word(chunk))),
-    );
+
+    let mut hash = 0;
+    for chunk in key.chunks(7) {
+        // The leading 1 keeps chunks of different lengths apart.
+        let mut word: u64 = 1;
+        for byte in chunk {
+            word = word << 8 | u64::from(*byte);
+        }
+        hash = mix_bits(hash ^ word);
+    }
+    add_hash(state, hash);
 }
 
 fn add_hash(state: &mut Value, hash: u64) {
     let Value::Map(hashes) = state else {
-        let rank = (hash << INDEX_BITS | 1 << (INDEX_BITS - 1)).leading_zeros() as u8 + 1;
-        return raise(state, (hash >> (64 - INDEX_BITS)) as usize, rank);
+        // The first bits choose the register. The rank is the position of the first 1 in the rest.
+        let index = (hash >> (64 - INDEX_BITS)) as usize;
+        let rest = hash << INDEX_BITS | 1 << (INDEX_BITS - 1);
+        return raise(state, index, rest.leading_zeros() as u8 + 1);
     };
 
     Arc::make_mut(hashes).insert(Value::BigInt(hash as i64), Value::Null);
@@ -58,18 +61,20 @@ fn raise(state: &mut Value, index: usize, rank: u8) {
 
 pub(super) fn merge(state: &mut Value, other: &Value) {
     match (&*state, other) {
-        (_, Value::Map(hashes)) => hashes
-            .keys()
-            .filter_map(Value::as_i64)
-            .for_each(|hash| add_hash(state, hash as u64)),
+        (_, Value::Map(hashes)) => {
+            for hash in hashes.keys().filter_map(Value::as_i64) {
+                add_hash(state, hash as u64);
+            }
+        }
         (Value::Map(_), Value::Bytes(_)) => {
             let exact = std::mem::replace(state, other.clone());
             merge(state, &exact);
         }
-        (_, Value::Bytes(ranks)) => ranks
-            .iter()
-            .enumerate()
-            .for_each(|(index, rank)| raise(state, index, *rank)),
+        (_, Value::Bytes(ranks)) => {
+            for (index, rank) in ranks.iter().enumerate() {
+                raise(state, index, *rank);
+            }
+        }
         _ => {}
     }
 }

@@ -57,8 +57,12 @@ impl Moments {
         let count = self.count + other.count;
         if count <= 0.0 {
             return Self::default();
-        } else if self.count == 0.0 || other.count == 0.0 {
-            return if self.count == 0.0 { other } else { self };
+        }
+        if self.count == 0.0 {
+            return other;
+        }
+        if other.count == 0.0 {
+            return self;
         }
 
         // The distances between the two means, times both counts.

@@ -13,10 +13,10 @@ use crate::quoting::{quote_if_needed, quote_string};
 
 fn joined<T: Display>(items: impl Iterator<Item = T> + Clone, separator: &str) -> impl Display {
     from_fn(move |f| {
-        items
-            .clone()
-            .enumerate()
-            .try_for_each(|(index, item)| write!(f, "{}{item}", when(index > 0, separator)))
+        for (index, item) in items.clone().enumerate() {
+            write!(f, "{}{item}", when(index > 0, separator))?;
+        }
+        Ok(())
     })
 }
 
@@ -88,10 +88,14 @@ macro_rules! keywords {
 keywords! {
     Arithmetic { Add => "+", Subtract => "-", Multiply => "*", Divide => "/", Remainder => "%" }
     Comparison {
-        Equal => "=", NotEqual => "<>", Less => "<", LessOrEqual => "<=", Greater => ">", GreaterOrEqual => ">=",
+        Equal => "=", NotEqual => "<>",
+        Less => "<", LessOrEqual => "<=",
+        Greater => ">", GreaterOrEqual => ">=",
         Distinct => "IS DISTINCT FROM", NotDistinct => "IS NOT DISTINCT FROM"
     }
-    JoinKind { Inner => "INNER", Left => "LEFT OUTER", Right => "RIGHT OUTER", Full => "FULL OUTER" }
+    JoinKind {
+        Inner => "INNER", Left => "LEFT OUTER", Right => "RIGHT OUTER", Full => "FULL OUTER"
+    }
     Emit { Changes => "CHANGES", Final => "FINAL" }
     SourceKind { Stream => "STREAM", Table => "TABLE" }
     ConnectorKind { Source => "SOURCE", Sink => "SINK" }
@@ -145,9 +149,9 @@ impl Display for Expr {
                 otherwise,
             } => {
                 write!(f, "CASE{}", optional(" ", operand.as_ref()))?;
-                branches.iter().try_for_each(|(condition, result)| {
-                    write!(f, " WHEN {condition} THEN {result}")
-                })?;
+                for (condition, result) in branches {
+                    write!(f, " WHEN {condition} THEN {result}")?;
+                }
                 write!(f, "{} END", optional(" ELSE ", otherwise.as_ref()))
             }
             ExprKind::Cast { value, ty } => write!(f, "CAST({value} AS {ty:#})"),
@@ -155,37 +159,22 @@ impl Display for Expr {
             ExprKind::Field { base, field } => write!(f, "{base}->{field}"),
             ExprKind::Array(elements) => write!(f, "ARRAY[{}]", list(elements)),
             ExprKind::Map(entries) => {
-                write!(
-                    f,
-                    "MAP({})",
-                    joined(
-                        entries.iter().map(|(key, value)| format!("{key}:={value}")),
-                        ", "
-                    )
-                )
+                let entries = entries.iter().map(|(key, value)| format!("{key}:={value}"));
+                write!(f, "MAP({})", joined(entries, ", "))
             }
             ExprKind::Struct(fields) => {
-                write!(
-                    f,
-                    "STRUCT({})",
-                    joined(
-                        fields
-                            .iter()
-                            .map(|(name, value)| format!("{name}:={value}")),
-                        ", "
-                    )
-                )
+                let fields = fields
+                    .iter()
+                    .map(|(name, value)| format!("{name}:={value}"));
+                write!(f, "STRUCT({})", joined(fields, ", "))
             }
             ExprKind::Call { name, arguments } => {
                 let star = when(name == "COUNT" && arguments.is_empty(), "*");
                 write!(f, "{}({star}{})", quote_if_needed(name), list(arguments))
             }
             ExprKind::Lambda { parameters, body } => {
-                write!(
-                    f,
-                    "({}) => {body}",
-                    joined(parameters.iter().map(|name| quote_if_needed(name)), ", ")
-                )
+                let parameters = parameters.iter().map(|name| quote_if_needed(name));
+                write!(f, "({}) => {body}", joined(parameters, ", "))
             }
             ExprKind::Unit(unit) => f.write_str(unit.name()),
             ExprKind::Interval { amount, unit } => write!(f, "INTERVAL {amount} {}", unit.name()),
@@ -275,9 +264,9 @@ impl Display for OrderItem {
 impl Display for Query {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "SELECT {} FROM {}", list(&self.select), self.from)?;
-        self.joins
-            .iter()
-            .try_for_each(|join| write!(f, " {join}"))?;
+        for join in &self.joins {
+            write!(f, " {join}")?;
+        }
         optional(" WINDOW ", self.window).fmt(f)?;
         optional(" WHERE ", self.filter.as_ref()).fmt(f)?;
         enclosed(" GROUP BY ", &self.group_by, "").fmt(f)?;

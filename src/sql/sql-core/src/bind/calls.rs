@@ -10,7 +10,10 @@ use crate::function::call::Call;
 use crate::{FunctionInfo, FunctionKind, Position, SqlError, SqlType, function, functions};
 
 fn calls_of(kind: FunctionKind, expr: &Expr) -> Vec<&Expr> {
-    expr.find(&|part| matches!(&part.kind, ExprKind::Call { name, .. } if function(name).is_some_and(|f| f.kind == kind)))
+    expr.find(&|part| match &part.kind {
+        ExprKind::Call { name, .. } => function(name).is_some_and(|info| info.kind == kind),
+        _ => false,
+    })
 }
 
 /// The outermost calls of aggregate functions, from left to right.
@@ -65,8 +68,11 @@ fn resolve(call: &Expr, kind: FunctionKind) -> Result<(&'static FunctionInfo, &[
         });
     };
 
+    if info.kind == kind {
+        return Ok((info, arguments));
+    }
+
     let message = match info.kind {
-        own if own == kind => return Ok((info, arguments)),
         FunctionKind::Scalar => format!("The scalar function {name} cannot be used here."),
         FunctionKind::Table => {
             format!("The table function {name} can only be selected, and not inside another.")
@@ -95,19 +101,24 @@ fn mismatch(info: &FunctionInfo, given: &str, at: Position) -> SqlError {
 fn with_time_literals(info: &FunctionInfo, arguments: &[Typed]) -> Option<Match> {
     let is_text =
         |argument: &Typed| argument.constant().is_some() && argument.ty == SqlType::String;
-    let types = Vec::from_iter(arguments.iter().map(|each| {
-        if is_text(each) {
+    let mut types = Vec::new();
+    for argument in arguments {
+        // NULL fits any parameter.
+        types.push(if is_text(argument) {
             &SqlType::Null
         } else {
-            &each.ty
-        }
-    }));
+            &argument.ty
+        });
+    }
 
-    choose(info.signatures, &types).filter(|found| {
-        let mut pairs = arguments.iter().zip(&found.parameters);
-        pairs
-            .all(|(argument, (_, ty))| !is_text(argument) || ty.is_time() || *ty == SqlType::String)
-    })
+    let found = choose(info.signatures, &types)?;
+    for (argument, (_, ty)) in arguments.iter().zip(&found.parameters) {
+        let takes_text = ty.is_time() || *ty == SqlType::String;
+        if is_text(argument) && !takes_text {
+            return None;
+        }
+    }
+    Some(found)
 }
 
 impl Binder<'_> {
@@ -128,19 +139,16 @@ impl Binder<'_> {
         }
 
         let mut arguments = Vec::new();
-        for ((argument, expr), (pattern, ty)) in bound.into_iter().zip(exprs).zip(found.parameters)
+        for ((mut argument, expr), (pattern, ty)) in
+            bound.into_iter().zip(exprs).zip(found.parameters)
         {
             // As in ksqlDB, a call that fails is NULL for the call around it.
-            let argument = if matches!(expr.kind, ExprKind::Call { .. }) {
-                argument.or_null()
-            } else {
-                argument
-            };
-            let argument = if pattern == "N" {
-                self.number(argument)
-            } else {
-                argument
-            };
+            if matches!(expr.kind, ExprKind::Call { .. }) {
+                argument = argument.or_null();
+            }
+            if pattern == "N" {
+                argument = self.number(argument);
+            }
             arguments.push(self.coerce(argument, &ty)?);
         }
 
@@ -171,15 +179,14 @@ impl Binder<'_> {
                     .map(|argument| argument.node)
                     .collect();
 
-                return Ok(Typed::new(
-                    Node::Call {
-                        kernel: kernel(body),
-                        arguments,
-                        is_strict: true,
-                    },
-                    call.result,
-                    call.at,
-                ));
+                // Not through `apply`, which would compute a call with constant arguments only
+                // once.
+                let node = Node::Call {
+                    kernel: kernel(body),
+                    arguments,
+                    is_strict: true,
+                };
+                return Ok(Typed::new(node, call.result, call.at));
             }
             Body::Lambda(_) | Body::Aggregate(_) => {
                 return Err(mismatch(info, "these arguments", call.at));
@@ -224,12 +231,9 @@ impl Binder<'_> {
         };
 
         let outer = self.locals.len();
-        self.locals.extend(
-            parameters
-                .iter()
-                .cloned()
-                .zip(types.iter().map(|ty| (*ty).clone())),
-        );
+        for (name, &ty) in parameters.iter().zip(types) {
+            self.locals.push((name.clone(), ty.clone()));
+        }
 
         let body = self.bind(body);
         self.locals.truncate(outer);
@@ -250,8 +254,12 @@ impl Binder<'_> {
 
         let mut collection = self.bind(collection)?.or_null();
         if collection.ty == SqlType::Any {
-            let single = if which == Invocation::Reduce { 2 } else { 1 };
-            let is_map = matches!(&last.kind, ExprKind::Lambda { parameters, .. } if parameters.len() > single);
+            // Without a schema, only the lambda tells a map from an array: it also takes a key.
+            let array_parameters = if which == Invocation::Reduce { 2 } else { 1 };
+            let is_map = match &last.kind {
+                ExprKind::Lambda { parameters, .. } => parameters.len() > array_parameters,
+                _ => false,
+            };
             let ty = if is_map {
                 SqlType::map(SqlType::String, SqlType::Any)
             } else {
@@ -260,8 +268,8 @@ impl Binder<'_> {
             collection = self.coerce(collection, &ty)?;
         }
 
-        let own = collection.ty.clone();
-        let types: Vec<&SqlType> = match &own {
+        let collection_type = collection.ty.clone();
+        let types: Vec<&SqlType> = match &collection_type {
             SqlType::Array(element) => vec![element],
             SqlType::Map(key, value) => vec![key, value],
             _ => return Err(wrong()),
@@ -270,12 +278,16 @@ impl Binder<'_> {
         let (parts, ty) = match (which, rest, types.len()) {
             (Invocation::Filter, [], _) => {
                 let body = self.lambda(last, &types)?;
-                (vec![self.check(body, &SqlType::Boolean)?], own.clone())
+                (
+                    vec![self.check(body, &SqlType::Boolean)?],
+                    collection_type.clone(),
+                )
             }
-            (Invocation::Transform, [], 1) => self.lambda(last, &types).map(|body| {
+            (Invocation::Transform, [], 1) => {
+                let body = self.lambda(last, &types)?;
                 let ty = SqlType::array(body.ty.clone());
                 (vec![body], ty)
-            })?,
+            }
             (Invocation::Transform, [first], 2) => {
                 let key = self.lambda(first, &types)?;
                 let value = self.lambda(last, &types)?;
@@ -310,9 +322,8 @@ impl Binder<'_> {
 
         // A sum of decimals has one more digit than its state; each value must still fit.
         let is_decimal = |ty: &SqlType| matches!(ty, SqlType::Decimal { .. });
-        if !(is_decimal(&ty) && is_decimal(&body.ty))
-            && common_type(&ty, &body.ty).as_ref() != Some(&ty)
-        {
+        let are_decimals = is_decimal(&ty) && is_decimal(&body.ty);
+        if !are_decimals && common_type(&ty, &body.ty).as_ref() != Some(&ty) {
             let message = format!(
                 "The lambda gives {:#}, but the first state is {ty:#}; add a CAST.",
                 body.ty

@@ -52,19 +52,14 @@ pub(super) fn common_with_literal(
         (Int | BigInt, Int | BigInt, _) => BigInt,
         (Double, other, _) | (other, Double, _) if other.is_number() => Double,
         _ if left.is_number() && right.is_number() => {
-            let left = digits(left)?;
-            let right = digits(right)?;
-            decimal(left.0.max(right.0), left.1.max(right.1))?
+            let (left_whole, left_scale) = digits(left)?;
+            let (right_whole, right_scale) = digits(right)?;
+            decimal(left_whole.max(right_whole), left_scale.max(right_scale))?
         }
-        (Array(left), Array(right), _) => SqlType::array(with_all(
-            left,
-            right,
-            literal
-                .and_then(Value::as_array)
-                .into_iter()
-                .flatten()
-                .collect(),
-        )?),
+        (Array(left), Array(right), _) => {
+            let elements = literal.and_then(Value::as_array).unwrap_or_default();
+            SqlType::array(with_all(left, right, elements.iter().collect())?)
+        }
         (Map(left_key, left), Map(right_key, right), _) => {
             let (keys, values) = match literal {
                 Some(Value::Map(entries)) => entries.iter().unzip(),
@@ -106,14 +101,13 @@ pub(super) fn common_with_literal(
 }
 
 fn number_type(text: &str) -> Option<SqlType> {
-    let whole = text
-        .parse()
-        .map(Value::Int)
-        .or_else(|_| text.parse().map(Value::BigInt));
-    whole
-        .ok()
-        .or_else(|| Decimal::parse(text).map(Value::Decimal))
-        .map(|number| number.own_type())
+    if text.parse::<i32>().is_ok() {
+        Some(SqlType::Int)
+    } else if text.parse::<i64>().is_ok() {
+        Some(SqlType::BigInt)
+    } else {
+        Some(Value::Decimal(Decimal::parse(text)?).own_type())
+    }
 }
 
 /// Whether a column of type `to` takes a value of type `from`. A decimal or a string must then

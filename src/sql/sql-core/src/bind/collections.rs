@@ -47,12 +47,11 @@ impl Binder<'_> {
         let (values, value) = self.parts(entries.iter().map(|(_, value)| value))?;
         parts.extend(values);
 
+        // The arguments are all the keys, followed by all the values.
         let build = kernel(|a| {
-            Ok(Value::map(
-                a.starting_at(0)
-                    .cloned()
-                    .zip(a.starting_at(a.len() / 2).cloned()),
-            ))
+            let keys = a.starting_at(0).cloned();
+            let values = a.starting_at(a.len() / 2).cloned();
+            Ok(Value::map(keys.zip(values)))
         });
         Ok(self.apply(build, parts, false, SqlType::map(key, value), at))
     }
@@ -70,13 +69,8 @@ impl Binder<'_> {
 
     /// The values as a struct of type `ty`.
     pub(super) fn tuple(&mut self, values: Vec<Typed>, ty: SqlType, at: Position) -> Typed {
-        self.apply(
-            kernel(|a| Ok(Value::structure(a.starting_at(0).cloned()))),
-            values,
-            false,
-            ty,
-            at,
-        )
+        let build = kernel(|a| Ok(Value::structure(a.starting_at(0).cloned())));
+        self.apply(build, values, false, ty, at)
     }
 
     pub(super) fn subscript(&mut self, base: &Expr, index: &Expr, at: Position) -> Result<Typed> {
@@ -96,13 +90,8 @@ impl Binder<'_> {
             }
         };
 
-        Ok(self.apply(
-            kernel(|a| Ok(element(a.get(0), a.get(1)))),
-            vec![base, index],
-            true,
-            ty,
-            at,
-        ))
+        let read = kernel(|a| Ok(element(a.get(0), a.get(1))));
+        Ok(self.apply(read, vec![base, index], true, ty, at))
     }
 
     pub(super) fn field(&mut self, base: &Expr, field: &Name, at: Position) -> Result<Typed> {
@@ -125,13 +114,12 @@ impl Binder<'_> {
                 let name = Value::from(field.written.as_str());
                 let is_exact = field.quoted;
                 let read = kernel(move |a| {
-                    Ok(if is_exact {
+                    let found = if is_exact {
                         a.map(0).get(&name)
                     } else {
                         member(a.map(0), &name)
-                    }
-                    .cloned()
-                    .unwrap_or_default())
+                    };
+                    Ok(found.cloned().unwrap_or_default())
                 });
                 (read, SqlType::Any)
             }

@@ -66,10 +66,12 @@ impl<'a> Binder<'a> {
     fn bind(&mut self, expr: &Expr) -> Result<Typed> {
         if let Some((index, ty)) = self.scope.lookup(expr)? {
             self.columns.insert(index);
-            let is_millis = *ty == SqlType::BigInt
-                && matches!(&expr.kind, ExprKind::Column { name, .. } if TIME_COLUMNS.contains(&name.text.as_str()));
+            let is_time_column = match &expr.kind {
+                ExprKind::Column { name, .. } => TIME_COLUMNS.contains(&name.text.as_str()),
+                _ => false,
+            };
             return Ok(Typed {
-                is_millis,
+                is_millis: is_time_column && *ty == SqlType::BigInt,
                 ..Typed::new(Node::Column(index), ty.clone(), expr.at)
             });
         }
@@ -98,12 +100,14 @@ impl<'a> Binder<'a> {
             ExprKind::Compare { op, left, right } => self.comparison(*op, left, right, at),
             ExprKind::And(parts) => self.logic(false, parts, at),
             ExprKind::Or(parts) => self.logic(true, parts, at),
-            ExprKind::Not(operand) => self
-                .condition(operand)
-                .map(|it| boolean(Node::Not(it.node.into()), at)),
-            ExprKind::IsNull(operand) => self
-                .bind(operand)
-                .map(|it| boolean(Node::IsNull(it.node.into()), at)),
+            ExprKind::Not(operand) => {
+                let operand = self.condition(operand)?;
+                Ok(boolean(Node::Not(operand.node.into()), at))
+            }
+            ExprKind::IsNull(operand) => {
+                let operand = self.bind(operand)?;
+                Ok(boolean(Node::IsNull(operand.node.into()), at))
+            }
             ExprKind::Between { value, low, high } => self.between(value, low, high, at),
             ExprKind::In { value, list } => self.in_list(value, list, at),
             ExprKind::Like {
@@ -204,7 +208,9 @@ impl<'a> Binder<'a> {
                 .eval(&[], &mut Frame::limited(&env, MAX_FOLDING_WORK))
                 .map(Cow::into_owned);
             self.folded_bytes += value.as_ref().map_or(MAX_FOLDED_BYTES / 16, Value::size);
-            if let (Ok(value), true) = (value, self.folded_bytes < MAX_FOLDED_BYTES) {
+            if let Ok(value) = value
+                && self.folded_bytes < MAX_FOLDED_BYTES
+            {
                 return Typed::new(Node::Constant(value), ty, at);
             }
         }
@@ -220,8 +226,9 @@ impl<'a> Binder<'a> {
             };
         }
 
-        let types = (value.ty.clone(), to.clone());
-        let kernel = kernel(move |args| convert(args.get(0), &types.0, &types.1, is_exact));
+        let from = value.ty.clone();
+        let target = to.clone();
+        let kernel = kernel(move |args| convert(args.get(0), &from, &target, is_exact));
         self.apply(kernel, vec![value], true, to.clone(), at)
             .or_null()
     }
@@ -253,26 +260,28 @@ impl<'a> Binder<'a> {
     /// Gives all items one type. With `reads_literals`, a constant is read as the type of the items
     /// before it.
     fn unify(&mut self, items: Vec<Typed>, reads_literals: bool) -> Result<(Vec<Typed>, SqlType)> {
-        let ty = items.iter().try_fold(SqlType::Null, |ty, item| {
-            common_with_literal(&ty, &item.ty, item.constant().filter(|_| reads_literals))
-                .ok_or_else(|| {
-                    SqlError::new(
-                        item.at,
-                        format!(
-                            "This {:#} does not fit the {ty:#} before it; add a CAST.",
-                            item.ty
-                        ),
-                    )
-                })
-        })?;
+        let mut ty = SqlType::Null;
+        for item in &items {
+            let literal = if reads_literals {
+                item.constant()
+            } else {
+                None
+            };
+            let Some(common) = common_with_literal(&ty, &item.ty, literal) else {
+                let message = format!(
+                    "This {:#} does not fit the {ty:#} before it; add a CAST.",
+                    item.ty
+                );
+                return Err(SqlError::new(item.at, message));
+            };
+            ty = common;
+        }
 
-        Ok((
-            items
-                .into_iter()
-                .map(|item| self.coerce(item, &ty))
-                .collect::<Result<_>>()?,
-            ty,
-        ))
+        let mut unified = Vec::new();
+        for item in items {
+            unified.push(self.coerce(item, &ty)?);
+        }
+        Ok((unified, ty))
     }
 
     /// Binds a body that uses a value several times, and evaluates that value once.
@@ -329,10 +338,11 @@ impl<'a> Binder<'a> {
             ))
         };
 
-        match operand.map(|operand| self.bind(operand)).transpose()? {
-            Some(operand) => self.sharing(operand, |binder, operand| body(binder, Some(operand))),
-            None => body(self, None),
-        }
+        let Some(operand) = operand else {
+            return body(self, None);
+        };
+        let operand = self.bind(operand)?;
+        self.sharing(operand, |binder, operand| body(binder, Some(operand)))
     }
 }
 

@@ -15,12 +15,13 @@ pub struct ColumnNames {
 
 /// `A_2` has the stem `A` and the number 2; `A` has the number 0.
 fn stem_and_number(name: &str) -> (&str, u64) {
-    let numbered = name
-        .rsplit_once('_')
-        .filter(|(_, number)| !number.starts_with('+'));
-    numbered
-        .and_then(|(stem, number)| Some((stem, number.parse().ok()?)))
-        .unwrap_or((name, 0))
+    if let Some((stem, digits)) = name.rsplit_once('_')
+        && !digits.starts_with('+')
+        && let Ok(number) = digits.parse()
+    {
+        return (stem, number);
+    }
+    (name, 0)
 }
 
 impl ColumnNames {

@@ -34,19 +34,14 @@ fn arithmetic_kernel(op: Arithmetic, ty: &SqlType) -> Kernel {
 impl Binder<'_> {
     /// Reads a value without a schema as a number; NULL if it holds none.
     pub(super) fn number(&mut self, value: Typed) -> Typed {
-        let at = value.at;
-        match value.ty {
-            SqlType::Any => self
-                .apply(
-                    kernel(|a| to_number(a.get(0))),
-                    vec![value],
-                    true,
-                    SqlType::Any,
-                    at,
-                )
-                .or_null(),
-            _ => value,
+        if value.ty != SqlType::Any {
+            return value;
         }
+
+        let at = value.at;
+        let read = kernel(|a| to_number(a.get(0)));
+        self.apply(read, vec![value], true, SqlType::Any, at)
+            .or_null()
     }
 
     pub(super) fn negate(&mut self, operand: &Expr, at: Position) -> Result<Typed> {
@@ -64,13 +59,8 @@ impl Binder<'_> {
             return Ok(self.apply(subtract, vec![operand], true, ty, at));
         }
 
-        Ok(self.apply(
-            kernel(|a| Ok(arithmetic::negate(a.get(0)))),
-            vec![operand],
-            true,
-            ty,
-            at,
-        ))
+        let negate = kernel(|a| Ok(arithmetic::negate(a.get(0))));
+        Ok(self.apply(negate, vec![operand], true, ty, at))
     }
 
     pub(super) fn arithmetic(
@@ -107,15 +97,14 @@ impl Binder<'_> {
         };
 
         if both(SqlType::is_number) {
-            let too_long = || {
-                SqlError::new(
-                    at,
-                    format!("The result would have more than {MAX_PRECISION} digits."),
-                )
+            let Some(ty) = arithmetic_type(op, left, right) else {
+                let message = format!("The result would have more than {MAX_PRECISION} digits.");
+                return Err(SqlError::new(at, message));
             };
-            let ty = arithmetic_type(op, left, right).ok_or_else(too_long)?;
+
             let compute = arithmetic_kernel(op, &ty);
-            if ty == SqlType::Any || self.locals.iter().all(|(name, _)| name.is_empty()) {
+            let is_in_lambda = self.locals.iter().any(|(name, _)| !name.is_empty());
+            if ty == SqlType::Any || !is_in_lambda {
                 return Ok(self.apply(compute, sides, true, ty, at));
             }
 
@@ -136,10 +125,8 @@ impl Binder<'_> {
 
             // As in Java and therefore in ksqlDB, NULL joins as the word null.
             let join = kernel(|a| {
-                Ok([0, 1]
-                    .map(|index| a.get(index).as_str().unwrap_or("null"))
-                    .concat()
-                    .into())
+                let texts = [0, 1].map(|index| a.get(index).as_str().unwrap_or("null"));
+                Ok(texts.concat().into())
             });
             Ok(self.apply(join, sides, false, SqlType::String, at))
         } else {
@@ -191,9 +178,8 @@ impl Binder<'_> {
         let value = self.expect(value, &SqlType::Timestamp)?;
         let zone = Zone::parse(zone).map_err(|error| SqlError::new(at, error.0))?;
         let local = kernel(move |a| {
-            Ok(Value::Timestamp(
-                a.int(0).saturating_add(zone.offset_at(a.int(0))),
-            ))
+            let utc = a.int(0);
+            Ok(Value::Timestamp(utc.saturating_add(zone.offset_at(utc))))
         });
         Ok(self.apply(local, vec![value], true, SqlType::Timestamp, at))
     }
@@ -235,9 +221,11 @@ impl Binder<'_> {
             });
         }
 
-        let written = (left.ty.clone(), right.ty.clone());
+        let left_type = left.ty.clone();
+        let right_type = right.ty.clone();
         let right = self.adapt(right, &left)?;
         let left = self.adapt(left, &right)?;
+
         let is_equality = knows_null || matches!(op, Comparison::Equal | Comparison::NotEqual);
         let sides = match common_type(&left.ty, &right.ty) {
             Some(SqlType::Boolean | SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_))
@@ -257,12 +245,10 @@ impl Binder<'_> {
             None => None,
         };
 
-        let sides = sides.ok_or_else(|| {
-            SqlError::new(
-                at,
-                format!("Cannot compare {:#} {op} {:#}.", written.0, written.1),
-            )
-        })?;
+        let Some(sides) = sides else {
+            let message = format!("Cannot compare {left_type:#} {op} {right_type:#}.");
+            return Err(SqlError::new(at, message));
+        };
         Ok(Node::Compare(op, sides.map(|side| side.node).into()))
     }
 
@@ -278,13 +264,8 @@ impl Binder<'_> {
             (SqlType::String | SqlType::Date | SqlType::Timestamp, _) if other.is_millis => {
                 let at = side.at;
                 let time = self.coerce(side, &SqlType::Timestamp)?;
-                Ok(self.apply(
-                    kernel(|a| Ok(a.int(0).into())),
-                    vec![time],
-                    true,
-                    SqlType::BigInt,
-                    at,
-                ))
+                let millis = kernel(|a| Ok(a.int(0).into()));
+                Ok(self.apply(millis, vec![time], true, SqlType::BigInt, at))
             }
             (SqlType::String, ty) if ty.is_time() => self.coerce(side, ty),
             (SqlType::Date, SqlType::Timestamp) => self.coerce(side, &SqlType::Timestamp),
@@ -328,18 +309,18 @@ impl Binder<'_> {
         );
 
         self.sharing(value, |binder, value| {
-            let items = binder
-                .all(list)?
-                .into_iter()
-                .map(|item| binder.adapt(item, value));
-            let mut items = items.collect::<Result<Vec<_>>>()?;
-            items.insert(0, value.clone());
+            let mut items = vec![value.clone()];
+            for item in binder.all(list)? {
+                items.push(binder.adapt(item, value)?);
+            }
             let (mut items, ty) = binder.unify(items, true)?;
             let value = items.remove(0);
 
             let constants: Option<Vec<_>> =
                 items.iter().map(|item| item.constant().cloned()).collect();
-            if let Some(constants) = constants.filter(|_| ty != SqlType::Any) {
+            if let Some(constants) = constants
+                && ty != SqlType::Any
+            {
                 let set = constants
                     .into_iter()
                     .filter(|constant| !constant.is_null())
@@ -347,16 +328,16 @@ impl Binder<'_> {
                 return Ok(boolean(Node::In(value.node.into(), set), at));
             }
 
-            let equal = |item: Typed| {
-                Node::Compare(Comparison::Equal, [value.node.clone(), item.node].into())
+            let mut parts = Vec::new();
+            for item in items {
+                let sides = [value.node.clone(), item.node];
+                parts.push(Node::Compare(Comparison::Equal, sides.into()));
+            }
+            let any_is_equal = Node::Logic {
+                deciding: true,
+                parts,
             };
-            Ok(boolean(
-                Node::Logic {
-                    deciding: true,
-                    parts: items.into_iter().map(equal).collect(),
-                },
-                at,
-            ))
+            Ok(boolean(any_is_equal, at))
         })
     }
 

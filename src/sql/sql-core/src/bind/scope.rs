@@ -132,37 +132,42 @@ impl Scope {
 
     /// The items that have this name.
     pub(super) fn named<T: Copy>(&self, name: &Name, items: &[(T, &str)]) -> Vec<T> {
+        // From the best match to the worst.
         let tests: [&dyn Fn(&str) -> bool; 3] = [
             &|each| self.ignores_case && each == name.written,
             &|each| each == name.text,
             &|each| self.ignores_case && !name.quoted && each.eq_ignore_ascii_case(&name.text),
         ];
-        let found = tests.map(|test| {
-            Vec::from_iter(items.iter().filter(|each| test(each.1)).map(|each| each.0))
-        });
-        found
-            .into_iter()
-            .find(|found| !found.is_empty())
-            .unwrap_or_default()
+
+        for test in tests {
+            let matching = items.iter().filter(|(_, item_name)| test(item_name));
+            let found: Vec<T> = matching.map(|(item, _)| *item).collect();
+            if !found.is_empty() {
+                return found;
+            }
+        }
+        Vec::new()
     }
 
     fn candidates(&self, qualifier: Option<&Name>, name: &Name) -> Vec<usize> {
-        if let Some(index) = self.aliases.get(&name.text).filter(|_| qualifier.is_none()) {
+        if qualifier.is_none()
+            && let Some(index) = self.aliases.get(&name.text)
+        {
             return vec![*index];
         }
 
-        let indexes = self
-            .by_name
-            .get(&name.text.to_ascii_uppercase())
-            .into_iter()
-            .flatten();
-        let columns = indexes.map(|index| (*index, &self.columns[*index]));
-        let columns = columns
-            .filter(|(_, column)| qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)));
-        self.named(
-            name,
-            &Vec::from_iter(columns.map(|(index, column)| (index, column.name.as_str()))),
-        )
+        let Some(indexes) = self.by_name.get(&name.text.to_ascii_uppercase()) else {
+            return Vec::new();
+        };
+
+        let mut columns = Vec::new();
+        for &index in indexes {
+            let column = &self.columns[index];
+            if qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)) {
+                columns.push((index, column.name.as_str()));
+            }
+        }
+        self.named(name, &columns)
     }
 
     fn is_of(&self, column: &Column, qualifier: &Name) -> bool {
@@ -256,12 +261,12 @@ impl Scope {
             self.columns.len()
         };
 
-        match (
-            &expr.kind,
-            self.computed
-                .iter()
-                .position(|(computed, _)| computed == expr),
-        ) {
+        let computed = self
+            .computed
+            .iter()
+            .position(|(computed, _)| computed == expr);
+
+        match (&expr.kind, computed) {
             (ExprKind::Literal(_), _) => Ok(None),
             (_, Some(index)) => Ok(Some((first + index, &self.computed[index].1))),
             (ExprKind::Column { qualifier, name }, None) => {

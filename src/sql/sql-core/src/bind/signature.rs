@@ -34,6 +34,7 @@ struct Matcher {
 }
 
 impl Matcher {
+    /// Matches one argument and widens the variables of its pattern. `None` if it does not fit.
     fn accept(&mut self, pattern: &'static str, ty: &SqlType) -> Option<()> {
         let (name, parts) = split_pattern(pattern);
         let is_dynamic = self.converts && *ty == SqlType::Any;
@@ -43,9 +44,9 @@ impl Matcher {
                 return self.accept(element, ty.parts().1);
             }
             ("MAP", [key, value]) if is_dynamic || ty.base_name() == name => {
-                return self
-                    .accept(key, ty.parts().0)
-                    .and_then(|()| self.accept(value, ty.parts().1));
+                let (key_type, value_type) = ty.parts();
+                self.accept(key, key_type)?;
+                return self.accept(value, value_type);
             }
             ("T" | "K" | "V", _) => true,
             ("N", _) => ty.is_number() || is_dynamic,
@@ -61,8 +62,12 @@ impl Matcher {
             }
         };
 
+        if !fits {
+            return None;
+        }
+
         let bound = self.variables.entry(name).or_insert(SqlType::Null);
-        *bound = common_type(bound, ty).filter(|_| fits)?;
+        *bound = common_type(bound, ty)?;
         Some(())
     }
 
@@ -86,17 +91,17 @@ fn try_signature(signature: &'static str, types: &[&SqlType], converts: bool) ->
         .filter(|parameter| !parameter.ends_with(['?', '.']))
         .count();
 
-    let repeats = |pattern: &str| {
-        if pattern.ends_with("...") {
+    let mut patterns = Vec::new();
+    for parameter in &parameters {
+        let repeats = if parameter.ends_with("...") {
             types.len().saturating_sub(required)
         } else {
             1
-        }
-    };
-    let patterns = parameters
-        .iter()
-        .flat_map(|each| std::iter::repeat_n(each.trim_end_matches(['?', '.']), repeats(each)));
-    let patterns = Vec::from_iter(patterns.take(types.len()));
+        };
+        let pattern = parameter.trim_end_matches(['?', '.']);
+        patterns.extend(std::iter::repeat_n(pattern, repeats));
+    }
+    patterns.truncate(types.len());
     if types.len() < required || patterns.len() < types.len() {
         return None;
     }
@@ -105,10 +110,9 @@ fn try_signature(signature: &'static str, types: &[&SqlType], converts: bool) ->
         variables: BTreeMap::new(),
         converts,
     };
-    patterns
-        .iter()
-        .zip(types)
-        .try_for_each(|(pattern, ty)| matcher.accept(pattern, ty))?;
+    for (pattern, ty) in patterns.iter().zip(types) {
+        matcher.accept(pattern, ty)?;
+    }
 
     let parameters = patterns
         .into_iter()

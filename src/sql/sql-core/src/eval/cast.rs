@@ -213,65 +213,51 @@ fn collection(
     let (from_key, from_part) = from.parts();
     let (to_key, to_part) = to.parts();
     let part = |value: &Value, from: &SqlType, to: &SqlType| convert(value, from, to, is_exact);
+
     Ok(Some(match (value, from, to) {
         _ if from == to => value.clone(),
-        (Value::Array(elements), _, SqlType::Array(_) | SqlType::Any) => Value::Array(
-            elements
-                .iter()
-                .map(|each| part(each, from_part, to_part))
-                .collect::<Result<Vec<_>, _>>()?
-                .into(),
-        ),
+        (Value::Array(elements), _, SqlType::Array(_) | SqlType::Any) => {
+            let mut converted = Vec::with_capacity(elements.len());
+            for element in elements.iter() {
+                converted.push(part(element, from_part, to_part)?);
+            }
+            Value::Array(converted.into())
+        }
         (Value::Map(entries), _, SqlType::Map(..) | SqlType::Any) => {
-            let entry = |(key, value)| {
-                Ok((
-                    part(key, from_key, to_key)?,
-                    part(value, from_part, to_part)?,
-                ))
-            };
-
-            Value::Map(
-                entries
-                    .iter()
-                    .map(entry)
-                    .collect::<Result<BTreeMap<_, _>, EvalError>>()?
-                    .into(),
-            )
+            let mut converted = Vec::with_capacity(entries.len());
+            for (key, value) in entries.iter() {
+                let key = part(key, from_key, to_key)?;
+                converted.push((key, part(value, from_part, to_part)?));
+            }
+            Value::Map(BTreeMap::from_iter(converted).into())
         }
         (Value::Map(entries), _, SqlType::Struct(fields)) => {
-            let field = |field: &Field| {
-                part(
-                    member(entries, &field.name.as_str().into()).unwrap_or(&Value::Null),
-                    any,
-                    &field.ty,
-                )
-            };
-            Value::Struct(fields.iter().map(field).collect::<Result<_, _>>()?)
+            let mut converted = Vec::with_capacity(fields.len());
+            for field in fields.iter() {
+                let value = member(entries, &field.name.as_str().into()).unwrap_or(&Value::Null);
+                converted.push(part(value, any, &field.ty)?);
+            }
+            Value::Struct(converted.into())
         }
         (Value::Struct(values), SqlType::Struct(from), SqlType::Struct(to)) => {
-            let field = |(index, field): (usize, &Field)| match find_field(from, index, &field.name)
-            {
-                Some(index) => part(
-                    values.get(index).unwrap_or(&Value::Null),
-                    &from[index].ty,
-                    &field.ty,
-                ),
-                None => Ok(Value::Null),
-            };
-            Value::Struct(to.iter().enumerate().map(field).collect::<Result<_, _>>()?)
+            let mut converted = Vec::with_capacity(to.len());
+            for (guess, field) in to.iter().enumerate() {
+                let Some(index) = find_field(from, guess, &field.name) else {
+                    converted.push(Value::Null);
+                    continue;
+                };
+                let value = values.get(index).unwrap_or(&Value::Null);
+                converted.push(part(value, &from[index].ty, &field.ty)?);
+            }
+            Value::Struct(converted.into())
         }
         (Value::Struct(values), SqlType::Struct(fields), SqlType::Any) => {
-            let entry = |(field, value): (&Field, _)| {
-                Ok((field.name.as_str().into(), part(value, &field.ty, any)?))
-            };
-            Value::Map(
-                fields
-                    .iter()
-                    .zip(values.iter())
-                    .map(entry)
-                    .collect::<Result<BTreeMap<_, _>, EvalError>>()?
-                    .into(),
-            )
+            let mut converted = Vec::with_capacity(fields.len());
+            for (field, value) in fields.iter().zip(values.iter()) {
+                let name = Value::from(field.name.as_str());
+                converted.push((name, part(value, &field.ty, any)?));
+            }
+            Value::Map(BTreeMap::from_iter(converted).into())
         }
         _ => return Ok(None),
     }))

@@ -17,9 +17,12 @@ fn order_of_kinds(left: &Value, right: &Value) -> Option<Ordering> {
         }
         _ => None,
     };
-    read_as(left, right)
-        .map(|left| order_of_one_kind(&left, right))
-        .or_else(|| read_as(right, left).map(|right| order_of_one_kind(left, &right)))
+
+    if let Some(left) = read_as(left, right) {
+        return Some(order_of_one_kind(&left, right));
+    }
+    let right = read_as(right, left)?;
+    Some(order_of_one_kind(left, &right))
 }
 
 /// A decimal meets a double as a double, so that `1.1` equals `1.1e0`. Where both types are known,
@@ -49,8 +52,11 @@ pub(super) fn holds(op: Comparison, left: &Value, right: &Value) -> bool {
         matches!(value, Value::Null) || matches!(value, Value::Double(x) if x.is_nan())
     };
     if is_unordered(left) || is_unordered(right) {
-        return matches!(op, Comparison::Distinct | Comparison::NotDistinct)
-            && (left == right) == (op == Comparison::NotDistinct);
+        return match op {
+            Comparison::Distinct => left != right,
+            Comparison::NotDistinct => left == right,
+            _ => false,
+        };
     }
 
     let order = if left.rank() == right.rank() {

@@ -43,10 +43,12 @@ impl Like {
                 Self::Contains(inner.clone())
             }
             _ => {
-                let parts = texts.iter().zip(wildcards.chars());
-                let parts = parts
-                    .map(|(text, wildcard)| quote(text) + if wildcard == '%' { ".*" } else { "." });
-                let regex = format!("(?s){}{}", parts.collect::<String>(), quote(&text));
+                let mut regex = "(?s)".to_owned();
+                for (before, wildcard) in texts.iter().zip(wildcards.chars()) {
+                    regex.push_str(&quote(before));
+                    regex.push_str(if wildcard == '%' { ".*" } else { "." });
+                }
+                regex.push_str(&quote(&text));
                 Self::Other(compile_pattern(&regex, pattern)?)
             }
         })

@@ -11,6 +11,9 @@ use crate::{EvalError, MAX_VALUE_BYTES, Value};
 /// The most [`Work`] of one evaluation.
 const MAX_WORK: usize = 16 * MAX_VALUE_BYTES;
 
+/// The [`Work`] that a failure costs when it is turned into NULL.
+const FAILURE_WORK: usize = 1024;
+
 #[derive(Clone)]
 pub(crate) enum Node {
     Constant(Value),
@@ -122,12 +125,11 @@ impl Node {
                 let value = parts[0].eval(row, frame)?;
                 frame.with(&[&value], &parts[1], row)?
             }
-            Self::Compare(op, sides) => holds(
-                *op,
-                &*sides[0].eval(row, frame)?,
-                &*sides[1].eval(row, frame)?,
-            )
-            .into(),
+            Self::Compare(op, sides) => {
+                let left = sides[0].eval(row, frame)?;
+                let right = sides[1].eval(row, frame)?;
+                holds(*op, &left, &right).into()
+            }
             Self::Logic { deciding, parts } => {
                 let mut result = Some(!deciding);
                 for part in parts {
@@ -157,7 +159,10 @@ impl Node {
             Self::OrNull(inner) => match inner.eval(row, frame) {
                 Ok(value) => value.into_owned(),
                 Err(error) if frame.work.is_used_up() => return Err(error),
-                Err(_) => frame.work.spend(1024).map(|()| Value::Null)?,
+                Err(_) => {
+                    frame.work.spend(FAILURE_WORK)?;
+                    Value::Null
+                }
             },
             Self::Call {
                 kernel,
@@ -189,6 +194,7 @@ fn call(
         })
     };
 
+    // Up to three arguments need no allocation.
     let result = match arguments {
         [a] => apply(&[a.eval(row, frame)?], frame),
         [a, b] => apply(&[a.eval(row, frame)?, b.eval(row, frame)?], frame),
@@ -211,7 +217,8 @@ fn call(
 
     match result {
         Value::String(_) | Value::Bytes(_) | Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
-            frame.work.spend(result.checked_size()?).map(|()| result)
+            frame.work.spend(result.checked_size()?)?;
+            Ok(result)
         }
         _ => Ok(result),
     }
@@ -255,10 +262,8 @@ fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Fra
             for (key, value) in entries.iter() {
                 let result = frame.with(&[key, value], first, row)?;
                 if let [second] = second {
-                    if kept
-                        .insert(result, frame.with(&[key, value], second, row)?)
-                        .is_some()
-                    {
+                    let new_value = frame.with(&[key, value], second, row)?;
+                    if kept.insert(result, new_value).is_some() {
                         return Err(EvalError::new("TRANSFORM gives two entries the same key."));
                     }
                 } else if is_true(result) {
@@ -270,5 +275,7 @@ fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Fra
         }
         _ => Value::Null,
     };
-    result.checked_size().map(|_| result)
+
+    result.checked_size()?;
+    Ok(result)
 }

@@ -44,10 +44,10 @@ impl<'a> Search<'a> {
     ) -> Result<T, EvalError> {
         let before = self.matcher.steps();
         match step(&mut self.matcher) {
-            Ok(found) => self
-                .work
-                .spend(self.matcher.steps() - before)
-                .map(|()| found),
+            Ok(found) => {
+                self.work.spend(self.matcher.steps() - before)?;
+                Ok(found)
+            }
             Err(error) => Err(self
                 .work
                 .give_up(format!("The expression is given up: {error}."))),
