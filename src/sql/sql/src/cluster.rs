@@ -156,15 +156,13 @@ impl Services for Cluster {
         Box::pin(async move {
             self.require(vec![Need::topic(Operation::Describe, name)])
                 .await?;
-            let partitions = find_topic(&self.client, name)
-                .await?
-                .map(|info| info.partitions);
-            Ok(partitions.map(|all| {
-                (
-                    all.len() as i32,
-                    all.values().next().map_or(1, |it| it.replicas.len() as i16),
-                )
-            }))
+            let Some(info) = find_topic(&self.client, name).await? else {
+                return Ok(None);
+            };
+
+            let first = info.partitions.values().next();
+            let replicas = first.map_or(1, |partition| partition.replicas.len() as i16);
+            Ok(Some((info.partitions.len() as i32, replicas)))
         })
     }
 
@@ -179,8 +177,8 @@ impl Services for Cluster {
 
     fn schema(&self, id: SchemaId) -> BoxFuture<'_, Result<Schema>> {
         Box::pin(async move {
-            // a reader waits for a registry that is not configured, since skipping would lose the
-            // record
+            // A reader waits for a registry that is not configured, since skipping would lose the
+            // record.
             let registry = self
                 .registry()
                 .map_err(|error| Error::Unavailable(error.to_string()))?;
@@ -206,10 +204,10 @@ impl Services for Cluster {
             match self.registry()?.version(subject, Version::Latest).await {
                 Err(RegistryError::Refused { status: 404, .. }) => Ok(None),
                 Err(error) => Err(error.into()),
-                Ok(found) => Ok(Some((
-                    found.id,
-                    self.registry()?.schema(SchemaId::Id(found.id)).await?,
-                ))),
+                Ok(found) => {
+                    let schema = self.registry()?.schema(SchemaId::Id(found.id)).await?;
+                    Ok(Some((found.id, schema)))
+                }
             }
         })
     }
@@ -218,10 +216,10 @@ impl Services for Cluster {
         Box::pin(async move {
             self.require(vec![Need::subject(SubjectUse::Register, subject)])
                 .await?;
-            Ok(self
-                .registry()?
-                .register(subject, &SchemaSource::new(schema.format(), schema.text()))
-                .await?)
+
+            let registry = self.registry()?;
+            let source = SchemaSource::new(schema.format(), schema.text());
+            Ok(registry.register(subject, &source).await?)
         })
     }
 }

@@ -53,10 +53,11 @@ pub(crate) use refuse;
 
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Error {
-        match error.code() {
-            _ if error.is_denied() => Error::new(error.to_string()),
-            Some(_) if !error.is_retriable() => Error::new(error.to_string()),
-            _ => Error::Unavailable(error.to_string()),
+        let is_final = error.code().is_some() && !error.is_retriable();
+        if error.is_denied() || is_final {
+            Error::new(error.to_string())
+        } else {
+            Error::Unavailable(error.to_string())
         }
     }
 }

@@ -9,28 +9,23 @@ use crate::format::json_read::Parser;
 use crate::plan::{Row, RowWriter};
 use crate::source::Source;
 
-/// The names and types of the slots of a row.
+/// The slot and the type of `ROWTIME` or of a column.
 fn slot_type<'a>(source: &'a Source, name: &str) -> Option<(usize, &'a SqlType)> {
     if name == "ROWTIME" {
         return Some((0, &SqlType::BigInt));
     }
-    source
-        .slot(name)
-        .map(|slot| (slot, &source.columns[slot - source.first_slot()].ty))
+    let slot = source.slot(name)?;
+    Some((slot, &source.columns[slot - source.first_slot()].ty))
 }
 
 /// The slots that the statement gives values, with those.
 pub fn listed(source: &Source, row: &ast::Row, env: &Env) -> Result<Vec<(usize, Value)>> {
-    let all = || {
+    let names = if row.columns.is_empty() {
         source
             .columns
             .iter()
             .map(|column| ast::Name::exact(&column.name))
             .collect()
-    };
-
-    let names = if row.columns.is_empty() {
-        all()
     } else {
         row.columns.clone()
     };
@@ -40,19 +35,16 @@ pub fn listed(source: &Source, row: &ast::Row, env: &Env) -> Result<Vec<(usize, 
 
     let mut values: Vec<(usize, Value)> = Vec::new();
     for (name, expr) in names.iter().zip(&row.values) {
-        let bound = [(3, "WINDOWSTART"), (4, "WINDOWEND")]
-            .into_iter()
-            .find(|it| source.window.is_some() && it.1 == name.text);
-        let Some((slot, ty)) = bound
-            .map(|it| (it.0, &SqlType::BigInt))
-            .or(slot_type(source, &name.text))
-        else {
-            let error = SqlError::new(
-                name.at,
-                format!("Column name {} does not exist.", name.text),
-            );
-            return Err(error
-                .suggest(&name.text, source.columns.iter().map(|it| it.name.as_str()))
+        let found = match name.text.as_str() {
+            "WINDOWSTART" if source.window.is_some() => Some((3, &SqlType::BigInt)),
+            "WINDOWEND" if source.window.is_some() => Some((4, &SqlType::BigInt)),
+            other => slot_type(source, other),
+        };
+        let Some((slot, ty)) = found else {
+            let message = format!("Column name {} does not exist.", name.text);
+            let known = source.columns.iter().map(|column| column.name.as_str());
+            return Err(SqlError::new(name.at, message)
+                .suggest(&name.text, known)
                 .into());
         };
 
@@ -75,12 +67,11 @@ pub fn from_json(source: &Source, json: &[u8]) -> Result<Vec<(usize, Value)>> {
         let found = slot_type(source, name.trim_matches(['`', '"']))
             .or_else(|| slot_type(source, &name.to_ascii_uppercase()));
         let (slot, ty) = found.ok_or_else(|| format!("the column {name} does not exist"))?;
-        values.push((
-            slot,
-            parser.value(ty).map_err(|why| format!("{name}: {why}"))?,
-        ));
+        let value = parser.value(ty).map_err(|why| format!("{name}: {why}"))?;
+        values.push((slot, value));
         Ok(())
     });
+
     parsed
         .and_then(|()| parser.end())
         .map_err(|why| Error::new(format!("Invalid row: {why}.")))?;
@@ -94,9 +85,9 @@ pub fn record(
     values: Vec<(usize, Value)>,
 ) -> Result<([Option<Bytes>; 2], Option<i64>)> {
     let mut row = vec![Value::Null; source.width()];
-    values
-        .into_iter()
-        .for_each(|(slot, value)| row[slot] = value);
+    for (slot, value) in values {
+        row[slot] = value;
+    }
     let keys = source.slots(ColumnRole::Key);
 
     if source.window.is_some() {

@@ -112,19 +112,20 @@ impl Log {
 
         let mut next = self.next.lock().await;
         if *next < end {
-            // published only at the end, so that queries that were terminated long ago do not start
+            // The result is published only at the end, so that queries that were terminated long
+            // ago do not start.
             let mut catalogue = Catalogue::clone(&self.catalogue());
-            let mut at = *next;
-            while at < end {
-                let fetched = self.topic.read(PARTITION, at, READ_WAIT).await?;
-                fetched
-                    .records
-                    .iter()
-                    .for_each(|record| self.apply(&mut catalogue, record));
-                at = fetched.next_offset;
+            let mut offset = *next;
+            while offset < end {
+                let fetched = self.topic.read(PARTITION, offset, READ_WAIT).await?;
+                for record in &fetched.records {
+                    self.apply(&mut catalogue, record);
+                }
+                offset = fetched.next_offset;
             }
 
-            *next = at;
+            milena_probe::always!(offset > *next, "no entry is applied twice");
+            *next = offset;
             self.catalogue
                 .with_now(|current| *current = Arc::new(catalogue));
             self.changed.raise();
@@ -179,12 +180,9 @@ impl Log {
     ) -> Result<(i64, Applied)> {
         let record = ProducerRecord::new(self.topic.name.clone(), command.encode())
             .key(serde_json::json!(id).to_string());
-        let offset = producer
-            .send(record.partition(PARTITION))
-            .await?
-            .await?
-            .offset
-            .map_or(-1, Offset::get);
+        let delivery = producer.send(record.partition(PARTITION)).await?;
+        let offset = delivery.await?.offset.map_or(-1, Offset::get);
+
         self.authors.with_now(|authors| {
             authors.own.insert(offset);
             if authors.own.len() > OUTCOMES_MAX {
@@ -193,10 +191,10 @@ impl Log {
         });
         self.catch_up().await?;
 
-        match self
+        let outcome = self
             .outcomes
-            .with_now(|outcomes| outcomes.get(&offset).cloned())
-        {
+            .with_now(|outcomes| outcomes.get(&offset).cloned());
+        match outcome {
             Some((_, outcome)) => Ok((offset, outcome?)),
             None => Err(Error::Unavailable(
                 "The statement is stored, but its outcome is not known yet.".to_owned(),

@@ -25,21 +25,17 @@ pub fn of_plan(plan: &Plan) -> Vec<Need> {
 
 /// What starting or resuming `query` needs.
 pub fn of_persistent(query: &Persistent) -> Vec<Need> {
-    [
-        of_plan(&query.plan),
-        vec![Need::topic(Write, &query.sink.topic)],
-    ]
-    .concat()
+    let mut needs = of_plan(&query.plan);
+    needs.push(Need::topic(Write, &query.sink.topic));
+    needs
 }
 
 /// Nothing if there is no such source: the statement then fails, or does nothing.
 fn of_source(operation: Operation, name: &Name, catalogue: &Catalogue) -> Vec<Need> {
-    Vec::from_iter(
-        catalogue
-            .sources
-            .get(&name.text)
-            .map(|source| Need::topic(operation, &source.topic)),
-    )
+    match catalogue.sources.get(&name.text) {
+        Some(source) => vec![Need::topic(operation, &source.topic)],
+        None => Vec::new(),
+    }
 }
 
 /// Checked before a query is planned, because the errors of planning show columns.
@@ -89,16 +85,14 @@ pub fn of_statement(
             ..
         } => [writing(name), of_source(Delete, name, catalogue)].concat(),
         Statement::DropSource { name, .. } | Statement::AlterSource { name, .. } => writing(name),
-        Statement::Terminate(Some(id)) | Statement::Pause(Some(id)) => Vec::from_iter(
-            catalogue
-                .query(id)
-                .ok()
-                .map(|query| Need::topic(Write, &query.sink.topic)),
-        ),
-        Statement::Resume(Some(id)) => catalogue
-            .query(id)
-            .map(|query| of_persistent(&query))
-            .unwrap_or_default(),
+        Statement::Terminate(Some(id)) | Statement::Pause(Some(id)) => match catalogue.query(id) {
+            Ok(query) => vec![Need::topic(Write, &query.sink.topic)],
+            Err(_) => Vec::new(),
+        },
+        Statement::Resume(Some(id)) => match catalogue.query(id) {
+            Ok(query) => of_persistent(&query),
+            Err(_) => Vec::new(),
+        },
         Statement::Describe { name, .. } => of_source(Describe, name, catalogue),
         Statement::AssertTopic { topic, .. } => vec![Need::topic(Describe, &topic_name(topic)?)],
         Statement::AssertSchema {
@@ -129,21 +123,20 @@ pub fn of_statement(
 /// read: the errors of a query can show records.
 pub async fn visible(caller: &Caller, catalogue: &Catalogue) -> Result<Catalogue> {
     let of_query = |query: &Persistent| {
-        [
-            of_plan(&query.plan),
-            vec![Need::topic(Describe, &query.sink.topic)],
-        ]
-        .concat()
+        let mut needs = of_plan(&query.plan);
+        needs.push(Need::topic(Describe, &query.sink.topic));
+        needs
     };
 
-    let of_sources = catalogue
-        .sources
-        .values()
-        .map(|source| Need::topic(Describe, &source.topic));
-    let needs = Vec::from_iter(
-        of_sources.chain(catalogue.queries.values().flat_map(|query| of_query(query))),
-    );
+    let mut needs = Vec::new();
+    for source in catalogue.sources.values() {
+        needs.push(Need::topic(Describe, &source.topic));
+    }
+    for query in catalogue.queries.values() {
+        needs.extend(of_query(query));
+    }
     let grants = caller.grants(&needs).await?;
+
     let mut visible = catalogue.clone();
     visible
         .sources

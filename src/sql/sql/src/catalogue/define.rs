@@ -16,9 +16,10 @@ use crate::source::{
     KeyWindow, Source, SourceColumn, TimestampColumn, TopicOptions, kind_name, topic_name,
 };
 
-pub const KEYS: &str = "KAFKA_TOPIC FORMAT KEY_FORMAT VALUE_FORMAT PARTITIONS REPLICAS RETENTION_MS CLEANUP_POLICY \
-    TIMESTAMP TIMESTAMP_FORMAT WINDOW_TYPE WINDOW_SIZE WRAP_SINGLE_VALUE KEY_DELIMITER VALUE_DELIMITER KEY_SCHEMA_ID \
-    VALUE_SCHEMA_ID KEY_SCHEMA_FULL_NAME VALUE_SCHEMA_FULL_NAME VALUE_AVRO_SCHEMA_FULL_NAME \
+pub const KEYS: &str = "KAFKA_TOPIC FORMAT KEY_FORMAT VALUE_FORMAT PARTITIONS REPLICAS \
+    RETENTION_MS CLEANUP_POLICY TIMESTAMP TIMESTAMP_FORMAT WINDOW_TYPE WINDOW_SIZE \
+    WRAP_SINGLE_VALUE KEY_DELIMITER VALUE_DELIMITER KEY_SCHEMA_ID VALUE_SCHEMA_ID \
+    KEY_SCHEMA_FULL_NAME VALUE_SCHEMA_FULL_NAME VALUE_AVRO_SCHEMA_FULL_NAME \
     KEY_PROTOBUF_NULLABLE_REPRESENTATION VALUE_PROTOBUF_NULLABLE_REPRESENTATION";
 const PARTITIONS_MAX: i32 = 100_000;
 
@@ -27,27 +28,24 @@ pub struct With<'a>(BTreeMap<String, &'a Property>);
 
 impl<'a> With<'a> {
     pub fn new(properties: &'a [Property], keys: &str) -> Result<With<'a>> {
-        let all = BTreeMap::from_iter(properties.iter().map(|it| (it.name.to_uppercase(), it)));
-        match all
-            .iter()
-            .find(|(name, _)| !keys.split(' ').any(|key| key == *name))
-        {
-            Some((name, property)) => {
-                let error = SqlError::new(
-                    property.at,
-                    format!("Invalid config variable in the WITH clause: {name}."),
-                );
-                Err(error.suggest(name, keys.split(' ')).into())
-            }
-            None => Ok(With(all)),
+        let mut by_name = BTreeMap::new();
+        for property in properties {
+            by_name.insert(property.name.to_uppercase(), property);
         }
+
+        for (name, property) in &by_name {
+            if !keys.split(' ').any(|key| key == name) {
+                let message = format!("Invalid config variable in the WITH clause: {name}.");
+                let error = SqlError::new(property.at, message);
+                return Err(error.suggest(name, keys.split(' ')).into());
+            }
+        }
+        Ok(With(by_name))
     }
 
     pub fn text(&self, key: &str) -> Option<String> {
-        self.0
-            .get(key)
-            .filter(|it| !it.value.is_null())
-            .map(|it| it.value.to_string())
+        let value = &self.0.get(key)?.value;
+        (!value.is_null()).then(|| value.to_string())
     }
 
     fn get<T>(
@@ -56,9 +54,12 @@ impl<'a> With<'a> {
         expected: &str,
         parse: impl Fn(&str) -> Option<T>,
     ) -> Result<Option<T>> {
-        match self.text(key).map(|text| parse(&text)) {
-            Some(None) => refuse!(self.0[key].at; "{key} must be {expected}."),
-            parsed => Ok(parsed.flatten()),
+        let Some(text) = self.text(key) else {
+            return Ok(None);
+        };
+        match parse(&text) {
+            Some(parsed) => Ok(Some(parsed)),
+            None => refuse!(self.0[key].at; "{key} must be {expected}."),
         }
     }
 
@@ -88,43 +89,28 @@ impl<'a> With<'a> {
             ),
         };
 
-        let delimiter =
-            self.get(
-                &key("DELIMITER"),
-                "one character, TAB or SPACE",
-                |text| match text {
-                    "TAB" => Some('\t'),
-                    "SPACE" => Some(' '),
-                    _ => text
-                        .parse()
-                        .ok()
-                        .filter(|it| !['"', '\n', '\r'].contains(it)),
-                },
-            )?;
+        let delimiter = self.get(
+            &key("DELIMITER"),
+            "one character, TAB or SPACE",
+            parse_delimiter,
+        )?;
         encoding.delimiter = delimiter.unwrap_or(encoding.delimiter);
         encoding.schema_name = self
             .text(&key("SCHEMA_FULL_NAME"))
             .or(self.text(&key("AVRO_SCHEMA_FULL_NAME")));
 
-        let nullable = self.get(
-            &key("PROTOBUF_NULLABLE_REPRESENTATION"),
-            "OPTIONAL or WRAPPER",
-            |text| match text.to_uppercase().as_str() {
-                "OPTIONAL" => Some(Nullable::Optional),
-                "WRAPPER" => Some(Nullable::Wrapper),
-                _ => None,
-            },
-        )?;
+        let nullable_key = key("PROTOBUF_NULLABLE_REPRESENTATION");
+        let nullable = self.get(&nullable_key, "OPTIONAL or WRAPPER", parse_nullable)?;
         encoding.nullable = nullable.or(encoding.nullable);
         encoding.schema_id = self.number(&key("SCHEMA_ID"), 0)?;
 
         let wraps = self.get("WRAP_SINGLE_VALUE", "true or false", |text| {
             text.to_lowercase().parse().ok()
         })?;
-        encoding.wraps = wraps.filter(|_| side == "VALUE");
+        encoding.wraps = if side == "VALUE" { wraps } else { None };
+
         let format = encoding.format;
         let has_schema = encoding.schema_name.is_some() || encoding.schema_id.is_some();
-
         if delimiter.is_some() && format != Format::Delimited {
             refuse!("{side}_DELIMITER is only valid with the format DELIMITED.");
         } else if has_schema && format.in_registry().is_none() {
@@ -155,8 +141,8 @@ impl<'a> With<'a> {
             partitions: self.get("PARTITIONS", "between 1 and 100000", count)?,
             replicas: self.number("REPLICAS", 1)?,
             retention_ms: self.number("RETENTION_MS", -1)?,
-            cleanup_policy: self.get("CLEANUP_POLICY", expected, |it| {
-                is_policy(it).then(|| it.to_owned())
+            cleanup_policy: self.get("CLEANUP_POLICY", expected, |text| {
+                is_policy(text).then(|| text.to_owned())
             })?,
         })
     }
@@ -164,11 +150,10 @@ impl<'a> With<'a> {
     fn timestamp(&self) -> Result<Option<TimestampColumn>> {
         let pattern = self.text("TIMESTAMP_FORMAT");
         let Some(name) = self.text("TIMESTAMP") else {
-            return if pattern.is_some() {
-                refuse!("TIMESTAMP_FORMAT needs a TIMESTAMP column.")
-            } else {
-                Ok(None)
-            };
+            if pattern.is_some() {
+                refuse!("TIMESTAMP_FORMAT needs a TIMESTAMP column.");
+            }
+            return Ok(None);
         };
 
         let quoted = ['`', '"']
@@ -183,49 +168,60 @@ impl<'a> With<'a> {
     fn window(&self) -> Result<Option<KeyWindow>> {
         let positive = |text: &str| parse_duration(text).filter(|size| *size > 0);
         let size = self.get("WINDOW_SIZE", "a duration such as '10 SECONDS'", positive)?;
-        Ok(
-            match (
-                self.text("WINDOW_TYPE")
-                    .map(|it| it.to_uppercase())
-                    .as_deref(),
-                size,
-            ) {
-                (None, None) => None,
-                (Some("SESSION"), None) => Some(KeyWindow::Session),
-                (Some("TUMBLING"), Some(size)) => Some(KeyWindow::Tumbling(size)),
-                (Some("HOPPING"), Some(size)) => Some(KeyWindow::Hopping(size)),
-                _ => refuse!(
-                    "WINDOW_TYPE must be SESSION, or TUMBLING or HOPPING with a WINDOW_SIZE."
-                ),
-            },
-        )
+        let window_type = self.text("WINDOW_TYPE").map(|name| name.to_uppercase());
+
+        Ok(match (window_type.as_deref(), size) {
+            (None, None) => None,
+            (Some("SESSION"), None) => Some(KeyWindow::Session),
+            (Some("TUMBLING"), Some(size)) => Some(KeyWindow::Tumbling(size)),
+            (Some("HOPPING"), Some(size)) => Some(KeyWindow::Hopping(size)),
+            _ => refuse!("WINDOW_TYPE must be SESSION, or TUMBLING or HOPPING with a WINDOW_SIZE."),
+        })
+    }
+}
+
+fn parse_delimiter(text: &str) -> Option<char> {
+    match text {
+        "TAB" => Some('\t'),
+        "SPACE" => Some(' '),
+        "\"" | "\n" | "\r" => None,
+        _ => text.parse().ok(),
+    }
+}
+
+fn parse_nullable(text: &str) -> Option<Nullable> {
+    match text.to_uppercase().as_str() {
+        "OPTIONAL" => Some(Nullable::Optional),
+        "WRAPPER" => Some(Nullable::Wrapper),
+        _ => None,
     }
 }
 
 fn default_encoding(properties: &Properties, key: &str) -> Result<Option<Encoding>> {
-    let name = properties
-        .get(key)
-        .map(String::as_str)
-        .or((key == DEFAULT_KEY_FORMAT).then_some("KAFKA"));
-    name.map(|name| Format::parse(name).map(Encoding::new))
-        .transpose()
+    let format = match properties.get(key) {
+        Some(name) => Format::parse(name)?,
+        None if key == DEFAULT_KEY_FORMAT => Format::Kafka,
+        None => return Ok(None),
+    };
+    Ok(Some(Encoding::new(format)))
 }
 
-pub fn column(kind: SourceKind, it: &ColumnDefinition) -> Result<SourceColumn> {
-    let role = match (&it.role, kind) {
+pub fn column(kind: SourceKind, definition: &ColumnDefinition) -> Result<SourceColumn> {
+    let ColumnDefinition { name, ty, role } = definition;
+    let role = match (role, kind) {
         (ColumnRole::Key, SourceKind::Table) => {
-            refuse!(it.name.at; "Tables have PRIMARY KEY columns, not KEY columns.")
+            refuse!(name.at; "Tables have PRIMARY KEY columns, not KEY columns.")
         }
         (ColumnRole::PrimaryKey, SourceKind::Stream) => {
-            refuse!(it.name.at; "Streams have KEY columns, not PRIMARY KEY columns.")
+            refuse!(name.at; "Streams have KEY columns, not PRIMARY KEY columns.")
         }
         (ColumnRole::PrimaryKey, _) => ColumnRole::Key,
         (role, _) => role.clone(),
     };
 
     Ok(SourceColumn {
-        name: it.name.text.clone(),
-        ty: it.ty.clone(),
+        name: name.text.clone(),
+        ty: ty.clone(),
         role,
     })
 }
@@ -249,7 +245,7 @@ pub fn declared(create: &CreateSource, text: &str, properties: &Properties) -> R
         columns: create
             .columns
             .iter()
-            .map(|it| column(create.kind, it))
+            .map(|definition| column(create.kind, definition))
             .collect::<Result<_>>()?,
         key: with.encoding("KEY", default_encoding(properties, DEFAULT_KEY_FORMAT)?)?,
         value: with.encoding("VALUE", default_encoding(properties, DEFAULT_VALUE_FORMAT)?)?,
@@ -287,14 +283,13 @@ pub fn derived(
         _ => Some(first.key.clone()),
     };
 
+    let topic = with
+        .text("KAFKA_TOPIC")
+        .unwrap_or_else(|| create.name.text.clone());
     let source = Source {
         name: create.name.text.clone(),
         kind: create.kind,
-        topic: topic_name(
-            &with
-                .text("KAFKA_TOPIC")
-                .unwrap_or_else(|| create.name.text.clone()),
-        )?,
+        topic: topic_name(&topic)?,
         columns,
         key: with.encoding("KEY", key)?,
         value: with.encoding("VALUE", Some(first.value.clone()))?,
@@ -306,5 +301,6 @@ pub fn derived(
         whole_value: None,
         statement: text.to_owned(),
     };
-    source.check().map(|()| source)
+    source.check()?;
+    Ok(source)
 }

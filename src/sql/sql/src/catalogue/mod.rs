@@ -74,6 +74,30 @@ fn title(kind: SourceKind) -> &'static str {
     }
 }
 
+/// Whether the column `to` of a sink takes the column `from` of a query.
+fn fits(from: &SourceColumn, to: &SourceColumn) -> bool {
+    let is_integer_to_decimal = matches!(
+        (&from.ty, &to.ty),
+        (SqlType::Int | SqlType::BigInt, SqlType::Decimal { .. })
+    );
+    let widens = common_type(&from.ty, &to.ty).as_ref() == Some(&to.ty);
+    from.name == to.name && from.role == to.role && (is_integer_to_decimal || widens)
+}
+
+/// The columns as messages show them.
+fn schema_text(columns: &[SourceColumn]) -> String {
+    let mut texts = Vec::new();
+    for SourceColumn { name, ty, role } in columns {
+        let key = if *role == ColumnRole::Key { " KEY" } else { "" };
+        texts.push(format!("`{name}` {ty}{key}"));
+    }
+    texts.join(", ")
+}
+
+fn is_query_id_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || character == '_'
+}
+
 #[derive(Clone, Default)]
 pub struct Catalogue {
     pub sources: BTreeMap<String, Arc<Source>>,
@@ -192,20 +216,21 @@ impl Catalogue {
             ..Context::default()
         };
 
-        match &parse(&command.statement, &context)?[..] {
-            [only]
-                if command
-                    .checked_topics
-                    .as_ref()
-                    .is_some_and(|it| *it != self.topics_of(&only.statement)) =>
-            {
-                refuse!(
-                    "Another statement has just changed what this one names. Please send it again."
-                )
-            }
-            [only] => self.apply(&only.statement, command, sequence),
-            _ => refuse!("A command must have one statement."),
+        let [parsed] = &parse(&command.statement, &context)?[..] else {
+            refuse!("A command must have one statement.");
+        };
+
+        // Permissions were checked before the append, and an entry in between may have given a name
+        // another topic.
+        if let Some(checked) = &command.checked_topics
+            && *checked != self.topics_of(&parsed.statement)
+        {
+            refuse!(
+                "Another statement has just changed what this one names. Please send it again."
+            );
         }
+
+        self.apply(&parsed.statement, command, sequence)
     }
 
     /// The same, for the parsed statement of `command`.
@@ -300,7 +325,12 @@ impl Catalogue {
         if_not_exists: bool,
         or_replace: bool,
     ) -> Option<Result<Applied>> {
-        let kind = title(self.sources.get(&name.text).filter(|_| !or_replace)?.kind).to_lowercase();
+        if or_replace {
+            return None;
+        }
+
+        let existing = self.sources.get(&name.text)?;
+        let kind = title(existing.kind).to_lowercase();
         let message = format!(
             "Cannot add '{}': A {kind} with the same name already exists.",
             name.text
@@ -318,24 +348,22 @@ impl Catalogue {
             return Ok(());
         };
 
-        let formats = |it: &Source| {
-            (
-                it.key.format,
-                it.value.format,
-                it.window,
-                it.value_part().is_bare(),
-            )
-        };
+        let same_topic =
+            old.kind == new.kind && old.topic == new.topic && old.timestamp == new.timestamp;
+        let same_formats = old.key.format == new.key.format
+            && old.value.format == new.value.format
+            && old.window == new.window
+            && old.value_part().is_bare() == new.value_part().is_bare();
+        let keeps_columns =
+            old.key_part().fields == new.key_part().fields && new.columns.starts_with(&old.columns);
 
         let problem = if old.is_read_only || new.is_read_only {
             "a SOURCE stream or table cannot be replaced"
-        } else if (old.kind, &old.topic, &old.timestamp) != (new.kind, &new.topic, &new.timestamp) {
+        } else if !same_topic {
             "its kind, topic and timestamp column must stay the same"
-        } else if formats(old) != formats(new) {
+        } else if !same_formats {
             "its formats and window must stay the same"
-        } else if old.key_part().fields != new.key_part().fields
-            || !new.columns.starts_with(&old.columns)
-        {
+        } else if !keeps_columns {
             "columns can only be added at the end, and not to the key"
         } else {
             return Ok(());
@@ -355,16 +383,17 @@ impl Catalogue {
             return skip;
         }
 
-        // a replacement goes on with the topics and stores of the old query
+        // A replacement goes on with the topics and stores of the old query.
         let replaced = self
             .writers(&create.name.text)
             .find(|query| !query.is_insert);
         let key_comparison =
             replaced.map_or(command.key_comparison, |old| old.command.key_comparison);
-        let command = &Command {
+        let mut command = Command {
             key_comparison,
             ..command.clone()
         };
+
         let plan = self.persistent_plan(&create.query, key_comparison)?;
         let sink = Arc::new(define::derived(
             create,
@@ -380,8 +409,7 @@ impl Catalogue {
             "CTAS"
         };
 
-        let mut command = command.clone();
-        let id = match self.writers(&sink.name).find(|query| !query.is_insert) {
+        let id = match replaced {
             Some(old) if old.plan.state != plan.state => refuse!(
                 "Cannot replace the query {}: its sources, joins, window, GROUP BY and aggregates must stay the same.",
                 old.id
@@ -397,7 +425,7 @@ impl Catalogue {
                 let kept = sink
                     .name
                     .chars()
-                    .filter(|it| it.is_ascii_alphanumeric() || *it == '_')
+                    .filter(|&character| is_query_id_character(character))
                     .take(QUERY_ID_MAX);
                 let own = format!(
                     "{prefix}_{}_{sequence}",
@@ -407,12 +435,11 @@ impl Catalogue {
             }
         };
 
-        let plan = Arc::new(plan);
         let query = Persistent {
             id,
             sequence,
             command,
-            plan,
+            plan: Arc::new(plan),
             sink: sink.clone(),
             is_insert: false,
             is_paused: false,
@@ -449,39 +476,17 @@ impl Catalogue {
         let mut wanted = sink.columns.clone();
         wanted.sort_by_key(|column| column.role != ColumnRole::Key);
         let given = plan.sink_columns()?;
-
-        let list = |columns: &[SourceColumn]| {
-            let key = |it: &SourceColumn| {
-                if it.role == ColumnRole::Key {
-                    " KEY"
-                } else {
-                    ""
-                }
-            };
-
-            Vec::from_iter(
-                columns
-                    .iter()
-                    .map(|it| format!("`{}` {}{}", it.name, it.ty, key(it))),
-            )
-            .join(", ")
-        };
-
-        let fits = |(from, to): (&SourceColumn, &SourceColumn)| {
-            let is_decimal = matches!(
-                (&from.ty, &to.ty),
-                (SqlType::Int | SqlType::BigInt, SqlType::Decimal { .. })
+        let is_compatible = given.len() == wanted.len()
+            && given.iter().zip(&wanted).all(|(from, to)| fits(from, to))
+            && plan.window == sink.window;
+        if !is_compatible {
+            refuse!(
+                target.at;
+                "Incompatible schema between results and sink. Result schema is {}. \
+                 Sink schema is {}.",
+                schema_text(&given),
+                schema_text(&wanted)
             );
-            (&from.name, &from.role) == (&to.name, &to.role)
-                && (is_decimal || common_type(&from.ty, &to.ty).as_ref() == Some(&to.ty))
-        };
-
-        if given.len() != wanted.len()
-            || !given.iter().zip(&wanted).all(fits)
-            || plan.window != sink.window
-        {
-            refuse!(target.at; "Incompatible schema between results and sink. Result schema is {}. Sink schema is {}.",
-                list(&given), list(&wanted));
         }
 
         let chosen = define::With::new(properties, "QUERY_ID")?
@@ -492,15 +497,13 @@ impl Catalogue {
             .clone()
             .or(chosen)
             .unwrap_or_else(|| format!("INSERTQUERY_{sequence}"));
-        let is_valid = id
-            .bytes()
-            .all(|it| it.is_ascii_alphanumeric() || it == b'_')
-            && id.len() <= QUERY_ID_MAX;
 
+        let is_valid =
+            (1..=QUERY_ID_MAX).contains(&id.len()) && id.chars().all(is_query_id_character);
         let is_reserved = ["CSAS_", "CTAS_", "TRANSIENT_"]
             .iter()
             .any(|prefix| id.starts_with(prefix));
-        if !is_valid || is_reserved || id.is_empty() || self.queries.contains_key(&id) {
+        if !is_valid || is_reserved || self.queries.contains_key(&id) {
             refuse!(
                 "Query ID '{id}' exists already, is reserved, or is not made of up to 120 letters, digits and '_'."
             );
@@ -510,7 +513,7 @@ impl Catalogue {
             id,
             sequence,
             command: command.clone(),
-            // it has the same columns, but may have other internal topics
+            // This plan has the same columns as the first, but may have other internal topics.
             plan: Arc::new(self.persistent_plan(query, command.key_comparison)?),
             sink,
             is_insert: true,
@@ -519,9 +522,8 @@ impl Catalogue {
     }
 
     fn add_query(&mut self, query: Persistent) -> Result<Applied> {
-        if query
-            .plan
-            .inputs
+        let inputs = &query.plan.inputs;
+        if inputs
             .iter()
             .any(|input| input.source.topic == query.sink.topic)
         {
@@ -543,15 +545,16 @@ impl Catalogue {
     /// The target of an `INSERT`.
     pub fn writable(&self, name: &Name) -> Result<Arc<Source>> {
         let source = self.source(name)?;
+        let has_headers = source
+            .columns
+            .iter()
+            .any(|column| matches!(column.role, ColumnRole::Headers | ColumnRole::Header(_)));
+
         if source.is_read_only {
             refuse!(name.at; "Cannot insert into the read-only {} {}.", title(source.kind).to_lowercase(), name.text);
         } else if crate::settings::is_internal(source.topic.as_str()) {
             refuse!(name.at; "Cannot insert into the read-only topic {}.", source.topic);
-        } else if source
-            .columns
-            .iter()
-            .any(|it| matches!(it.role, ColumnRole::Headers | ColumnRole::Header(_)))
-        {
+        } else if has_headers {
             refuse!(name.at; "Cannot insert into {} because it has header columns.", name.text);
         }
 
@@ -577,13 +580,17 @@ impl Catalogue {
             .find(|other| other.topic == source.topic && other.name != source.name);
 
         if !users.is_empty() {
-            refuse!(name.at; "Cannot drop {}. These queries read or write it: [{}]. Terminate them first.",
-                name.text, users.join(", "));
+            refuse!(
+                name.at;
+                "Cannot drop {}. These queries read or write it: [{}]. Terminate them first.",
+                name.text,
+                users.join(", ")
+            );
         } else if delete_topic
             && (source.is_read_only || crate::settings::is_internal(source.topic.as_str()))
         {
             refuse!(name.at; "Cannot delete the topic of the read-only source {}.", name.text);
-        } else if let Some(other) = sharing.filter(|_| delete_topic) {
+        } else if delete_topic && let Some(other) = sharing {
             refuse!(name.at; "Refusing to delete the topic {}, since {} uses it too.", source.topic, other.name);
         }
 
@@ -624,14 +631,17 @@ impl Catalogue {
         verb: &str,
     ) -> Result<Applied> {
         let chosen = name.map(|name| self.query(name)).transpose()?;
-        self.queries.retain(|id, query| match is_paused {
-            _ if chosen.as_ref().is_some_and(|chosen| chosen.id != *id) => true,
-            Some(is_paused) => {
-                Arc::make_mut(query).is_paused = is_paused;
-                true
+        let is_chosen = |id: &str| chosen.as_ref().is_none_or(|chosen| chosen.id == id);
+
+        if let Some(is_paused) = is_paused {
+            for (id, query) in &mut self.queries {
+                if is_chosen(id) {
+                    Arc::make_mut(query).is_paused = is_paused;
+                }
             }
-            None => false,
-        });
+        } else {
+            self.queries.retain(|id, _| !is_chosen(id));
+        }
 
         done(if name.is_some() {
             format!("Query {verb}.")

@@ -9,7 +9,10 @@ use super::json_read::{Parsed, Parser};
 
 /// The schema that ksqlDB gives a type. `name` is the full name of the outermost record.
 pub fn schema_of(ty: &SqlType, name: &str) -> Json {
-    let field = |field: &str, ty| json!({ "name": field, "type": ["null", schema_of(ty, &format!("{name}_{field}"))], "default": null });
+    let field = |field: &str, ty| {
+        let schema = schema_of(ty, &format!("{name}_{field}"));
+        json!({ "name": field, "type": ["null", schema], "default": null })
+    };
     let logical = |physical, logical, class| {
         let class = format!("org.apache.kafka.connect.data.{class}");
         json!({ "type": physical, "logicalType": logical, "connect.version": 1, "connect.name": class })
@@ -41,7 +44,8 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
             json!({ "type": "array", "items": entry })
         }
         SqlType::Struct(fields) => {
-            let fields = Vec::from_iter(fields.iter().map(|it| field(&it.name, &it.ty)));
+            let fields =
+                Vec::from_iter(fields.iter().map(|member| field(&member.name, &member.ty)));
             json!({ "type": "record", "name": name, "fields": fields })
         }
     }
@@ -124,13 +128,8 @@ fn put(avro: &Avro, id: TypeId, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
             let entry =
                 SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
             put_block(entries.iter(), out, |(key, value), out| {
-                put(
-                    avro,
-                    *items,
-                    &Value::structure([key.clone(), value.clone()]),
-                    &entry,
-                    out,
-                )
+                let pair = Value::structure([key.clone(), value.clone()]);
+                put(avro, *items, &pair, &entry, out)
             })
         }
         (Kind::Map(values), Value::Map(entries), SqlType::Map(_, value_type)) => {
@@ -179,10 +178,10 @@ fn put_record(
     out: &mut Vec<u8>,
 ) -> Parsed<()> {
     for (index, field) in fields.iter().enumerate() {
-        let position = if columns
+        let is_in_place = columns
             .get(index)
-            .is_some_and(|column| column.name == field.name)
-        {
+            .is_some_and(|column| column.name == field.name);
+        let position = if is_in_place {
             Some(index)
         } else {
             columns
@@ -231,10 +230,8 @@ fn put_simple(of: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
         (Kind::Double, _) => out.extend(value.as_f64()?.to_le_bytes()),
         (Kind::String, Value::String(text)) => put_bytes(text.as_bytes(), out),
         (Kind::Enum { symbols, .. }, Value::String(text)) => {
-            put_long(
-                symbols.iter().position(|symbol| **symbol == **text)? as i64,
-                out,
-            );
+            let index = symbols.iter().position(|symbol| **symbol == **text)?;
+            put_long(index as i64, out);
         }
         (Kind::Bytes, Value::Bytes(bytes)) => put_bytes(bytes, out),
         (Kind::Fixed(size), Value::Bytes(bytes)) if *size == bytes.len() => {

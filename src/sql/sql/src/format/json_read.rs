@@ -123,26 +123,29 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn array_value(&mut self, ty: &SqlType) -> Parsed<Value> {
-        let mut all = |element: &SqlType| {
-            let mut values = Vec::new();
-            self.array(|parser| parser.value(element).map(|value| values.push(value)))
-                .map(|()| values)
-        };
+    fn elements(&mut self, ty: &SqlType) -> Parsed<Vec<Value>> {
+        let mut values = Vec::new();
+        self.array(|parser| {
+            values.push(parser.value(ty)?);
+            Ok(())
+        })?;
+        Ok(values)
+    }
 
+    fn array_value(&mut self, ty: &SqlType) -> Parsed<Value> {
         match ty {
-            SqlType::Any => all(ty).map(Value::array),
-            SqlType::Array(element) => all(element).map(Value::array),
+            SqlType::Any => self.elements(ty).map(Value::array),
+            SqlType::Array(element) => self.elements(element).map(Value::array),
             // Connect writes most maps as arrays of entries
             SqlType::Map(key, value) => {
                 let entry =
                     SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
-                Ok(Value::map(all(&entry)?.iter().filter_map(
-                    |entry| match entry {
-                        Value::Struct(pair) => Some((pair[0].clone(), pair[1].clone())),
-                        _ => None,
-                    },
-                )))
+                let entries = self.elements(&entry)?;
+                let pairs = entries.iter().filter_map(|entry| match entry {
+                    Value::Struct(pair) => Some((pair[0].clone(), pair[1].clone())),
+                    _ => None,
+                });
+                Ok(Value::map(pairs))
             }
             _ => Err(mismatch("an array", ty)),
         }
@@ -151,17 +154,19 @@ impl<'a> Parser<'a> {
     fn structure(&mut self, fields: &[(&str, &SqlType)]) -> Parsed<Vec<Value>> {
         let mut values = vec![Value::Null; fields.len()];
         self.object(|parser, name| {
-            let exact = fields.iter().position(|field| field.0.as_bytes() == name);
-            let similar = |at: &usize| {
-                fields[*at].0.as_bytes().eq_ignore_ascii_case(name) && values[*at].is_null()
+            let exact = fields
+                .iter()
+                .position(|(field, _)| field.as_bytes() == name);
+            let is_similar = |&index: &usize| {
+                let (field, _) = fields[index];
+                field.as_bytes().eq_ignore_ascii_case(name) && values[index].is_null()
             };
-            let Some(at) = exact.or_else(|| (0..fields.len()).find(similar)) else {
+            let Some(index) = exact.or_else(|| (0..fields.len()).find(is_similar)) else {
                 return parser.skip();
             };
 
-            values[at] = parser
-                .value(fields[at].1)
-                .map_err(|why| format!("{}: {why}", fields[at].0))?;
+            let (field, ty) = fields[index];
+            values[index] = parser.value(ty).map_err(|why| format!("{field}: {why}"))?;
             Ok(())
         })?;
 
@@ -181,10 +186,8 @@ impl<'a> Parser<'a> {
 
         let mut entries = Vec::new();
         self.object(|parser, name| {
-            entries.push((
-                from_text(&String::from_utf8_lossy(name), keys, false)?,
-                parser.value(values)?,
-            ));
+            let key = from_text(&String::from_utf8_lossy(name), keys, false)?;
+            entries.push((key, parser.value(values)?));
             Ok(())
         })?;
 
@@ -209,10 +212,8 @@ impl<'a> Parser<'a> {
                 ])?;
                 let [hours, minutes, seconds, nanos] =
                     [0, 1, 2, 3].map(|at| parts[at].as_i64().unwrap_or(0));
-                whole(
-                    ((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos / 1_000_000,
-                    ty,
-                )
+                let millis = ((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos / 1_000_000;
+                whole(millis, ty)
             }
             SqlType::Decimal { .. } => {
                 match &self.structure(&[("value", &SqlType::Bytes), ("scale", int)])?[..] {
@@ -259,12 +260,17 @@ fn mismatch(what: &str, ty: &SqlType) -> Box<str> {
 fn compact(json: &[u8]) -> String {
     let mut in_string = false;
     let mut is_escaped = false;
-    let kept = json.iter().copied().filter(|byte| {
-        in_string ^= *byte == b'"' && !is_escaped;
-        is_escaped = *byte == b'\\' && !is_escaped;
-        in_string || !byte.is_ascii_whitespace()
-    });
-    String::from_utf8_lossy(&Vec::from_iter(kept)).into_owned()
+    let mut kept = Vec::new();
+    for &byte in json {
+        if byte == b'"' && !is_escaped {
+            in_string = !in_string;
+        }
+        is_escaped = byte == b'\\' && !is_escaped;
+        if in_string || !byte.is_ascii_whitespace() {
+            kept.push(byte);
+        }
+    }
+    String::from_utf8_lossy(&kept).into_owned()
 }
 
 /// ksqlDB does not round what it reads.
@@ -293,12 +299,12 @@ fn whole(number: i64, ty: &SqlType) -> Option<Value> {
 
 #[inline]
 fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
+    // Up to 18 digits always fit into an i64.
     if (1..=18).contains(&word.len()) && word.iter().all(u8::is_ascii_digit) {
-        return whole(
-            word.iter()
-                .fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0')),
-            ty,
-        );
+        let sum = word
+            .iter()
+            .fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
+        return whole(sum, ty);
     }
 
     let text = str::from_utf8(word).ok()?;
@@ -308,12 +314,14 @@ fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
         (_, SqlType::Double) => text.parse().ok().map(Value::Double),
         (_, SqlType::Decimal { .. }) => decimal(&Decimal::parse(text)?, ty),
         // as in ksqlDB, a fraction is cut off
-        _ => whole(
-            text.parse()
-                .ok()
-                .filter(|number: &f64| number.abs() < 9e15)? as i64,
-            ty,
-        ),
+        _ => {
+            let number: f64 = text.parse().ok()?;
+            if number.abs() < 9e15 {
+                whole(number as i64, ty)
+            } else {
+                None
+            }
+        }
     }
 }
 

@@ -12,7 +12,10 @@ const CLASSES: &str = "org.apache.kafka.connect.data.";
 pub fn schema_of(ty: &SqlType) -> Json {
     let nullable = |ty| json!({ "oneOf": [{ "type": "null" }, schema_of(ty)] });
     let number = |kind, size| json!({ "type": kind, "connect.type": size });
-    let logical = |kind, size, class| json!({ "type": kind, "connect.type": size, "connect.version": 1, "title": format!("{CLASSES}{class}") });
+    let logical = |kind, size, class| {
+        let title = format!("{CLASSES}{class}");
+        json!({ "type": kind, "connect.type": size, "connect.version": 1, "title": title })
+    };
 
     match ty {
         SqlType::Boolean => json!({ "type": "boolean" }),
@@ -54,28 +57,26 @@ fn infer(root: &Json, schema: &Json, inference: &mut Inference, depth: usize) ->
     if let Some(address) = schema["$ref"].as_str() {
         let target = address
             .strip_prefix('#')
-            .and_then(|pointer| root.pointer(pointer));
-        return infer(
-            root,
-            target.ok_or("it refers to another schema")?,
-            inference,
-            depth,
-        );
+            .and_then(|pointer| root.pointer(pointer))
+            .ok_or("it refers to another schema")?;
+        return infer(root, target, inference, depth);
     }
 
     if let Some(branches) = ["oneOf", "anyOf", "allOf"]
         .iter()
         .find_map(|key| schema[key].as_array())
     {
-        return match Vec::from_iter(branches.iter().filter(|branch| branch["type"] != "null"))[..] {
+        let not_null = Vec::from_iter(branches.iter().filter(|branch| branch["type"] != "null"));
+        return match not_null[..] {
             [only] => infer(root, only, inference, depth),
             _ => Ok(SqlType::String),
         };
     }
 
-    let several = schema["type"]
+    let first_listed = schema["type"]
         .as_array()
         .and_then(|kinds| kinds.iter().find(|kind| *kind != "null"));
+    let kind = first_listed.unwrap_or(&schema["type"]).as_str();
     let class = schema["title"]
         .as_str()
         .and_then(|title| title.strip_prefix(CLASSES));
@@ -86,46 +87,37 @@ fn infer(root: &Json, schema: &Json, inference: &mut Inference, depth: usize) ->
     };
 
     let mut part = |schema| infer(root, schema, inference, depth);
-    Ok(
-        match (
-            several.unwrap_or(&schema["type"]).as_str(),
-            schema["connect.type"].as_str(),
-            class,
-        ) {
-            (.., Some("Decimal")) => {
-                decimal(parameter("connect.decimal.precision"), parameter("scale"))?
-            }
-            (.., Some("Date")) => SqlType::Date,
-            (.., Some("Time")) => SqlType::Time,
-            (.., Some("Timestamp")) => SqlType::Timestamp,
-            (Some("boolean"), ..) => SqlType::Boolean,
-            (Some("integer"), Some("int8" | "int16" | "int32"), _) => SqlType::Int,
-            (Some("integer"), ..) => SqlType::BigInt,
-            (Some("number"), ..) => SqlType::Double,
-            (Some("string"), Some("bytes"), _) => SqlType::Bytes,
-            (Some("array"), Some("map"), _) => {
-                let entry = &schema["items"]["properties"];
-                SqlType::map(part(&entry["key"])?, part(&entry["value"])?)
-            }
-            (Some("array"), ..) => SqlType::array(part(&schema["items"])?),
-            (Some("object") | None, ..)
-                if let Some(properties) = schema["properties"].as_object() =>
-            {
-                let mut properties = Vec::from_iter(properties);
-                properties.sort_by_key(|(_, schema)| {
-                    schema["connect.index"].as_u64().unwrap_or(u64::MAX)
-                });
+    Ok(match (kind, schema["connect.type"].as_str(), class) {
+        (.., Some("Decimal")) => {
+            decimal(parameter("connect.decimal.precision"), parameter("scale"))?
+        }
+        (.., Some("Date")) => SqlType::Date,
+        (.., Some("Time")) => SqlType::Time,
+        (.., Some("Timestamp")) => SqlType::Timestamp,
+        (Some("boolean"), ..) => SqlType::Boolean,
+        (Some("integer"), Some("int8" | "int16" | "int32"), _) => SqlType::Int,
+        (Some("integer"), ..) => SqlType::BigInt,
+        (Some("number"), ..) => SqlType::Double,
+        (Some("string"), Some("bytes"), _) => SqlType::Bytes,
+        (Some("array"), Some("map"), _) => {
+            let entry = &schema["items"]["properties"];
+            SqlType::map(part(&entry["key"])?, part(&entry["value"])?)
+        }
+        (Some("array"), ..) => SqlType::array(part(&schema["items"])?),
+        (Some("object") | None, ..) if let Some(properties) = schema["properties"].as_object() => {
+            let mut properties = Vec::from_iter(properties);
+            properties
+                .sort_by_key(|(_, schema)| schema["connect.index"].as_u64().unwrap_or(u64::MAX));
 
-                let mut fields = Vec::new();
-                for (name, schema) in properties {
-                    fields.push((inference.name(name), infer(root, schema, inference, depth)?));
-                }
-                SqlType::structure(fields)
+            let mut fields = Vec::new();
+            for (name, schema) in properties {
+                fields.push((inference.name(name), infer(root, schema, inference, depth)?));
             }
-            (Some("object"), ..) => {
-                SqlType::map(SqlType::String, part(&schema["additionalProperties"])?)
-            }
-            _ => SqlType::String,
-        },
-    )
+            SqlType::structure(fields)
+        }
+        (Some("object"), ..) => {
+            SqlType::map(SqlType::String, part(&schema["additionalProperties"])?)
+        }
+        _ => SqlType::String,
+    })
 }

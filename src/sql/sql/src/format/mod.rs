@@ -52,7 +52,7 @@ impl Format {
             Some((_, format)) => Ok(*format),
             None => refuse!(
                 "Unknown format: {text}. Expected one of {}.",
-                Format::NAMES.map(|it| it.0).join(", ")
+                Format::NAMES.map(|(name, _)| name).join(", ")
             ),
         }
     }
@@ -140,9 +140,8 @@ impl Part {
     /// Whether a single column is written by itself. By default keys are, and values are not.
     pub fn is_bare(&self) -> bool {
         let [may_be_bare, may_wrap] = self.encoding.format.wrappings();
-        self.fields.len() == 1
-            && may_be_bare
-            && !(may_wrap && self.encoding.wraps.unwrap_or(!self.is_key))
+        let is_wrapped = may_wrap && self.encoding.wraps.unwrap_or(!self.is_key);
+        self.fields.len() == 1 && may_be_bare && !is_wrapped
     }
 
     /// The type of what is written.
@@ -160,11 +159,13 @@ impl Part {
         let name = self.encoding.format.name();
         let part = self.name();
 
-        if self
-            .encoding
-            .wraps
-            .is_some_and(|wraps| !format.wrappings()[usize::from(wraps)])
-        {
+        let [may_be_bare, may_wrap] = format.wrappings();
+        let is_wrapping_supported = match self.encoding.wraps {
+            Some(true) => may_wrap,
+            Some(false) => may_be_bare,
+            None => true,
+        };
+        if !is_wrapping_supported {
             refuse!("Format '{name}' does not support this value of WRAP_SINGLE_VALUE.");
         } else if self.encoding.wraps.is_some() && self.fields.len() != 1 {
             refuse!("WRAP_SINGLE_VALUE is only valid for a single value column.");
@@ -184,15 +185,16 @@ impl Part {
                     SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_)
                 ),
                 Format::Protobuf | Format::ProtobufNoSr => true,
-                _ => !ty
-                    .contains(&|it| matches!(it, SqlType::Map(key, _) if **key != SqlType::String)),
+                _ => !ty.contains(
+                    &|inner| matches!(inner, SqlType::Map(key, _) if **key != SqlType::String),
+                ),
             };
 
-            if ty.contains(&|it| matches!(it, SqlType::Null | SqlType::Any)) {
+            if ty.contains(&|inner| matches!(inner, SqlType::Null | SqlType::Any)) {
                 refuse!(
                     "The type of the column {column} is unknown. Give it one with CAST(NULL AS type)."
                 );
-            } else if self.is_key && ty.contains(&|it| matches!(it, SqlType::Map(..))) {
+            } else if self.is_key && ty.contains(&|inner| matches!(inner, SqlType::Map(..))) {
                 refuse!(
                     "Map keys, including types that contain maps, are not supported: {column}."
                 );
@@ -228,16 +230,13 @@ impl Part {
                     "KsqlDataSourceSchema".into()
                 };
                 let default = format!("io.confluent.ksql.avro_schemas.{record}");
-                (
-                    Avro,
-                    avro::schema_of(&self.ty(), name.unwrap_or(&default)).to_string(),
-                )
+                let schema = avro::schema_of(&self.ty(), name.unwrap_or(&default));
+                (Avro, schema.to_string())
             }
-            Format::Protobuf | Format::ProtobufNoSr => (
-                Protobuf,
-                protobuf::schema_of(&self.fields, name, self.encoding.nullable)
-                    .map_err(|why| unfit(&why))?,
-            ),
+            Format::Protobuf | Format::ProtobufNoSr => {
+                let text = protobuf::schema_of(&self.fields, name, self.encoding.nullable);
+                (Protobuf, text.map_err(|why| unfit(&why))?)
+            }
             _ => return Ok(None),
         };
         Schema::parse(format, &text, &[])

@@ -34,16 +34,17 @@ pub fn schema_of(
     let name = name.unwrap_or("ConnectDefault1");
     let (package, name) = name.rsplit_once('.').unwrap_or(("", name));
     let message = file.message(name, fields)?;
+
     let package = if package.is_empty() {
         String::new()
     } else {
         format!("package {package};\n")
     };
-    let imports = String::from_iter(
-        file.imports
-            .iter()
-            .flat_map(|path| ["import \"", path, ".proto\";\n"]),
-    );
+    let mut imports = String::new();
+    for path in &file.imports {
+        _ = writeln!(imports, "import \"{path}.proto\";");
+    }
+
     Ok(format!("syntax = \"proto3\";\n{package}{imports}{message}"))
 }
 
@@ -69,12 +70,8 @@ impl File {
                 return Err("Protobuf has no arrays of arrays or of maps".into());
             }
 
-            _ = write!(
-                body,
-                "{label}{} {name} = {}",
-                self.type_name(element, &mut nested)?,
-                index + 1
-            );
+            let type_name = self.type_name(element, &mut nested)?;
+            _ = write!(body, "{label}{type_name} {name} = {}", index + 1);
 
             if let SqlType::Decimal { precision, scale } = element {
                 self.imports.insert("confluent/meta");
@@ -155,11 +152,8 @@ pub fn sql_type(
         let element = element_type(&field, inference, depth)?;
 
         let is_entry = field.kind().as_message().is_some_and(|message| {
-            message.name().ends_with("Entry")
-                && message
-                    .fields()
-                    .map(|it| it.name().to_owned())
-                    .eq(["key", "value"])
+            let names = message.fields().map(|field| field.name().to_owned());
+            message.name().ends_with("Entry") && names.eq(["key", "value"])
         });
 
         let ty = match element {
@@ -214,51 +208,66 @@ pub fn encode(
     out: &mut Vec<u8>,
 ) -> Parsed<()> {
     for field in message.fields() {
-        let exact = fields.iter().position(|it| it.name == field.name());
-        let at = exact.or_else(|| {
+        let exact = fields.iter().position(|column| column.name == field.name());
+        let similar = || {
             fields
                 .iter()
-                .position(|it| it.name.eq_ignore_ascii_case(field.name()))
-        });
-        let Some((value, ty)) = at.and_then(|at| Some((values.get(at)?, &fields[at].ty))) else {
+                .position(|column| column.name.eq_ignore_ascii_case(field.name()))
+        };
+        let Some(index) = exact.or_else(similar) else {
+            continue;
+        };
+        let Some(value) = values.get(index) else {
             continue;
         };
 
-        let start = out.len();
-        let written = match (value, ty) {
-            (Value::Null, _) => Some(()),
-            (Value::Array(values), SqlType::Array(element)) if field.is_list() => values
-                .iter()
-                .try_for_each(|value| put(&field, value, element, out)),
-            (Value::Map(entries), SqlType::Map(key, value)) => {
-                let ty = SqlType::Struct(entry(key, value).into());
-                let pair =
-                    |(key, value): (&Value, &Value)| Value::structure([key.clone(), value.clone()]);
-                entries
-                    .iter()
-                    .try_for_each(|entry| put(&field, &pair(entry), &ty, out))
-            }
-            _ => put(&field, value, ty, out).map(|()| {
-                // other clients omit defaults, and keys must have the same bytes as theirs
-                let mut payload = out[start..]
-                    .iter()
-                    .skip_while(|byte| **byte >= 0x80)
-                    .skip(1);
-                if !field.supports_presence() && payload.all(|byte| *byte == 0) {
-                    out.truncate(start);
-                }
-            }),
-        };
-
-        written.ok_or_else(|| {
-            format!(
-                "the value does not fit the Protobuf field {}",
-                field.full_name()
-            )
-        })?;
+        if put_field(&field, value, &fields[index].ty, out).is_none() {
+            let name = field.full_name();
+            return Err(format!("the value does not fit the Protobuf field {name}").into());
+        }
     }
 
     Ok(())
+}
+
+/// Writes a field with all its repeats. `None` if the value does not fit.
+fn put_field(
+    field: &FieldDescriptor,
+    value: &Value,
+    ty: &SqlType,
+    out: &mut Vec<u8>,
+) -> Option<()> {
+    match (value, ty) {
+        (Value::Null, _) => {}
+        (Value::Array(values), SqlType::Array(element)) if field.is_list() => {
+            for value in values.iter() {
+                put(field, value, element, out)?;
+            }
+        }
+        (Value::Map(entries), SqlType::Map(key, value)) => {
+            let ty = SqlType::Struct(entry(key, value).into());
+            for (key, value) in entries.iter() {
+                let pair = Value::structure([key.clone(), value.clone()]);
+                put(field, &pair, &ty, out)?;
+            }
+        }
+        _ => {
+            let start = out.len();
+            put(field, value, ty, out)?;
+
+            // Other clients omit defaults, and keys must have the same bytes as theirs. A default
+            // is all zeros after the varint of the tag.
+            let mut payload = out[start..]
+                .iter()
+                .skip_while(|byte| **byte >= 0x80)
+                .skip(1);
+            if !field.supports_presence() && payload.all(|byte| *byte == 0) {
+                out.truncate(start);
+            }
+        }
+    }
+
+    Some(())
 }
 
 fn put(field: &FieldDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Option<()> {
@@ -316,17 +325,12 @@ fn put_message(
         }
         (Value::Time(ms), _) => {
             let ms = i64::from(*ms);
-            let clock = [
-                ("hours", ms / 3_600_000),
-                ("minutes", ms / 60_000 % 60),
-                ("seconds", ms / 1000 % 60),
-            ];
-            Vec::from_iter(
-                clock
-                    .into_iter()
-                    .chain([("nanos", ms % 1000 * 1_000_000)])
-                    .map(|it| number(it.0, it.1)),
-            )
+            vec![
+                number("hours", ms / 3_600_000),
+                number("minutes", ms / 60_000 % 60),
+                number("seconds", ms / 1000 % 60),
+                number("nanos", ms % 1000 * 1_000_000),
+            ]
         }
         (Value::Date(_), _) => {
             let text = value.to_string();
@@ -337,10 +341,10 @@ fn put_message(
                 .map(|(name, digits)| Some(number(name, digits.parse().ok()?)))
                 .collect::<Option<_>>()?
         }
-        (Value::Decimal(it), _) => vec![
-            ("value", Value::Bytes(it.to_be_bytes().into())),
-            number("precision", it.precision() as i64),
-            number("scale", it.scale()),
+        (Value::Decimal(decimal), _) => vec![
+            ("value", Value::Bytes(decimal.to_be_bytes().into())),
+            number("precision", decimal.precision() as i64),
+            number("scale", decimal.scale()),
         ],
         (Value::Null, _) => Vec::new(),
         _ if is_wrapper(message) => {
@@ -349,15 +353,14 @@ fn put_message(
         _ => return None,
     };
 
-    let part = |(name, value): (&str, Value)| {
-        (
-            Field {
-                name: name.to_owned(),
-                ty: SqlType::Any,
-            },
-            value,
-        )
-    };
-    let (fields, values): (Vec<_>, Vec<_>) = parts.into_iter().map(part).unzip();
+    let mut fields = Vec::with_capacity(parts.len());
+    let mut values = Vec::with_capacity(parts.len());
+    for (name, value) in parts {
+        fields.push(Field {
+            name: name.to_owned(),
+            ty: SqlType::Any,
+        });
+        values.push(value);
+    }
     encode(message, &fields, &values, out).ok()
 }

@@ -32,23 +32,20 @@ fn invalid(why: impl ToString) -> Unread {
     Unread::Invalid(why.to_string().into())
 }
 
+/// The payload as JSON, and whether its schema is Avro.
 fn decode(known: &KnownSchemas, id: SchemaId, payload: &[u8]) -> Result<(String, bool), Unread> {
     let schema = known
         .get(&id)
         .ok_or(Unread::NeedsSchema(id))?
         .as_ref()
         .map_err(invalid)?;
-    Ok((
-        schema.decode(payload).map_err(invalid)?,
-        schema.format() == milena_schema::Format::Avro,
-    ))
+    let json = schema.decode(payload).map_err(invalid)?;
+    Ok((json, schema.format() == milena_schema::Format::Avro))
 }
 
 /// Any key or value as text for people, with the name of its format.
 pub fn as_text(bytes: &[u8], known: &KnownSchemas) -> Result<(&'static str, String), Unread> {
-    if let Some((id, payload)) =
-        SchemaId::split(bytes).filter(|(id, _)| matches!(id, SchemaId::Id(1..)))
-    {
+    if let Some((id @ SchemaId::Id(1..), payload)) = SchemaId::split(bytes) {
         let format = known
             .get(&id)
             .ok_or(Unread::NeedsSchema(id))?
@@ -59,24 +56,22 @@ pub fn as_text(bytes: &[u8], known: &KnownSchemas) -> Result<(&'static str, Stri
         }
     }
 
-    let is_text = |text: &&str| !text.contains(|it: char| it.is_control() && !it.is_whitespace());
-    Ok(
-        match (
-            str::from_utf8(bytes).ok().filter(is_text),
-            bytes.try_into(),
-            bytes.try_into(),
-        ) {
-            (Some(text), ..)
-                if text.starts_with(['{', '[']) && Parser::new(bytes, false).skip().is_ok() =>
-            {
-                ("JSON", text.to_owned())
-            }
-            (Some(text), ..) => ("KAFKA_STRING", text.to_owned()),
-            (_, Ok(four), _) => ("KAFKA_INT", i32::from_be_bytes(four).to_string()),
-            (_, _, Ok(eight)) => ("KAFKA_BIGINT", i64::from_be_bytes(eight).to_string()),
-            _ => ("BYTES", bytes.escape_ascii().to_string()),
-        },
-    )
+    let is_binary = |character: char| character.is_control() && !character.is_whitespace();
+    if let Ok(text) = str::from_utf8(bytes)
+        && !text.contains(is_binary)
+    {
+        let is_json = text.starts_with(['{', '[']) && Parser::new(bytes, false).skip().is_ok();
+        let format = if is_json { "JSON" } else { "KAFKA_STRING" };
+        return Ok((format, text.to_owned()));
+    }
+
+    if let Ok(four) = bytes.try_into() {
+        Ok(("KAFKA_INT", i32::from_be_bytes(four).to_string()))
+    } else if let Ok(eight) = bytes.try_into() {
+        Ok(("KAFKA_BIGINT", i64::from_be_bytes(eight).to_string()))
+    } else {
+        Ok(("BYTES", bytes.escape_ascii().to_string()))
+    }
 }
 
 /// Reads some columns of a key or value.
@@ -94,22 +89,18 @@ pub struct Reader {
 impl Reader {
     /// `slots` has the place in the row for each column, or `None` if it is not read.
     pub fn new(part: &Part, slots: impl IntoIterator<Item = Option<usize>>) -> Result<Reader> {
-        let wanted =
-            part.fields
-                .iter()
-                .zip(slots)
-                .enumerate()
-                .filter_map(|(position, (field, slot))| {
-                    Some((
-                        position,
-                        Wanted {
-                            name: field.name.clone(),
-                            ty: field.ty.clone(),
-                            slot: slot?,
-                        },
-                    ))
-                });
-        let (positions, wanted) = wanted.unzip();
+        let mut wanted = Vec::new();
+        let mut positions = Vec::new();
+        for (position, (field, slot)) in part.fields.iter().zip(slots).enumerate() {
+            let Some(slot) = slot else { continue };
+            wanted.push(Wanted {
+                name: field.name.clone(),
+                ty: field.ty.clone(),
+                slot,
+            });
+            positions.push(position);
+        }
+
         let schema = if part.encoding.format == Format::ProtobufNoSr {
             part.schema("")?
         } else {
@@ -137,11 +128,10 @@ impl Reader {
         match self.part.encoding.format {
             _ if self.wanted.is_empty() => Ok(true),
             // as in ksqlDB, both formats read JSON with and without a schema id
-            Format::Json | Format::JsonSr => self.read_json(
-                SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload),
-                false,
-                row,
-            ),
+            Format::Json | Format::JsonSr => {
+                let json = SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload);
+                self.read_json(json, false, row)
+            }
             _ => self.read_other(bytes, headers, known, row),
         }
     }
@@ -154,6 +144,7 @@ impl Reader {
         row: &mut [Value],
     ) -> Result<bool, Unread> {
         if let Some(schema) = &self.schema {
+            // The 0 stands for the message indexes, and selects the first message.
             let json = schema.decode(&[&[0], bytes].concat()).map_err(invalid)?;
             return self.read_json(json.as_bytes(), false, row);
         }
@@ -178,11 +169,8 @@ impl Reader {
                     )));
                 }
 
-                for (wanted, text) in self
-                    .wanted
-                    .iter()
-                    .zip(self.positions.iter().map(|at| &fields[*at]))
-                {
+                for (wanted, &position) in self.wanted.iter().zip(&self.positions) {
+                    let text = &fields[position];
                     if !text.is_empty() {
                         row[wanted.slot] = from_text(text, &wanted.ty, false)?;
                     }

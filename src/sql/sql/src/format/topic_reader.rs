@@ -62,10 +62,13 @@ impl TopicReader {
                 Err(unknown_schema) => return Err(unknown_schema),
             }
         }
+
         if self.fields.is_empty() && self.whole_value.is_none() {
             return Ok(problem);
         }
-        if let Some(slot) = self.whole_value.filter(|_| self.format == Format::None) {
+        if self.format == Format::None
+            && let Some(slot) = self.whole_value
+        {
             row[slot] = match untyped(value, known) {
                 Err(Unread::Invalid(_)) => as_string(value),
                 read => read?,
@@ -78,9 +81,11 @@ impl TopicReader {
             Err(Unread::Invalid(why)) => Err(why),
             Err(unknown_schema) => return Err(unknown_schema),
         };
+
         if let Some(slot) = self.whole_value {
             row[slot] = as_string(decoded.as_ref().map_or(value, |decoded| &*decoded.json));
         }
+
         if !self.fields.is_empty()
             && let Err(why) = decoded.and_then(|decoded| self.read_fields(&decoded, row))
         {
@@ -90,6 +95,7 @@ impl TopicReader {
             }
             problem = Some(why);
         }
+
         Ok(problem)
     }
 
@@ -119,6 +125,7 @@ impl TopicReader {
                 is_avro: false,
             });
         };
+
         // A JSON topic needs no registry, even if some of its values start as a schema id does.
         if self.format == Format::Json {
             return Ok(Decoded {
@@ -138,6 +145,7 @@ impl TopicReader {
                 is_avro: false,
             });
         }
+
         let json = schema
             .decode(&payload)
             .map_err(|error| Unread::Invalid(error.to_string().into()))?;

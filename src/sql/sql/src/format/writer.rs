@@ -48,11 +48,10 @@ impl Writer {
             },
             (Format::Protobuf | Format::ProtobufNoSr, Some(schema)) => {
                 let (descriptor, indexes) = message(schema, part.encoding.schema_name.as_deref())?;
-                prefix.extend(if prefix.is_empty() {
-                    Vec::new()
-                } else {
-                    indexes
-                });
+                // PROTOBUF_NOSR has neither a schema id nor message indexes.
+                if !prefix.is_empty() {
+                    prefix.extend(indexes);
+                }
                 Model::Protobuf(descriptor)
             }
             _ => Model::Plain,
