@@ -42,9 +42,8 @@ async fn registered(
         None => services.latest(&subject(source, part)).await?,
     };
 
-    if let Some((id, schema)) = found
-        .as_ref()
-        .filter(|(_, schema)| Format::of_schema(schema) != part.encoding.format)
+    if let Some((id, schema)) = &found
+        && Format::of_schema(schema) != part.encoding.format
     {
         let found = Format::of_schema(schema).name();
         let wanted = part.encoding.format.name();
@@ -82,10 +81,13 @@ async fn with_columns(
         let is_bare = part.encoding.format != Format::Protobuf
             && !part.encoding.wraps.unwrap_or(!part.is_key);
         let fields = match infer(&schema, part.encoding.schema_name.as_deref(), keeps_case)? {
-            ty if is_bare => vec![(if part.is_key { "ROWKEY" } else { "ROWVAL" }.to_owned(), ty)],
+            ty if is_bare => {
+                let name = if part.is_key { "ROWKEY" } else { "ROWVAL" };
+                vec![(name.to_owned(), ty)]
+            }
             SqlType::Struct(fields) => fields
                 .iter()
-                .map(|it| (it.name.clone(), it.ty.clone()))
+                .map(|field| (field.name.clone(), field.ty.clone()))
                 .collect(),
             _ => refuse!(
                 "The schema of {} is not a record. Set WRAP_SINGLE_VALUE=false.",
@@ -93,24 +95,20 @@ async fn with_columns(
             ),
         };
 
-        let key = if create.kind == SourceKind::Table {
-            ColumnRole::PrimaryKey
-        } else {
-            ColumnRole::Key
+        let role = match create.kind {
+            _ if !part.is_key => ColumnRole::Value,
+            SourceKind::Table => ColumnRole::PrimaryKey,
+            SourceKind::Stream => ColumnRole::Key,
         };
-        let (role, at) = if part.is_key {
-            (key, 0)
-        } else {
-            (ColumnRole::Value, create.columns.len())
-        };
-        let column = |(name, ty): (String, _)| ColumnDefinition {
-            name: Name::exact(&name),
-            ty,
-            role: role.clone(),
-        };
-        create
-            .columns
-            .splice(at..at, fields.into_iter().map(column));
+        let start = if part.is_key { 0 } else { create.columns.len() };
+        for (position, (name, ty)) in (start..).zip(fields) {
+            let column = ColumnDefinition {
+                name: Name::exact(&name),
+                ty,
+                role: role.clone(),
+            };
+            create.columns.insert(position, column);
+        }
     }
 
     if create.columns.is_empty() {
@@ -135,71 +133,65 @@ fn check_fields(part: &Part, (id, schema): &(i32, Schema)) -> Result<()> {
         )
     };
 
-    let is_in_schema = |column: &&Field| {
-        fields.iter().any(|it| {
-            it.name.eq_ignore_ascii_case(&column.name) && it.ty.base_name() == column.ty.base_name()
-        })
-    };
-
-    match columns.iter().find(|column| !is_in_schema(column)) {
-        Some(Field { name, ty }) => {
-            refuse!("The schema {id} has no field {name} of the type {ty}.")
+    for Field { name, ty } in columns.iter() {
+        let is_in_schema = fields.iter().any(|field| {
+            field.name.eq_ignore_ascii_case(name) && field.ty.base_name() == ty.base_name()
+        });
+        if !is_in_schema {
+            refuse!("The schema {id} has no field {name} of the type {ty}.");
         }
-        None => Ok(()),
     }
+    Ok(())
 }
 
 /// Writes with the registered schema if that has the same columns. Otherwise it registers one for
 /// them.
 async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result<Writer> {
-    let Some(own) = part
-        .schema(&source.name)?
-        .filter(|_| part.encoding.format.in_registry().is_some())
-    else {
-        return Writer::new(part, None);
+    let uses_registry = part.encoding.format.in_registry().is_some();
+    let own = match part.schema(&source.name)? {
+        Some(own) if uses_registry => own,
+        _ => return Writer::new(part, None),
     };
 
-    let fits = |(_, schema): &(i32, Schema)| {
-        let ty = infer(schema, part.encoding.schema_name.as_deref(), false);
-        part.encoding.schema_id.is_some() || ty.is_ok_and(|ty| ty == part.ty())
-    };
-
-    match registered(services, source, part).await?.filter(fits) {
-        Some(found) if part.encoding.schema_id.is_some() => {
-            check_fields(part, &found).and_then(|()| Writer::new(part, Some(found)))
+    if let Some(found) = registered(services, source, part).await? {
+        if part.encoding.schema_id.is_some() {
+            check_fields(part, &found)?;
+            return Writer::new(part, Some(found));
         }
-        Some(found) => Writer::new(part, Some(found)),
-        None => Writer::new(
-            part,
-            Some((services.register(&subject(source, part), &own).await?, own)),
-        ),
+
+        let (_, schema) = &found;
+        let registered_type = infer(schema, part.encoding.schema_name.as_deref(), false);
+        if registered_type.is_ok_and(|ty| ty == part.ty()) {
+            return Writer::new(part, Some(found));
+        }
     }
+
+    let id = services.register(&subject(source, part), &own).await?;
+    Writer::new(part, Some((id, own)))
 }
 
 pub async fn row_writer(services: &dyn Services, source: &Source) -> Result<RowWriter> {
     let key = writer(services, source, &source.key_part()).await?;
-    RowWriter::new(
-        source,
-        [key, writer(services, source, &source.value_part()).await?],
-    )
+    let value = writer(services, source, &source.value_part()).await?;
+    RowWriter::new(source, [key, value])
 }
 
 /// The latest schemas of the inputs whose records are parsed for their time, which cannot wait for
 /// the registry.
 pub async fn likely_schemas(services: &dyn Services, plan: &Plan) -> Result<KnownSchemas> {
     let mut known = KnownSchemas::new();
-    for source in plan
-        .inputs
-        .iter()
-        .map(|input| &input.source)
-        .filter(|source| source.timestamp.is_some())
-    {
-        for part in [source.key_part(), source.value_part()]
-            .iter()
-            .filter(|it| it.encoding.format.in_registry().is_some())
-        {
-            let latest = services.latest(&subject(source, part)).await?;
-            known.extend(latest.map(|(id, schema)| (SchemaId::Id(id), Ok(schema))));
+    for input in &plan.inputs {
+        let source = &input.source;
+        if source.timestamp.is_none() {
+            continue;
+        }
+
+        for part in [source.key_part(), source.value_part()] {
+            if part.encoding.format.in_registry().is_some()
+                && let Some((id, schema)) = services.latest(&subject(source, &part)).await?
+            {
+                known.insert(SchemaId::Id(id), Ok(schema));
+            }
         }
     }
 
@@ -213,22 +205,14 @@ pub async fn persistent_topology(
     around: &Surroundings,
 ) -> Result<Topology> {
     let services = &*around.services;
-    let target = Target::Source(
-        query.sink.clone(),
-        Box::new(row_writer(services, &query.sink).await?),
-    );
-
-    topology(
-        application_id,
-        &query.plan,
-        &target,
-        &likely_schemas(services, &query.plan).await?,
-        around,
-    )
+    let writer = row_writer(services, &query.sink).await?;
+    let target = Target::Source(query.sink.clone(), Box::new(writer));
+    let known = likely_schemas(services, &query.plan).await?;
+    topology(application_id, &query.plan, &target, &known, around)
 }
 
 /// Fails if the topics of the query are missing, or if those of a join have different numbers of
-/// partitions.
+/// partitions. Returns the partitions and replicas of the first.
 pub async fn check_inputs(plan: &Arc<Plan>, around: &Surroundings) -> Result<(i32, i16)> {
     let mut shapes = Vec::new();
     for source in plan.inputs.iter().map(|input| &input.source) {
@@ -248,10 +232,11 @@ pub async fn check_inputs(plan: &Arc<Plan>, around: &Surroundings) -> Result<(i3
         .iter()
         .flat_map(|part| &part.copartitioned)
     {
-        let joined = Vec::from_iter(shapes.iter().filter(|(topic, _)| group.contains(*topic)));
-        if let Some((other, (count, _))) = joined.iter().find(|(_, shape)| shape.0 != joined[0].1.0)
-        {
-            let (first, (expected, _)) = joined[0];
+        let mut joined = shapes.iter().filter(|(topic, _)| group.contains(*topic));
+        let Some((first, (expected, _))) = joined.next() else {
+            continue;
+        };
+        if let Some((other, (count, _))) = joined.find(|(_, (count, _))| count != expected) {
             refuse!(
                 "Can't join the topics {first} and {other}, since their numbers of partitions don't match: {expected} and \
                      {count}. Please repartition either one."
@@ -271,8 +256,10 @@ async fn ensure_topic(
     let options = &source.options;
     let topic = &source.topic;
     if let Some((partitions, replicas)) = services.topic(topic).await? {
-        if options.partitions.is_some_and(|it| it != partitions)
-            || options.replicas.is_some_and(|it| it != replicas)
+        if options
+            .partitions
+            .is_some_and(|wanted| wanted != partitions)
+            || options.replicas.is_some_and(|wanted| wanted != replicas)
         {
             refuse!(
                 "The topic {topic} already exists with {partitions} partitions and {replicas} replicas."
@@ -282,47 +269,37 @@ async fn ensure_topic(
         return Ok(());
     }
 
-    let Some(partitions) = options.partitions.or(like.map(|it| it.0)) else {
+    let (input_partitions, input_replicas) = like.unzip();
+    let Some(partitions) = options.partitions.or(input_partitions) else {
         refuse!(
             "Topic '{topic}' does not exist. If you want to create a new topic for the stream or table, add PARTITIONS \
                  to the WITH clause."
         );
     };
 
-    let policy = match (source.kind, source.window) {
+    let default_policy = match (source.kind, source.window) {
         (SourceKind::Stream, _) => "delete",
         (SourceKind::Table, None) => "compact",
         (SourceKind::Table, Some(_)) => "compact,delete",
     };
-    let mut new = NewTopic::new(
-        topic.as_str(),
-        partitions,
-        options.replicas.or(like.map(|it| it.1)).unwrap_or(-1),
-    );
+    let policy = options.cleanup_policy.as_deref().unwrap_or(default_policy);
+    let replicas = options.replicas.or(input_replicas).unwrap_or(-1);
 
-    new.configs.push((
-        "cleanup.policy".to_owned(),
-        options
-            .cleanup_policy
-            .as_deref()
-            .unwrap_or(policy)
-            .to_owned(),
-    ));
-
-    new.configs.extend(
-        options
-            .retention_ms
-            .map(|ms| ("retention.ms".to_owned(), ms.to_string())),
-    );
+    let mut new = NewTopic::new(topic.as_str(), partitions, replicas);
+    new.configs
+        .push(("cleanup.policy".to_owned(), policy.to_owned()));
+    if let Some(retention_ms) = options.retention_ms {
+        new.configs
+            .push(("retention.ms".to_owned(), retention_ms.to_string()));
+    }
     services.create_topic(new).await
 }
 
 /// Registers schemas for the columns of a declared source, if its topic has none.
 async fn ensure_schemas(services: &dyn Services, source: &Source) -> Result<()> {
     for part in [source.key_part(), source.value_part()] {
-        if let Some(own) = part
-            .schema(&source.name)?
-            .filter(|_| part.encoding.format.in_registry().is_some())
+        if let Some(own) = part.schema(&source.name)?
+            && part.encoding.format.in_registry().is_some()
             && registered(services, source, &part).await?.is_none()
         {
             services.register(&subject(source, &part), &own).await?;
@@ -342,11 +319,11 @@ pub async fn rehearse(
     let mut command = Command {
         statement: parsed.expanded.clone(),
         properties: properties.clone(),
+        key_comparison: KeyComparison::Values,
         ..Command::default()
     };
     let mut statement = parsed.statement.clone();
     let mut after = catalogue.clone();
-    command.key_comparison = KeyComparison::Values;
 
     if let Statement::CreateSource(create) = &parsed.statement
         && catalogue
@@ -366,14 +343,12 @@ pub async fn rehearse(
         .as_ref()
         .and_then(|id| after.queries.get(id).cloned());
 
-    Ok((
-        Prepared {
-            command,
-            expected,
-            query,
-        },
-        after,
-    ))
+    let prepared = Prepared {
+        command,
+        expected,
+        query,
+    };
+    Ok((prepared, after))
 }
 
 /// As [`rehearse`], and then creates what the statement needs.
@@ -399,8 +374,8 @@ pub async fn prepare(
         let like = check_inputs(&query.plan, around).await?;
         row_writer(services, &query.sink).await?;
         ensure_topic(services, &query.sink, Some(like)).await?;
-    } else if let (Statement::CreateSource(create), false) =
-        (&parsed.statement, prepared.expected.is_skipped)
+    } else if let Statement::CreateSource(create) = &parsed.statement
+        && !prepared.expected.is_skipped
     {
         let source = after.source(&create.name)?;
         ensure_topic(services, &source, None).await?;

@@ -62,22 +62,16 @@ impl Processor<Bytes, Bytes> for Parse {
             return Ok(());
         };
 
-        let key = record.key.as_deref();
-        let value = record.value.as_deref();
-        let headers = &record.headers;
-        let partition = origin.partition;
-        let offset = origin.offset;
-        let mut row = Row::new();
-
         let raw = Raw {
-            partition,
-            offset,
+            partition: origin.partition,
+            offset: origin.offset,
             timestamp: record.timestamp,
-            key,
-            value,
-            headers,
+            key: record.key.as_deref(),
+            value: record.value.as_deref(),
+            headers: &record.headers,
         };
 
+        let mut row = Row::new();
         let has_value = loop {
             match self.reader.read(raw, &self.known, &mut row) {
                 Ok(has_value) => break has_value,
@@ -137,15 +131,13 @@ impl Finish {
                 .with_role(ColumnRole::Key)
                 .chain(sink.with_role(ColumnRole::Value))
             {
-                let at = plan
+                let position = plan
                     .select
                     .iter()
-                    .position(|it| it.name == column.name)
+                    .position(|selected| selected.name == column.name)
                     .unwrap_or(0);
-                columns.push((
-                    at,
-                    Some(column.ty.clone()).filter(|ty| ty != plan.select[at].expr.ty()),
-                ));
+                let needs_cast = column.ty != *plan.select[position].expr.ty();
+                columns.push((position, needs_cast.then(|| column.ty.clone())));
             }
 
             let is_same = plan.codec.is_same(&KeyCodec::Topic(sink.key_part()));
@@ -155,15 +147,13 @@ impl Finish {
                 && !plan.keys.is_empty();
         }
 
-        let keys = plan.codec.reader()?;
-        let known = KnownSchemas::new();
         Ok(Finish {
             plan: plan.clone(),
-            keys,
+            keys: plan.codec.reader()?,
             target: target.clone(),
             columns,
             keeps_key,
-            known,
+            known: KnownSchemas::new(),
             around: Surroundings {
                 problems: around.problems.of_results(plan),
                 ..around.clone()
@@ -182,10 +172,11 @@ impl Finish {
     ) -> Result<Row, Unread> {
         let plan = &self.plan;
         let env = self.around.services.env();
-        let mut selected = row.map_or_else(
-            || vec![Value::Null; plan.select.len()],
-            |it| plan.project(it, &env, problems),
-        );
+        let mut selected = match row {
+            Some(row) => plan.project(row, &env, problems),
+            None => vec![Value::Null; plan.select.len()],
+        };
+
         let is_complete = plan.joins.is_empty()
             || plan.partition_by.is_some()
             || matches!(self.target, Target::Client);
@@ -193,18 +184,17 @@ impl Finish {
             return Ok(selected);
         }
 
-        let mut keys = key
-            .map(|key| self.keys.read(key, &self.known))
-            .transpose()?
-            .unwrap_or_default();
+        let mut keys = match key {
+            Some(key) => self.keys.read(key, &self.known)?,
+            None => Row::new(),
+        };
 
         if let Some(exprs) = &plan.partition_by {
             let mut blank = vec![Value::Null; plan.width + plan.table_functions.len()];
             let slots = plan.inputs[0].source.slots(ColumnRole::Key);
-            slots
-                .iter()
-                .zip(keys)
-                .for_each(|(slot, value)| blank[*slot] = value);
+            for (&slot, value) in slots.iter().zip(keys) {
+                blank[slot] = value;
+            }
 
             // each part of the new key that needs only the old key is known
             keys = Row::new();
@@ -219,13 +209,14 @@ impl Finish {
         }
 
         for (value, column) in selected.iter_mut().zip(&plan.select) {
-            let bound = ["WINDOWSTART", "WINDOWEND"]
-                .iter()
-                .position(|name| *name == column.name);
-            if let Some(at) = column.key {
-                *value = keys.get(at).cloned().unwrap_or_default();
-            } else if let Some((at, bounds)) = bound.zip(bounds) {
-                *value = Value::BigInt(bounds[at]);
+            if let Some(position) = column.key {
+                *value = keys.get(position).cloned().unwrap_or_default();
+            } else if let Some([start, end]) = bounds {
+                match column.name.as_str() {
+                    "WINDOWSTART" => *value = Value::BigInt(start),
+                    "WINDOWEND" => *value = Value::BigInt(end),
+                    _ => {}
+                }
             }
         }
 
@@ -237,21 +228,24 @@ impl Finish {
         record: &StreamRecord<Bytes, Row>,
         problems: &Problems,
     ) -> Result<StreamRecord<Bytes, Bytes>, Unread> {
-        let split = self
-            .plan
-            .window
-            .zip(record.key.as_ref())
-            .and_then(|(window, key)| window.split(key));
+        let mut key = record.key.as_deref();
+        let mut bounds = None;
+        if let Some(window) = self.plan.window
+            && let Some(whole) = &record.key
+            && let Some((inner, own_bounds)) = window.split(whole)
+        {
+            key = Some(inner);
+            bounds = Some(own_bounds);
+        }
 
-        let (key, bounds) = split.map_or((record.key.as_deref(), None), |(key, bounds)| {
-            (Some(key), Some(bounds))
-        });
         let selected = self.select(key, bounds, record.value.as_ref(), problems)?;
         let mut timestamp = record.timestamp;
         let headers = record.headers.clone();
+
         let Target::Source(_, writer) = &self.target else {
             let mut value = Vec::new();
             keys::encode(&selected, &mut value);
+            // An empty key marks a deleted row.
             let key = record.value.is_none().then(Bytes::new);
             return Ok(StreamRecord {
                 key,
@@ -261,41 +255,37 @@ impl Finish {
             });
         };
 
-        let column = |(at, ty): &(usize, Option<SqlType>)| match ty {
-            Some(ty) => {
-                cast(&selected[*at], self.plan.select[*at].expr.ty(), ty).map_err(|error| error.0)
-            }
-            None => Ok(selected[*at].clone()),
-        };
-        let columns = self
-            .columns
-            .iter()
-            .map(column)
-            .collect::<Result<Row, _>>()?;
-
+        let mut columns = Row::with_capacity(self.columns.len());
+        for (position, cast_to) in &self.columns {
+            let value = &selected[*position];
+            let from = self.plan.select[*position].expr.ty();
+            columns.push(match cast_to {
+                Some(to) => cast(value, from, to).map_err(|error| error.0)?,
+                None => value.clone(),
+            });
+        }
         let (key_columns, value_columns) = columns.split_at(writer.key_width);
-        let key = match (self.keeps_key, self.plan.window.zip(bounds)) {
-            (true, _) => record.key.clone(),
-            _ if record.key.is_none() && self.plan.partition_by.is_none() => None,
-            _ if record.value.is_none()
-                && self.plan.partition_by.is_some()
-                && key_columns.iter().all(Value::is_null) =>
-            {
-                None
-            }
-            (false, None) => writer.key.write(key_columns)?,
-            (false, Some((window, bounds))) => writer
-                .key
-                .write(key_columns)?
-                .map(|key| window.join(&key, bounds).into()),
+
+        let has_no_key = if self.plan.partition_by.is_some() {
+            record.value.is_none() && key_columns.iter().all(Value::is_null)
+        } else {
+            record.key.is_none()
+        };
+        let key = if self.keeps_key {
+            record.key.clone()
+        } else if has_no_key {
+            None
+        } else if let Some((window, bounds)) = self.plan.window.zip(bounds) {
+            let key = writer.key.write(key_columns)?;
+            key.map(|key| window.join(&key, bounds).into())
+        } else {
+            writer.key.write(key_columns)?
         };
 
         let mut value = None;
         if record.value.is_some() {
-            (value, timestamp) = (
-                writer.value.write(value_columns)?,
-                writer.time(&columns)?.unwrap_or(timestamp),
-            );
+            value = writer.value.write(value_columns)?;
+            timestamp = writer.time(&columns)?.unwrap_or(timestamp);
         }
 
         Ok(StreamRecord {

@@ -28,7 +28,7 @@ fn key_exprs(input: &Input) -> Vec<Expr> {
     input
         .source
         .with_role(ColumnRole::Key)
-        .map(|(_, it)| Expr::column(Some(&input.alias), &it.name))
+        .map(|(_, column)| Expr::column(Some(&input.alias), &column.name))
         .collect()
 }
 
@@ -105,15 +105,11 @@ pub fn join(
         add(&mut plan, &mut columns, join, right, &key_name)?;
     }
 
-    let scope = Scope::new(columns);
-    Ok((
-        plan,
-        if source.is_topic {
-            scope.ignoring_case()
-        } else {
-            scope
-        },
-    ))
+    let mut scope = Scope::new(columns);
+    if source.is_topic {
+        scope = scope.ignoring_case();
+    }
+    Ok((plan, scope))
 }
 
 /// The sides of the condition: that of the earlier inputs, then that of the new one, which starts
@@ -132,9 +128,12 @@ fn sides<'a>(join: &'a Join, scope: &Scope, offset: usize) -> Result<[(&'a Expr,
     sides.sort_by_key(|(_, bound)| bound.columns().first().copied());
 
     let [(_, left), (_, right)] = &sides;
-    if left.columns().last().is_none_or(|last| *last >= offset)
-        || right.columns().first().is_none_or(|it| *it < offset)
-    {
+    let left_is_earlier = left.columns().last().is_some_and(|&last| last < offset);
+    let right_is_new = right
+        .columns()
+        .first()
+        .is_some_and(|&first| first >= offset);
+    if !left_is_earlier || !right_is_new {
         refuse!(join.on.at; "One side of the join condition must use only {}, and the other only earlier sources.",
             alias(&join.right));
     } else if left.ty() != right.ty() {
@@ -154,13 +153,14 @@ fn check(
 
     let source = &right.source;
     let keeps_right = matches!(join.kind, JoinKind::Right | JoinKind::Full);
-    let is_session = |window: Option<KeyWindow>| window.map(|it| it == KeyWindow::Session);
+    let is_session = |window: Option<KeyWindow>| window.map(|kind| kind == KeyWindow::Session);
+    let is_self_join = plan
+        .inputs
+        .iter()
+        .any(|input| input.alias == right.alias || input.source.topic == source.topic);
+
     let problem = match (plan.kind, source.kind) {
-        _ if plan
-            .inputs
-            .iter()
-            .any(|it| it.alias == right.alias || it.source.topic == source.topic) =>
-        {
+        _ if is_self_join => {
             "A query cannot join two sources with the same topic or alias: self-joins are not supported"
         }
         (Table, Stream) => {
@@ -190,6 +190,7 @@ fn check(
     refuse!(join.at; "{problem}.")
 }
 
+/// Joins `right` to the plan, and appends its columns to `columns`.
 fn add(
     plan: &mut Plan,
     columns: &mut Vec<Column>,
@@ -202,24 +203,26 @@ fn add(
     columns.extend(own_columns.clone());
     let scope = Scope::new(columns.clone());
     let [(left_expr, left), (right_expr, joined_right)] = sides(join, &scope, right.offset)?;
-    let left_is_key =
-        matches!(&plan.keys[..], [key] if key.iter().any(|it| scope.same(it, left_expr)));
+
+    let left_is_key = match &plan.keys[..] {
+        [spellings] => spellings.iter().any(|key| scope.same(key, left_expr)),
+        _ => false,
+    };
     let right_is_key = matches!(&key_exprs(&right)[..], [key] if scope.same(key, right_expr));
     check(plan, join, &right, [left_is_key, right_is_key])?;
 
-    let own = KeyCodec::Topic(source.key_part());
+    // Both sides need the same key bytes. A side that has usable ones is not repartitioned.
+    let right_codec = KeyCodec::Topic(source.key_part());
     let is_foreign = plan.kind == SourceKind::Table && !left_is_key;
-    let is_usable = |codec: &KeyCodec, is_key| {
-        (is_key && (codec.is_joinable(plan.comparison) || plan.window.is_some()))
-            .then(|| codec.clone())
-    };
-
-    let codec = match (
-        is_usable(&plan.codec, left_is_key),
-        is_usable(&own, right_is_key),
-    ) {
-        (Some(left), _) if plan.kind == source.kind => left,
-        (left, right) => right.or(left).unwrap_or(KeyCodec::Internal),
+    let is_usable = |codec: &KeyCodec| codec.is_joinable(plan.comparison) || plan.window.is_some();
+    let left_is_usable = left_is_key && is_usable(&plan.codec);
+    let right_is_usable = right_is_key && is_usable(&right_codec);
+    let codec = if left_is_usable && (plan.kind == source.kind || !right_is_usable) {
+        plan.codec.clone()
+    } else if right_is_usable {
+        right_codec.clone()
+    } else {
+        KeyCodec::Internal
     };
 
     let rekey = |expr: BoundExpr| Rekey {
@@ -228,7 +231,7 @@ fn add(
     };
 
     let left_stays = left_is_key && plan.codec.is_same(&codec);
-    let right_stays = right_is_key && own.is_same(&codec);
+    let right_stays = right_is_key && right_codec.is_same(&codec);
     if plan.window.is_some() && !(left_stays && right_stays) {
         refuse!(join.at; "Windowed sources can only be joined if their keys have the same format, without a registry.");
     } else if !right_stays {
@@ -256,10 +259,11 @@ fn add(
 
         if !is_column(&keys[0]) || join.kind == JoinKind::Full {
             // the key of an earlier join can no longer be named
-            columns
-                .iter_mut()
-                .filter(|it| it.qualifier.is_none())
-                .for_each(|it| it.name.push('\0'));
+            for column in columns.iter_mut() {
+                if column.qualifier.is_none() {
+                    column.name.push('\0');
+                }
+            }
             columns.push(Column::new(key_name, left.ty().clone()));
             keys = vec![Expr::column(None, key_name)];
             step.synthetic_key = Some([left, joined_right]);
@@ -279,5 +283,7 @@ fn add(
     plan.width = columns.len();
     plan.joins.push(step);
     plan.inputs.push(right);
+
+    milena_probe::always!(plan.inputs.len() == plan.joins.len() + 1);
     Ok(())
 }

@@ -31,11 +31,17 @@ pub enum KeyCodec {
 }
 
 pub fn encode(values: &[Value], out: &mut Vec<u8>) {
-    values.iter().for_each(|value| value.encode(out));
+    for value in values {
+        value.encode(out);
+    }
 }
 
 pub fn decode(mut bytes: &[u8]) -> Option<Row> {
-    std::iter::from_fn(|| (!bytes.is_empty()).then(|| Value::decode(&mut bytes))).collect()
+    let mut row = Row::new();
+    while !bytes.is_empty() {
+        row.push(Value::decode(&mut bytes)?);
+    }
+    Some(row)
 }
 
 impl KeyCodec {
@@ -50,23 +56,31 @@ impl KeyCodec {
         if comparison == KeyComparison::Values {
             return self.is_canonical();
         }
-        let has_fields = |part: &Part| part.ty().contains(&|ty| matches!(ty, SqlType::Struct(_)));
-        !self.uses_registry()
-            && !matches!(self, KeyCodec::Topic(part) if part.encoding.format == Format::Json && has_fields(part))
+        let KeyCodec::Topic(part) = self else {
+            return true;
+        };
+
+        let has_json_fields = part.encoding.format == Format::Json
+            && part.ty().contains(&|ty| matches!(ty, SqlType::Struct(_)));
+        !self.uses_registry() && !has_json_fields
     }
 
     /// Whether a key has only one spelling, whatever has written it.
     pub fn is_canonical(&self) -> bool {
-        !matches!(self, KeyCodec::Topic(part) if part.encoding.format != Format::Kafka)
+        match self {
+            KeyCodec::Internal => true,
+            KeyCodec::Topic(part) => part.encoding.format == Format::Kafka,
+        }
     }
 
     /// Whether equal keys have the same bytes in both.
     pub fn is_same(&self, other: &KeyCodec) -> bool {
         match (self, other) {
-            (KeyCodec::Topic(one), KeyCodec::Topic(other)) => {
-                (&one.encoding, one.ty()) == (&other.encoding, other.ty()) && !self.uses_registry()
+            (KeyCodec::Topic(left), KeyCodec::Topic(right)) => {
+                left.encoding == right.encoding && left.ty() == right.ty() && !self.uses_registry()
             }
-            _ => matches!((self, other), (KeyCodec::Internal, KeyCodec::Internal)),
+            (KeyCodec::Internal, KeyCodec::Internal) => true,
+            _ => false,
         }
     }
 
@@ -75,10 +89,8 @@ impl KeyCodec {
             return Ok(KeyReader(None));
         };
 
-        Ok(KeyReader(Some((
-            Reader::new(part, (0..).map(Some))?,
-            part.fields.len(),
-        ))))
+        let reader = Reader::new(part, (0..).map(Some))?;
+        Ok(KeyReader(Some((reader, part.fields.len()))))
     }
 
     pub fn writer(&self) -> Result<KeyWriter> {
@@ -131,6 +143,7 @@ impl milena_streams::Format<Bytes> for Respell {
     }
 }
 
+/// The reader of a topic's keys and their number of columns; `None` for internal keys.
 #[derive(Clone)]
 pub struct KeyReader(Option<(Reader, usize)>);
 
@@ -140,7 +153,8 @@ impl KeyReader {
             return decode(key).ok_or_else(|| Unread::Invalid("an internal key is damaged".into()));
         };
         let mut row = vec![Value::Null; *width];
-        reader.read(key, &[], known, &mut row).map(|_| row)
+        reader.read(key, &[], known, &mut row)?;
+        Ok(row)
     }
 }
 

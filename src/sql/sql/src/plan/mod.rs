@@ -148,18 +148,15 @@ fn calls<'a>(
 }
 
 fn check_clauses(query: &Query, purpose: Purpose) -> Result<()> {
+    let has_sessions = query
+        .window
+        .is_some_and(|window| matches!(window.kind, WindowKind::Session { .. }));
     let problem = match purpose {
         Purpose::Scan if !query.joins.is_empty() => "A query with JOIN needs EMIT CHANGES",
         Purpose::Scan if !query.partition_by.is_empty() => {
             "A query with PARTITION BY needs EMIT CHANGES"
         }
-        Purpose::Scan
-            if query
-                .window
-                .is_some_and(|it| matches!(it.kind, WindowKind::Session { .. })) =>
-        {
-            "A query with WINDOW SESSION needs EMIT CHANGES"
-        }
+        Purpose::Scan if has_sessions => "A query with WINDOW SESSION needs EMIT CHANGES",
         Purpose::Push | Purpose::Persistent if !query.order_by.is_empty() => {
             "ORDER BY is only for queries that end, not for those that emit changes"
         }
@@ -198,44 +195,37 @@ impl Plan {
         let items = select::expand(query, &plan, &scope, purpose)?;
         let resolved = select::resolve_aliases(query, &items, &scope, purpose)?;
         let query = &resolved;
-        plan.filter = query
-            .filter
-            .as_ref()
-            .map(|filter| scope.bind_condition(filter))
-            .transpose()?;
-        plan.steps
-            .extend(query.filter.iter().map(|filter| format!("FILTER {filter}")));
 
-        let sorts = query.order_by.iter().map(|it| &it.expr);
-        let results = Vec::from_iter(
-            items
-                .iter()
-                .map(|(_, expr)| expr)
-                .chain(&query.having)
-                .chain(sorts),
-        );
+        if let Some(filter) = &query.filter {
+            plan.filter = Some(scope.bind_condition(filter)?);
+            plan.steps.push(format!("FILTER {filter}"));
+        }
+
+        // Table functions and aggregates can stand in any of these.
+        let mut results = Vec::from_iter(items.iter().map(|(_, expr)| expr));
+        results.extend(&query.having);
+        results.extend(query.order_by.iter().map(|item| &item.expr));
+
         let scope = plan.add_table_functions(scope, &results)?;
         let scope = plan.add_grouping(query, scope, &results, purpose)?;
         plan.add_partition_by(query, &scope)?;
-        plan.select = select::bind(&items, &plan.keys, &scope)?;
-        plan.steps.push(format!(
-            "PROJECT {}",
-            list(items.iter().map(|(_, expr)| expr))
-        ));
 
-        for it in &query.order_by {
-            let descending = it.descending;
-            let nulls_first = it.nulls_first;
+        plan.select = select::bind(&items, &plan.keys, &scope)?;
+        let projected = list(items.iter().map(|(_, expr)| expr));
+        plan.steps.push(format!("PROJECT {projected}"));
+
+        for item in &query.order_by {
             plan.order_by.push(Sort {
-                expr: scope.bind(&it.expr)?,
-                descending,
-                nulls_first,
+                expr: scope.bind(&item.expr)?,
+                descending: item.descending,
+                nulls_first: item.nulls_first,
             });
-            plan.steps.push(format!("SORT {}", it.expr));
+            plan.steps.push(format!("SORT {}", item.expr));
+        }
+        if let Some(limit) = query.limit {
+            plan.steps.push(format!("LIMIT {limit}"));
         }
 
-        plan.steps
-            .extend(query.limit.map(|limit| format!("LIMIT {limit}")));
         Ok(plan)
     }
 
@@ -268,9 +258,9 @@ impl Plan {
     ) -> Result<Scope> {
         let calls = calls(&scope, results, aggregate_calls);
         if calls.is_empty() {
-            results
-                .iter()
-                .try_for_each(|expr| milena_sql_core::check_function_names(expr))?;
+            for expr in results {
+                milena_sql_core::check_function_names(expr)?;
+            }
         }
 
         if query.group_by.is_empty() && calls.is_empty() {
@@ -282,23 +272,19 @@ impl Plan {
             refuse!(calls[0].at; "Use of the aggregate {} requires a GROUP BY clause.", calls[0]);
         } else if purpose != Purpose::Scan && calls.is_empty() {
             refuse!(query.at; "GROUP BY requires aggregate functions in either the SELECT or HAVING clause.");
-        } else if let Some(window) = query.window.filter(|_| self.kind == SourceKind::Table) {
+        } else if self.kind == SourceKind::Table
+            && let Some(window) = query.window
+        {
             refuse!(window.at; "Windowed aggregations on tables are not supported.");
         }
 
-        let keys = query
-            .group_by
-            .iter()
-            .map(|expr| scope.bind(expr))
-            .collect::<Result<Vec<_>, _>>()?;
-
-        let mut columns = Vec::from_iter(
-            query
-                .group_by
-                .iter()
-                .cloned()
-                .zip(keys.iter().map(|it| it.ty().clone())),
-        );
+        let mut keys = Vec::new();
+        let mut columns = Vec::new();
+        for expr in &query.group_by {
+            let key = scope.bind(expr)?;
+            columns.push((expr.clone(), key.ty().clone()));
+            keys.push(key);
+        }
 
         let mut aggregates = Vec::new();
         for call in &calls {
@@ -310,9 +296,12 @@ impl Plan {
             aggregates.push(aggregate);
         }
 
-        let bounds =
-            ["WINDOWSTART", "WINDOWEND"].map(|name| (Expr::column(None, name), SqlType::BigInt));
-        columns.extend(bounds.into_iter().filter(|_| query.window.is_some()));
+        if query.window.is_some() {
+            for name in ["WINDOWSTART", "WINDOWEND"] {
+                columns.push((Expr::column(None, name), SqlType::BigInt));
+            }
+        }
+
         let is_key =
             |(expr, key): (&Expr, &Vec<Expr>)| key.iter().any(|other| scope.same(expr, other));
         let has_key =
@@ -320,6 +309,7 @@ impl Plan {
         let is_plain =
             self.kind == SourceKind::Stream && self.window.is_none() && self.codec.is_canonical();
         let keeps_key = has_key && is_plain && !keys.is_empty();
+
         let scope = scope.grouped(columns);
         let having = query
             .having
@@ -328,30 +318,28 @@ impl Plan {
             .transpose()?;
         let window = query.window;
         let is_final = query.emit == Some(Emit::Final);
-        let is_ordered = calls.iter().any(
-            |it| matches!(&it.kind, ExprKind::Call { name, .. } if name.ends_with("_BY_OFFSET")),
-        );
+        let is_ordered = calls.iter().any(|call| match &call.kind {
+            ExprKind::Call { name, .. } => name.ends_with("_BY_OFFSET"),
+            _ => false,
+        });
 
-        // an old row is taken out of its group if it passes the filter
-        self.state.push_str(&list(
-            query
-                .filter
-                .iter()
-                .filter(|_| self.kind == SourceKind::Table),
-        ));
+        // The state of a table's groups depends on the filter: an old row is taken out of its group
+        // if it passes.
+        if self.kind == SourceKind::Table {
+            self.state.push_str(&list(&query.filter));
+        }
 
-        let shape = window.map_or(String::new(), |it| format!(" WINDOW {:?}", it.kind));
+        let shape = window.map_or(String::new(), |window| format!(" WINDOW {:?}", window.kind));
         let step = format!(
             "AGGREGATE {} GROUP BY {}{shape}",
             list(calls),
             list(&query.group_by)
         );
         self.state.push_str(&format!("{step} {is_final}"));
-        self.steps.extend(
-            [step]
-                .into_iter()
-                .chain(query.having.iter().map(|it| format!("FILTER {it}"))),
-        );
+        self.steps.push(step);
+        if let Some(having) = &query.having {
+            self.steps.push(format!("FILTER {having}"));
+        }
 
         self.grouping = Some(Grouping {
             keys,
@@ -396,6 +384,7 @@ impl Plan {
             .map(|expr| scope.bind(expr))
             .collect::<Result<Vec<_>, _>>()?;
 
+        // `PARTITION BY NULL` drops the key.
         if let [only] = &keys[..]
             && *only.ty() == SqlType::Null
         {
@@ -414,15 +403,19 @@ impl Plan {
 
     /// The columns of the topic that it writes: those of the key, then the others.
     pub fn sink_columns(&self) -> Result<Vec<SourceColumn>> {
-        let column = |it: &Selected, role| SourceColumn {
-            name: it.name.clone(),
-            ty: it.expr.ty().clone(),
+        let column = |selected: &Selected, role| SourceColumn {
+            name: selected.name.clone(),
+            ty: selected.expr.ty().clone(),
             role,
         };
 
         let mut columns = Vec::new();
         for (index, key) in self.keys.iter().enumerate() {
-            match Vec::from_iter(self.select.iter().filter(|it| it.key == Some(index)))[..] {
+            let copies = self
+                .select
+                .iter()
+                .filter(|selected| selected.key == Some(index));
+            match Vec::from_iter(copies)[..] {
                 [only] => columns.push(column(only, ColumnRole::Key)),
                 [] => refuse!(
                     "Key missing from projection: the query must include {} in its select list.",
@@ -435,12 +428,11 @@ impl Plan {
             }
         }
 
-        columns.extend(
-            self.select
-                .iter()
-                .filter(|it| it.key.is_none())
-                .map(|it| column(it, ColumnRole::Value)),
-        );
+        for selected in &self.select {
+            if selected.key.is_none() {
+                columns.push(column(selected, ColumnRole::Value));
+            }
+        }
         if columns.len() == self.keys.len() {
             refuse!("The projection contains no value columns.");
         }
@@ -459,8 +451,8 @@ impl Plan {
                 wanted.extend(grouping.aggregates.iter().flat_map(Aggregate::columns));
             }
             None => {
-                wanted.extend(self.select.iter().flat_map(|it| it.expr.columns()));
-                wanted.extend(self.order_by.iter().flat_map(|it| it.expr.columns()));
+                wanted.extend(self.select.iter().flat_map(|column| column.expr.columns()));
+                wanted.extend(self.order_by.iter().flat_map(|sort| sort.expr.columns()));
             }
         }
 

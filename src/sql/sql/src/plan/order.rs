@@ -77,10 +77,8 @@ impl InputOrder {
     pub fn new(plan: &Plan, known: &KnownSchemas, limits: TopicLimits) -> Result<InputOrder> {
         let mut inputs = Vec::new();
         for input in &plan.inputs {
-            inputs.push((
-                input.source.topic.clone(),
-                TimeReader::new(plan, &input.source, known)?,
-            ));
+            let reader = TimeReader::new(plan, &input.source, known)?;
+            inputs.push((input.source.topic.clone(), reader));
         }
 
         Ok(InputOrder {

@@ -101,10 +101,8 @@ impl Problems {
     pub fn report(&self, problem: impl Display) {
         let mut message = problem.to_string();
         if message.len() > MESSAGE_BYTES_MAX {
-            message = format!(
-                "{}…",
-                &message[..message.floor_char_boundary(MESSAGE_BYTES_MAX)]
-            );
+            let end = message.floor_char_boundary(MESSAGE_BYTES_MAX);
+            message = format!("{}…", &message[..end]);
         }
 
         let count = self.seen.with_now(|seen| {
@@ -116,10 +114,11 @@ impl Problems {
             if seen.latest.len() == LATEST_MAX {
                 seen.latest.pop_front();
             }
-
             seen.latest.push_back(message.clone());
+            milena_probe::always!(seen.latest.len() <= LATEST_MAX);
             seen.count
         });
+
         if let Some(query) = &self.logged_as
             && Problems::is_worth_announcing(count - 1, count)
         {
@@ -135,11 +134,8 @@ impl Problems {
             Subject::Inputs(inputs) => {
                 for (topic, start) in inputs.iter() {
                     if let Some(origin) = origin_of(topic, row.get(*start..).unwrap_or_default()) {
-                        _ = write!(
-                            name,
-                            "{}{origin}",
-                            if name.is_empty() { "" } else { " joined with " }
-                        );
+                        let separator = if name.is_empty() { "" } else { " joined with " };
+                        _ = write!(name, "{separator}{origin}");
                     }
                 }
             }

@@ -26,16 +26,12 @@ pub struct Raw<'a> {
 impl Raw<'_> {
     #[inline]
     pub fn of(partition: i32, record: &Record) -> Raw<'_> {
-        let key = record.key.as_deref();
-        let value = record.value.as_deref();
-        let offset = record.offset.get();
-        let timestamp = record.timestamp.get();
         Raw {
             partition,
-            offset,
-            timestamp,
-            key,
-            value,
+            offset: record.offset.get(),
+            timestamp: record.timestamp.get(),
+            key: record.key.as_deref(),
+            value: record.value.as_deref(),
             headers: &record.headers,
         }
     }
@@ -87,14 +83,16 @@ impl RowReader {
                 .map(|slot| Some(slot).filter(is_wanted))
         };
 
-        let headers =
-            (source.first_slot()..)
-                .zip(&source.columns)
-                .filter_map(|(slot, it)| match &it.role {
-                    ColumnRole::Headers if is_wanted(&slot) => Some((slot, None)),
-                    ColumnRole::Header(key) if is_wanted(&slot) => Some((slot, Some(key.clone()))),
-                    _ => None,
-                });
+        let mut headers = Vec::new();
+        for (slot, column) in (source.first_slot()..).zip(&source.columns) {
+            match &column.role {
+                ColumnRole::Headers if is_wanted(&slot) => headers.push((slot, None)),
+                ColumnRole::Header(key) if is_wanted(&slot) => {
+                    headers.push((slot, Some(key.clone())))
+                }
+                _ => {}
+            }
+        }
 
         Ok(RowReader {
             key: Reader::new(&source.key_part(), slots(ColumnRole::Key))?,
@@ -104,7 +102,7 @@ impl RowReader {
                 .then(|| source.topic_reader(|slot| is_wanted(&slot))),
             problems: None,
             window: source.window,
-            headers: headers.collect(),
+            headers,
             width: source.width(),
             wanted: (3..source.width()).filter(is_wanted).collect(),
             timestamp,
@@ -131,7 +129,9 @@ impl RowReader {
             row.resize(self.width, Value::Null);
         }
 
-        self.wanted.iter().for_each(|slot| row[*slot] = Value::Null);
+        for &slot in &self.wanted {
+            row[slot] = Value::Null;
+        }
         row[0] = Value::BigInt(record.timestamp);
         row[1] = Value::Int(record.partition);
         row[2] = Value::BigInt(record.offset);
@@ -180,7 +180,7 @@ impl RowReader {
         };
 
         let has_value = self.value.read(value, record.headers, known, row)?;
-        if let Some(timestamp) = self.timestamp.as_ref().filter(|_| has_value) {
+        if has_value && let Some(timestamp) = &self.timestamp {
             row[0] = Value::BigInt(time_of(row, timestamp)?);
         }
 
@@ -220,11 +220,17 @@ impl RowWriter {
     pub fn new(source: &Source, [key, value]: [Writer; 2]) -> Result<RowWriter> {
         let keys = source.slots(ColumnRole::Key);
         let order = [keys.clone(), source.slots(ColumnRole::Value)].concat();
-        let position = |(slot, pattern)| Some((order.iter().position(|it| *it == slot)?, pattern));
+        let mut timestamp = None;
+        if let Some((time_slot, pattern)) = source.timestamp_slot()?
+            && let Some(position) = order.iter().position(|&slot| slot == time_slot)
+        {
+            timestamp = Some((position, pattern));
+        }
+
         Ok(RowWriter {
             key,
             value,
-            timestamp: source.timestamp_slot()?.and_then(position),
+            timestamp,
             key_width: keys.len(),
         })
     }

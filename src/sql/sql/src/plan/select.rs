@@ -45,9 +45,8 @@ pub fn expand(
                 let Some(input) = plan.inputs.iter().find(|input| input.alias == name.text) else {
                     let error =
                         SqlError::new(*at, format!("{} is not a source of this query.", name.text));
-                    return Err(error
-                        .suggest(&name.text, plan.inputs.iter().map(|it| it.alias.as_str()))
-                        .into());
+                    let aliases = plan.inputs.iter().map(|input| input.alias.as_str());
+                    return Err(error.suggest(&name.text, aliases).into());
                 };
                 items.extend(all(input, query, purpose, *at));
             }
@@ -55,8 +54,7 @@ pub fn expand(
                 qualifier: None,
                 at,
             } => {
-                // keys that are no column of a source
-
+                // First come the keys that are no column of a source.
                 for expr in &query.partition_by {
                     match &expr.kind {
                         ExprKind::Column { name, .. }
@@ -69,21 +67,19 @@ pub fn expand(
                     }
                 }
 
-                let is_key = |name: &str| {
-                    plan.keys
-                        .iter()
-                        .any(|key| key.contains(&Expr::column(None, name)))
-                };
-                let synthetic = scope
-                    .columns()
-                    .iter()
-                    .filter(|it| it.qualifier.is_none() && is_key(&it.name));
-                items.extend(synthetic.map(|it| (it.name.clone(), Expr::column(None, &it.name))));
-                items.extend(
-                    plan.inputs
-                        .iter()
-                        .flat_map(|input| all(input, query, purpose, *at)),
-                );
+                for column in scope.columns() {
+                    if column.qualifier.is_some() {
+                        continue;
+                    }
+                    let expr = Expr::column(None, &column.name);
+                    if plan.keys.iter().any(|key| key.contains(&expr)) {
+                        items.push((column.name.clone(), expr));
+                    }
+                }
+
+                for input in &plan.inputs {
+                    items.extend(all(input, query, purpose, *at));
+                }
             }
             SelectItem::Fields(base) => {
                 let SqlType::Struct(fields) = scope.bind(base)?.ty().clone() else {
@@ -115,12 +111,11 @@ fn name_of(expr: &Expr, plan: &Plan, scope: &Scope, names: &mut ColumnNames) -> 
         ExprKind::Column { qualifier, name } => match scope.resolve(qualifier.as_ref(), name) {
             Ok(index) => {
                 let column = &scope.columns()[index];
-                let is_shared = scope
+                let namesakes = scope
                     .columns()
                     .iter()
-                    .filter(|other| other.name == column.name)
-                    .count()
-                    > 1;
+                    .filter(|other| other.name == column.name);
+                let is_shared = namesakes.count() > 1;
 
                 match &column.qualifier {
                     Some(alias) if is_shared => format!("{alias}_{}", column.name),
@@ -141,40 +136,40 @@ fn all(input: &Input, query: &Query, purpose: Purpose, at: Position) -> Vec<(Str
     let source = &input.source;
     let is_join = !query.joins.is_empty();
 
-    let named = |is_key| {
-        source
-            .columns
-            .iter()
-            .filter(move |it| (it.role == ColumnRole::Key) == is_key)
-            .map(|it| &*it.name)
-    };
+    let mut keys = Vec::new();
+    let mut values = Vec::new();
+    for column in &source.columns {
+        if column.role == ColumnRole::Key {
+            keys.push(column.name.as_str());
+        } else {
+            values.push(column.name.as_str());
+        }
+    }
+    if source.window.is_some() && (is_join || purpose != Purpose::Persistent) {
+        keys.extend(["WINDOWSTART", "WINDOWEND"]);
+    }
 
-    let has_bounds = source.window.is_some() && (is_join || purpose != Purpose::Persistent);
-    let bounds = ["WINDOWSTART", "WINDOWEND"]
-        .into_iter()
-        .filter(|_| has_bounds);
+    // After `PARTITION BY`, the old key follows the values.
     let names = if query.partition_by.is_empty() {
-        Vec::from_iter(named(true).chain(bounds).chain(named(false)))
+        [keys, values]
     } else {
-        Vec::from_iter(named(false).chain(named(true)).chain(bounds))
+        [values, keys]
     };
 
-    let item = |name: &str| {
+    let mut items = Vec::new();
+    for name in names.concat() {
         let shown = if is_join {
             format!("{}_{name}", input.alias)
         } else {
             name.to_owned()
         };
-
-        (
-            shown,
-            Expr {
-                at,
-                ..Expr::column(Some(&input.alias), name)
-            },
-        )
-    };
-    names.into_iter().map(item).collect()
+        let expr = Expr {
+            at,
+            ..Expr::column(Some(&input.alias), name)
+        };
+        items.push((shown, expr));
+    }
+    items
 }
 
 /// In a scan, `GROUP BY`, `HAVING` and `ORDER BY` may name an entry of the select list, and the
@@ -208,20 +203,23 @@ pub fn resolve_aliases(
             return None;
         };
 
-        let item = items
+        let (_, item) = items
             .iter()
-            .find(|(alias, _)| alias.eq_ignore_ascii_case(&name.text));
-        item.filter(|_| prefers_alias || scope.resolve(None, name).is_err())
-            .map(|(_, expr)| expr)
+            .find(|(alias, _)| alias.eq_ignore_ascii_case(&name.text))?;
+        let is_meant = prefers_alias || scope.resolve(None, name).is_err();
+        is_meant.then_some(item)
     };
 
-    let sorts = query.order_by.iter_mut().map(|it| (&mut it.expr, true));
-    for (expr, prefers_alias) in query.group_by.iter_mut().map(|it| (it, false)).chain(sorts) {
+    // Where a column and an alias have one name, `GROUP BY` means the column and `ORDER BY` the
+    // alias.
+    let groups = query.group_by.iter_mut().map(|expr| (expr, false));
+    let sorts = query.order_by.iter_mut().map(|sort| (&mut sort.expr, true));
+    for (expr, prefers_alias) in groups.chain(sorts) {
         if let ExprKind::Literal(Value::Int(position)) = expr.kind {
-            let Some((_, item)) = usize::try_from(position)
+            let index = usize::try_from(position)
                 .ok()
-                .and_then(|it| items.get(it.checked_sub(1)?))
-            else {
+                .and_then(|position| position.checked_sub(1));
+            let Some((_, item)) = index.and_then(|index| items.get(index)) else {
                 refuse!(expr.at; "The select list has no column {position}.");
             };
             *expr = repeat(item)?;
@@ -230,13 +228,8 @@ pub fn resolve_aliases(
         }
     }
 
-    let mut open = Vec::from_iter(
-        query
-            .having
-            .iter_mut()
-            .chain(query.order_by.iter_mut().map(|it| &mut it.expr)),
-    );
-
+    let mut open = Vec::from_iter(&mut query.having);
+    open.extend(query.order_by.iter_mut().map(|sort| &mut sort.expr));
     while let Some(expr) = open.pop() {
         match aliased(expr, false) {
             Some(item) => *expr = repeat(item)?,
@@ -251,23 +244,23 @@ pub fn resolve_aliases(
 /// one.
 pub fn unqualify_bounds(query: &Query) -> Query {
     let mut query = query.clone();
-    let selected = query.select.iter_mut().filter_map(|item| {
-        if let SelectItem::Expr { expr, .. } = item {
-            Some(expr)
-        } else {
-            None
-        }
-    });
+    if query.window.is_none() {
+        return query;
+    }
 
-    let mut open = Vec::from_iter(
-        selected
-            .chain(&mut query.having)
-            .filter(|_| query.window.is_some()),
-    );
+    let mut open = Vec::new();
+    for item in &mut query.select {
+        if let SelectItem::Expr { expr, .. } = item {
+            open.push(expr);
+        }
+    }
+    open.extend(&mut query.having);
 
     while let Some(expr) = open.pop() {
-        if let ExprKind::Column { qualifier, name } = &mut expr.kind {
-            qualifier.take_if(|_| PSEUDO_COLUMNS[3..].contains(&name.text.as_str()));
+        if let ExprKind::Column { qualifier, name } = &mut expr.kind
+            && PSEUDO_COLUMNS[3..].contains(&name.text.as_str())
+        {
+            *qualifier = None;
         }
         open.extend(expr.children_mut());
     }
@@ -280,8 +273,10 @@ pub fn unqualify_bounds(query: &Query) -> Query {
 pub fn bind(items: &[(String, Expr)], keys: &[Vec<Expr>], scope: &Scope) -> Result<Vec<Selected>> {
     let is_selected = |key: &&Expr| items.iter().any(|(_, expr)| scope.same(expr, key));
     let chosen = Vec::from_iter(keys.iter().map(|key| key.iter().find(is_selected)));
+
     let mut constants = 0;
-    let bind = |(name, expr): &(String, Expr)| {
+    let mut selected = Vec::new();
+    for (name, expr) in items {
         let bound = scope.bind(expr)?;
         constants += bound.as_constant().map_or(0, Value::size);
         if constants > CONSTANT_BYTES_MAX {
@@ -291,11 +286,11 @@ pub fn bind(items: &[(String, Expr)], keys: &[Vec<Expr>], scope: &Scope) -> Resu
         let key = chosen
             .iter()
             .position(|key| key.is_some_and(|key| scope.same(expr, key)));
-        Ok(Selected {
+        selected.push(Selected {
             name: name.clone(),
             expr: bound,
             key,
-        })
-    };
-    items.iter().map(bind).collect()
+        });
+    }
+    Ok(selected)
 }

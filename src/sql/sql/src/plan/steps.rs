@@ -5,7 +5,7 @@
 
 use milena_sql_core::{BoundExpr, Env, Value};
 
-use super::{Grouping, Plan, Problems, Row, Selected};
+use super::{Grouping, Plan, Problems, Row};
 
 const COMPUTED_BYTES_MAX: usize = 64 << 20;
 
@@ -25,10 +25,12 @@ impl Problems {
     /// Whether the row passes. Without a condition it does.
     #[inline]
     pub fn test(&self, condition: Option<&BoundExpr>, row: &[Value], env: &Env) -> bool {
-        condition.is_none_or(|it| {
-            it.test(row, env)
-                .inspect_err(|error| self.report_row(row, error))
-                .unwrap_or(false)
+        let Some(condition) = condition else {
+            return true;
+        };
+        condition.test(row, env).unwrap_or_else(|error| {
+            self.report_row(row, error);
+            false
         })
     }
 }
@@ -48,42 +50,38 @@ impl Plan {
                 .unwrap_or_default()
         }));
 
-        (0..results.iter().map(Vec::len).max().unwrap_or(0)).map(move |index| {
-            row.iter()
-                .cloned()
-                .chain(
-                    results
-                        .iter()
-                        .map(|it| it.get(index).cloned().unwrap_or_default()),
-                )
-                .collect()
+        let count = results.iter().map(Vec::len).max().unwrap_or(0);
+        (0..count).map(move |index| {
+            let added = results
+                .iter()
+                .map(|values| values.get(index).cloned().unwrap_or_default());
+            row.iter().cloned().chain(added).collect()
         })
     }
 
     pub fn project(&self, row: &[Value], env: &Env, problems: &Problems) -> Row {
         let mut computed = 0;
-        let column = |it: &Selected| {
+        let mut projected = Row::with_capacity(self.select.len());
+        for column in &self.select {
             if computed > COMPUTED_BYTES_MAX {
                 problems.report_row(
                     row,
                     format_args!(
                         "{} is NULL, since its row has more than {COMPUTED_BYTES_MAX} bytes",
-                        it.name
+                        column.name
                     ),
                 );
-
-                return Value::Null;
+                projected.push(Value::Null);
+                continue;
             }
 
-            let value = problems.eval(&it.expr, row, env);
-            computed += if it.expr.as_column().is_some() {
-                0
-            } else {
-                value.size()
-            };
-            value
-        };
-        self.select.iter().map(column).collect()
+            let value = problems.eval(&column.expr, row, env);
+            if column.expr.as_column().is_none() {
+                computed += value.size();
+            }
+            projected.push(value);
+        }
+        projected
     }
 }
 
@@ -96,35 +94,29 @@ impl Grouping {
 
     #[inline]
     pub fn add(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {
-        for (aggregate, state) in self
-            .aggregates
-            .iter()
-            .zip(state.iter_mut().skip(self.keys.len()))
-        {
-            aggregate
-                .add(state, row, env)
-                .unwrap_or_else(|error| problems.report_row(row, error));
+        let states = state.iter_mut().skip(self.keys.len());
+        for (aggregate, state) in self.aggregates.iter().zip(states) {
+            if let Err(error) = aggregate.add(state, row, env) {
+                problems.report_row(row, error);
+            }
         }
     }
 
     pub fn undo(&self, state: &mut [Value], row: &[Value], env: &Env, problems: &Problems) {
-        for (aggregate, state) in self
-            .aggregates
-            .iter()
-            .zip(state.iter_mut().skip(self.keys.len()))
-        {
-            aggregate
-                .undo(state, row, env)
-                .unwrap_or_else(|error| problems.report_row(row, error));
+        let states = state.iter_mut().skip(self.keys.len());
+        for (aggregate, state) in self.aggregates.iter().zip(states) {
+            if let Err(error) = aggregate.undo(state, row, env) {
+                problems.report_row(row, error);
+            }
         }
     }
 
     pub fn merge(&self, state: &mut [Value], later: &[Value], problems: &Problems) {
         let pairs = state.iter_mut().zip(later).skip(self.keys.len());
         for (aggregate, (state, later)) in self.aggregates.iter().zip(pairs) {
-            aggregate
-                .merge(state, later)
-                .unwrap_or_else(|error| problems.report(error));
+            if let Err(error) = aggregate.merge(state, later) {
+                problems.report(error);
+            }
         }
     }
 

@@ -78,13 +78,10 @@ pub fn topology(
     };
     let mut flow = parts.read(&builder, 0, known)?;
     for (index, step) in (1..).zip(&plan.joins) {
-        flow = parts.join(
-            flow,
-            parts.read(&builder, index, known)?,
-            step,
-            &format!("Join-{index}"),
-        )?;
+        let right = parts.read(&builder, index, known)?;
+        flow = parts.join(flow, right, step, &format!("Join-{index}"))?;
     }
+
     let flow = parts.filter(flow);
     let results = match (&plan.grouping, flow) {
         (Some(grouping), flow) => parts.group(flow, grouping)?,
@@ -95,6 +92,7 @@ pub fn topology(
         (None, Flow::Stream(stream)) => stream,
         (None, Flow::Table(table)) => table.to_stream(),
     };
+
     let finish = Finish::new(plan, target, around)?;
     let records = results.process(&[], move || finish.clone());
     match (target, plan.window) {
@@ -104,6 +102,7 @@ pub fn topology(
             write_windowed(&records, window, sink.topic.as_str())
         }
     }
+
     builder
         .build()
         .map_err(|error| Error::new(format!("The query cannot run: {error}.")))
@@ -183,10 +182,10 @@ impl Parts {
             records = records.with_key_serde(keys);
         }
 
-        let rekey = rekey
-            .as_ref()
-            .map(|it| it.codec.writer().map(|writer| (it.exprs.clone(), writer)))
-            .transpose()?;
+        let rekey = match rekey {
+            Some(rekey) => Some((rekey.exprs.clone(), rekey.codec.writer()?)),
+            None => None,
+        };
         let parse = Parse {
             reader,
             rekey,
@@ -217,11 +216,8 @@ impl Parts {
         let writer = rekey.codec.writer()?;
         let around = self.around.clone();
         Ok(move |row: &Row| {
-            writer.write(
-                &around
-                    .problems
-                    .eval_all(&exprs, row, &around.services.env()),
-            )
+            let env = around.services.env();
+            writer.write(&around.problems.eval_all(&exprs, row, &env))
         })
     }
 
@@ -236,12 +232,9 @@ impl Parts {
                 row.resize(end, Value::Null);
             }
 
-            if let Some(sides) = &step.synthetic_key {
-                row.push(around.problems.eval(
-                    &sides[usize::from(left.is_none())],
-                    &row,
-                    &around.services.env(),
-                ));
+            if let Some([left_key, right_key]) = &step.synthetic_key {
+                let key = if left.is_some() { left_key } else { right_key };
+                row.push(around.problems.eval(key, &row, &around.services.env()));
             }
 
             row
@@ -336,7 +329,8 @@ impl Parts {
     fn fold(&self, adds: bool) -> impl Fn(&Bytes, &Row, Row) -> Row + use<> {
         let Parts { plan, around } = self.clone();
         move |_, row, mut state| {
-            let (Some(grouping), mut env) = (&plan.grouping, around.services.env()) else {
+            let mut env = around.services.env();
+            let Some(grouping) = &plan.grouping else {
                 return state;
             };
 
@@ -346,8 +340,11 @@ impl Parts {
                 state = grouping.start(around.problems.eval_all(&grouping.keys, row, &env));
             }
 
-            let step = if adds { Grouping::add } else { Grouping::undo };
-            step(grouping, &mut state, row, &env, &around.problems);
+            if adds {
+                grouping.add(&mut state, row, &env, &around.problems);
+            } else {
+                grouping.undo(&mut state, row, &env, &around.problems);
+            }
             state
         }
     }
@@ -363,19 +360,14 @@ impl Parts {
         let rows = states.map_with_key(move |key, state| {
             Some(plan.grouping.as_ref()?.result(state, bounds(key)))
         });
-        match self
-            .plan
-            .grouping
-            .as_ref()
-            .and_then(|grouping| grouping.having.clone())
-        {
-            Some(having) => {
-                let problems = around.problems.of_results(&self.plan);
-                rows.filter(move |_, row| problems.test(Some(&having), row, &around.services.env()))
-            }
-            None => rows,
-        }
-        .to_stream()
+
+        let grouping = self.plan.grouping.as_ref();
+        let Some(having) = grouping.and_then(|grouping| grouping.having.clone()) else {
+            return rows.to_stream();
+        };
+        let problems = around.problems.of_results(&self.plan);
+        rows.filter(move |_, row| problems.test(Some(&having), row, &around.services.env()))
+            .to_stream()
     }
 
     fn group(&self, flow: Flow, grouping: &Grouping) -> Result<Stream<Bytes, Row>> {
@@ -391,11 +383,9 @@ impl Parts {
 
                 // As in a scan of the topic, NULL forms a group, and 2.5 is in the group of 2.50.
                 let group_key = move |row: &Row| {
+                    let env = around.services.env();
                     let mut key = Vec::new();
-                    for value in around
-                        .problems
-                        .eval_all(&exprs, row, &around.services.env())
-                    {
+                    for value in around.problems.eval_all(&exprs, row, &env) {
                         value.encode_key(&mut key);
                     }
                     Bytes::from(key)
@@ -425,20 +415,15 @@ impl Parts {
         };
 
         let (Some(window), Some(key_window)) = (grouping.window, self.plan.window) else {
-            return Ok(self.results(
-                &grouped.aggregate(Row::new, self.fold(true), "Aggregate"),
-                |_| None,
-            ));
+            let states = grouped.aggregate(Row::new, self.fold(true), "Aggregate");
+            return Ok(self.results(&states, |_| None));
         };
 
         let states = self.aggregate_windows(&grouped, window, grouping.is_final);
         let rows = self.results(&states, |key| Some([key.window.start, key.window.end]));
         Ok(rows.select_key(move |key, _| {
-            key.map(|it| {
-                key_window
-                    .join(&it.key, [it.window.start, it.window.end])
-                    .into()
-            })
+            let Windowed { key, window } = key?;
+            Some(key_window.join(key, [window.start, window.end]).into())
         }))
     }
 
@@ -455,11 +440,8 @@ impl Parts {
 
         let open_for = window.retention_ms.unwrap_or(DAY_MS).min(DAY_MS);
         let grace = |size: i64| {
-            millis(
-                window
-                    .grace_ms
-                    .unwrap_or(if is_final { 0 } else { open_for - size }),
-            )
+            let default = if is_final { 0 } else { open_for - size };
+            millis(window.grace_ms.unwrap_or(default))
         };
 
         let (size, advance) = match window.kind {
@@ -478,24 +460,21 @@ impl Parts {
                     _ => later.clone(),
                 };
 
-                let sessions = grouped
+                let mut sessions = grouped
                     .windowed_by(SessionWindows::with_gap(millis(gap_ms)).grace(grace(gap_ms)));
-                let sessions = if is_final {
-                    sessions.emit_on_close()
-                } else {
-                    sessions
-                };
+                if is_final {
+                    sessions = sessions.emit_on_close();
+                }
                 return sessions.aggregate(Row::new, self.fold(true), merge, store);
             }
         };
-        let windows = grouped
+
+        let mut windows = grouped
             .windowed_by(TimeWindows::hopping(millis(size), millis(advance)).grace(grace(size)));
         if is_final {
-            windows.emit_on_close()
-        } else {
-            windows
+            windows = windows.emit_on_close();
         }
-        .aggregate(Row::new, self.fold(true), store)
+        windows.aggregate(Row::new, self.fold(true), store)
     }
 }
 
@@ -506,18 +485,17 @@ fn join_streams(
     name: &str,
     join: impl Fn(Option<&Row>, Option<&Row>) -> Row + Send + Sync + 'static,
 ) -> Stream<Bytes, Row> {
-    let (before, after, grace) = step
-        .within
-        .map_or((0, 0, None), |it| (it.before_ms, it.after_ms, it.grace_ms));
-    let (before, after) = if step.kind == JoinKind::Right {
-        (after, before)
-    } else {
-        (before, after)
-    };
+    let mut before = step.within.map_or(0, |within| within.before_ms);
+    let mut after = step.within.map_or(0, |within| within.after_ms);
+    // A right join runs as a left join with its sides swapped.
+    if step.kind == JoinKind::Right {
+        std::mem::swap(&mut before, &mut after);
+    }
+
     let windows = JoinWindows::of(millis(before))
         .after(millis(after))
         .named(name);
-    let windows = match grace {
+    let windows = match step.within.and_then(|within| within.grace_ms) {
         Some(grace) => windows.grace(millis(grace)),
         None => windows
             .grace(millis(DAY_MS.saturating_sub(before).saturating_sub(after)))

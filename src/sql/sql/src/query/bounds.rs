@@ -9,6 +9,10 @@ use milena_sql_core::{Env, Scope, Value, constant, time_literal};
 use crate::format::Writer;
 use crate::source::Source;
 
+// The slots of `ROWTIME` and `ROWOFFSET`, with that of `ROWPARTITION` between them.
+const TIME: usize = 0;
+const OFFSET: usize = 2;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounds {
     /// Of the timestamps of records.
@@ -33,18 +37,17 @@ fn comparisons(filter: &Expr) -> Vec<(&Expr, Comparison, &Expr)> {
 
     let mut all = Vec::new();
     for expr in filter.conjuncts() {
-        all.extend(match &expr.kind {
+        match &expr.kind {
             ExprKind::Compare { op, left, right } => {
-                vec![(&**left, *op, &**right), (&**right, swapped(*op), &**left)]
+                all.push((&**left, *op, &**right));
+                all.push((&**right, swapped(*op), &**left));
             }
             ExprKind::Between { value, low, high } => {
-                vec![
-                    (&**value, GreaterOrEqual, &**low),
-                    (&**value, LessOrEqual, &**high),
-                ]
+                all.push((&**value, GreaterOrEqual, &**low));
+                all.push((&**value, LessOrEqual, &**high));
             }
-            _ => Vec::new(),
-        });
+            _ => {}
+        }
     }
 
     all
@@ -77,7 +80,7 @@ impl Bounds {
             }
 
             let number = match bound.eval(&[], env) {
-                Ok(Value::String(text)) if slot == 0 => time_literal(&text),
+                Ok(Value::String(text)) if slot == TIME => time_literal(&text),
                 other => other.ok().and_then(|value| value.as_i64()),
             };
             let Some(([low, high], number)) = ranges.get_mut(slot).zip(number) else {
@@ -97,33 +100,38 @@ impl Bounds {
         }
 
         if source.timestamp.is_some() {
-            ranges[0] = [i64::MIN, i64::MAX];
+            ranges[TIME] = [i64::MIN, i64::MAX];
         }
 
         if source.kind == SourceKind::Table {
             // a later record replaces a row, also if it does not match itself
-            ranges[0][1] = i64::MAX;
-            ranges[2][1] = i64::MAX;
+            for slot in [TIME, OFFSET] {
+                let [_, high] = &mut ranges[slot];
+                *high = i64::MAX;
+            }
         }
 
         let [time, partition, offset] = ranges.map(|[low, high]| low..=high);
-        let part = source.key_part();
-        let key = Vec::from_iter(
-            source
-                .slots(ColumnRole::Key)
-                .iter()
-                .map(|at| row[*at].clone()),
-        );
-        let is_exact = |value: &Value| !matches!(value, Value::Null | Value::Double(_));
-        let is_known = key.iter().all(is_exact) && part.encoding.format.in_registry().is_none();
-        let key = is_known
-            .then(|| Writer::new(&part, None).ok()?.write(&key).ok()?)
-            .flatten();
         Bounds {
             time,
             partition,
             offset,
-            key,
+            key: key_bytes(source, &row),
         }
     }
+}
+
+/// The key of `row` as Milena would write it, if all its columns have exact values.
+fn key_bytes(source: &Source, row: &[Value]) -> Option<Bytes> {
+    let part = source.key_part();
+    let slots = source.slots(ColumnRole::Key);
+    let key = Vec::from_iter(slots.iter().map(|&slot| row[slot].clone()));
+
+    let is_exact = |value: &Value| !matches!(value, Value::Null | Value::Double(_));
+    if !key.iter().all(is_exact) || part.encoding.format.in_registry().is_some() {
+        return None;
+    }
+
+    let writer = Writer::new(&part, None).ok()?;
+    writer.write(&key).ok().flatten()
 }

@@ -37,6 +37,7 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
             None => plain.push(value),
         }
     }
+
     let with_id: usize = by_schema.values().map(Vec::len).sum();
     let needs_registry = with_id > plain.len();
 
@@ -65,7 +66,10 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
         format.get_or_insert(Format::of_schema(&schema));
         with_fields += columns.add_records(&schema, payloads);
     }
-    if let Some(error) = first_error.filter(|_| needs_registry && format.is_none()) {
+    if needs_registry
+        && format.is_none()
+        && let Some(error) = first_error
+    {
         return Err(error);
     }
 
@@ -78,6 +82,7 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
             fields: Vec::new(),
         });
     }
+
     Ok(Sampled {
         format: format.unwrap_or(Format::Json),
         fields: columns.fields,
@@ -174,9 +179,10 @@ impl Columns {
             let is_first_spelling = in_record.insert(upper_case.clone());
             let places = self.places.get(&upper_case).map_or(&[][..], Vec::as_slice);
             let exact = places.iter().find(|place| self.fields[**place].0 == name);
-            let place = exact
-                .or(places.first().filter(|_| is_first_spelling))
-                .copied();
+            let place = match exact {
+                None if is_first_spelling => places.first().copied(),
+                exact => exact.copied(),
+            };
 
             if let Some(place) = place {
                 self.fields[place].1 = merged(&self.fields[place].1, &ty);
@@ -192,18 +198,18 @@ impl Columns {
 }
 
 /// A type that holds the values of both without loss. With `ANY`, each value keeps its own.
-fn merged(one: &SqlType, other: &SqlType) -> SqlType {
+fn merged(left: &SqlType, right: &SqlType) -> SqlType {
     let is_exact = |ty: &SqlType| ty.is_number() && *ty != SqlType::Double;
-    match (one, other) {
-        _ if one == other => one.clone(),
-        _ if is_exact(one) && is_exact(other) => common_type(one, other).unwrap_or(SqlType::Any),
-        (SqlType::Array(one), SqlType::Array(other)) => SqlType::array(merged(one, other)),
-        (SqlType::Map(key, one), SqlType::Map(other_key, other)) if key == other_key => {
-            SqlType::map((**key).clone(), merged(one, other))
+    match (left, right) {
+        _ if left == right => left.clone(),
+        _ if is_exact(left) && is_exact(right) => common_type(left, right).unwrap_or(SqlType::Any),
+        (SqlType::Array(left), SqlType::Array(right)) => SqlType::array(merged(left, right)),
+        (SqlType::Map(key, left), SqlType::Map(right_key, right)) if key == right_key => {
+            SqlType::map((**key).clone(), merged(left, right))
         }
-        (SqlType::Struct(one), SqlType::Struct(other)) => {
+        (SqlType::Struct(left), SqlType::Struct(right)) => {
             let mut columns = Columns::default();
-            for fields in [one, other] {
+            for fields in [left, right] {
                 columns.add(
                     fields
                         .iter()

@@ -22,11 +22,10 @@ use crate::source::Source;
 /// As in ksqlDB: unless `auto.offset.reset` is set, tables are read from their start and streams
 /// from their end.
 pub fn starts_at_end(source: &Source, properties: &Properties) -> bool {
-    properties
-        .get(OFFSET_RESET)
-        .map_or(source.kind == SourceKind::Stream, |reset| {
-            reset.eq_ignore_ascii_case("latest")
-        })
+    match properties.get(OFFSET_RESET) {
+        Some(reset) => reset.eq_ignore_ascii_case("latest"),
+        None => source.kind == SourceKind::Stream,
+    }
 }
 
 impl Run<'_> {
@@ -52,17 +51,18 @@ impl Run<'_> {
             .iter()
             .any(|input| starts_at_end(&input.source, self.properties));
         for source in plan.inputs.iter().map(|input| &input.source) {
-            let start = match starts_at_end(source, self.properties) {
-                true => Start::Latest,
-                false if is_live => Start::Preloaded,
-                false => Start::Earliest,
+            let start = if starts_at_end(source, self.properties) {
+                Start::Latest
+            } else if is_live {
+                Start::Preloaded
+            } else {
+                Start::Earliest
             };
-            partitions.insert(
-                source.topic.clone(),
-                tail.add(&source.topic, start).await? as i32,
-            );
+            let count = tail.add(&source.topic, start).await?;
+            partitions.insert(source.topic.clone(), count as i32);
         }
         self.send_columns(&plan).await;
+
         let mut tasks = Tasks::new(self.cluster.client.runtime(), topology, &partitions)
             .with_limits(Arc::new(limits));
         let mut left = plan.limit.unwrap_or(u64::MAX);
@@ -72,13 +72,13 @@ impl Run<'_> {
             let mut bytes = 0;
             let mut needs_fetch = false;
             for _ in 0..RECORDS_PER_TURN {
-                let Some((at, record)) = tail.next()? else {
+                let Some((partition, record)) = tail.next()? else {
                     needs_fetch = true;
                     break;
                 };
 
                 bytes += tasks
-                    .process(at, record, &mut results, left, &self.limits)
+                    .process(partition, record, &mut results, left, &self.limits)
                     .await?;
                 if bytes > OUTPUT_BYTES || results.len() as u64 >= left {
                     break;
@@ -89,13 +89,11 @@ impl Run<'_> {
             results.truncate(left.try_into().unwrap_or(usize::MAX));
             left -= results.len() as u64;
 
-            for run in results.chunk_by(|one, other| one.1 == other.1) {
-                self.send_rows(
-                    &plan,
-                    run.iter().map(|(row, _)| row.clone()).collect(),
-                    run[0].1,
-                )
-                .await;
+            // Deleted rows go in events of their own.
+            for run in results.chunk_by(|(_, first), (_, second)| first == second) {
+                let (_, are_deleted) = run[0];
+                let rows = run.iter().map(|(row, _)| row.clone()).collect();
+                self.send_rows(&plan, rows, are_deleted).await;
             }
 
             problems_told = self
@@ -117,14 +115,12 @@ impl Run<'_> {
             .grouping
             .as_ref()
             .is_some_and(|grouping| grouping.window.is_some());
-        if !has_windows && plan.inputs.len() == 1 {
-            return limits;
-        }
-        if plan
+        let has_time_column = plan
             .inputs
             .iter()
-            .all(|input| input.source.timestamp.is_none())
-        {
+            .any(|input| input.source.timestamp.is_some());
+        let goes_by_time = has_windows || plan.inputs.len() > 1;
+        if !goes_by_time || !has_time_column {
             return limits;
         }
 
@@ -194,22 +190,19 @@ impl Run<'_> {
         mut left: u64,
     ) -> Result<()> {
         let mut tail = Tail::new(&self.cluster.client);
-        tail.add(
-            topic,
-            if from_beginning {
-                Start::Earliest
-            } else {
-                Start::Latest
-            },
-        )
-        .await?;
+        let start = if from_beginning {
+            Start::Earliest
+        } else {
+            Start::Latest
+        };
+        tail.add(topic, start).await?;
 
         self.send(Event::Columns(Vec::new())).await;
         let mut known = KnownSchemas::new();
         let mut formats = ["", ""];
         let mut count = 0u64;
         while left > 0 {
-            let Some((at, record)) = tail.next()? else {
+            let Some((origin, record)) = tail.next()? else {
                 tail.fetch().await?;
                 continue;
             };
@@ -220,16 +213,15 @@ impl Run<'_> {
             }
 
             let mut texts = Vec::new();
-            for ((title, bytes), shown) in [("Key", &record.key), ("Value", &record.value)]
-                .into_iter()
-                .zip(&mut formats)
-            {
+            let parts = [("Key", &record.key), ("Value", &record.value)];
+            for ((title, bytes), shown) in parts.into_iter().zip(&mut formats) {
                 let (format, text) = self
                     .text(bytes.as_deref(), &mut known)
                     .await
                     .unwrap_or((*shown, "<null>".to_owned()));
 
-                if std::mem::replace(shown, format) != format {
+                if *shown != format {
+                    *shown = format;
                     self.send(Event::Text(format!("{title} format: {format}")))
                         .await;
                 }
@@ -242,7 +234,7 @@ impl Run<'_> {
                 .replace('T', " ");
             let line = format!(
                 "rowtime: {time} Z, key: {}, value: {}, partition: {}",
-                texts[0], texts[1], at.partition
+                texts[0], texts[1], origin.partition
             );
             self.send(Event::Text(line)).await;
             left -= 1;

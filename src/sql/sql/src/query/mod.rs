@@ -40,6 +40,7 @@ const ROWS_PER_EVENT: usize = 1024;
 /// After this many records, a query can be cancelled and other tasks can run.
 const RECORDS_PER_TURN: usize = 128;
 
+/// Lets the other tasks of the thread run once.
 async fn next_turn() {
     let mut has_waited = false;
     std::future::poll_fn(|context| {
@@ -155,11 +156,9 @@ impl Run<'_> {
                 interval,
                 limit,
             } => {
-                let topic = topic::find(
-                    &Name::exact(topic),
-                    self.cluster.topics().await?.keys(),
-                    &Default::default(),
-                )?;
+                let topics = self.cluster.topics().await?;
+                let topic = topic::find(&Name::exact(topic), topics.keys(), &Catalogue::default())?;
+                drop(topics);
                 let needs = [Need::topic(Operation::Read, &topic)];
                 self.cluster.caller.require(&needs).await?;
 
@@ -172,7 +171,8 @@ impl Run<'_> {
                 self.while_allowed(&needs, printing).await
             }
             Statement::Query(query) if query.emit.is_some() => {
-                let plan = Arc::new(plan(self.cluster, self.catalogue, query).await?.0);
+                let (plan, _) = plan(self.cluster, self.catalogue, query).await?;
+                let plan = Arc::new(plan);
                 self.while_allowed(&permissions::of_plan(&plan), self.push(plan))
                     .await
             }
@@ -208,24 +208,23 @@ impl Run<'_> {
     }
 
     async fn send_columns(&self, plan: &Plan) {
-        let column = |it: &crate::plan::Selected| ResultColumn {
-            name: it.name.clone(),
-            ty: it.expr.ty().clone(),
-            is_key: it.key.is_some(),
-        };
-        self.send(Event::Columns(plan.select.iter().map(column).collect()))
-            .await;
+        let columns = plan.select.iter().map(|selected| ResultColumn {
+            name: selected.name.clone(),
+            ty: selected.expr.ty().clone(),
+            is_key: selected.key.is_some(),
+        });
+        self.send(Event::Columns(columns.collect())).await;
     }
 
     async fn send_rows(&self, plan: &Plan, rows: Vec<Row>, are_deleted: bool) {
         for chunk in rows.chunks(ROWS_PER_EVENT) {
             let rows = chunk.iter().map(|row| cells(plan, row)).collect();
-            self.send(if are_deleted {
+            let event = if are_deleted {
                 Event::Deleted(rows)
             } else {
                 Event::Rows(rows)
-            })
-            .await;
+            };
+            self.send(event).await;
         }
     }
 

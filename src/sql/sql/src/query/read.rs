@@ -25,12 +25,8 @@ fn options() -> FetchOptions {
 
 /// For each partition of the topic, in order: the committed offset that `spec` selects, or -1.
 pub async fn offsets(client: &Client, topic: &TopicName, spec: OffsetSpec) -> Result<Vec<i64>> {
-    let Some(info) = client
-        .describe_topics(std::slice::from_ref(topic))
-        .await?
-        .topics
-        .remove(topic)
-    else {
+    let mut described = client.describe_topics(std::slice::from_ref(topic)).await?;
+    let Some(info) = described.topics.remove(topic) else {
         refuse!("The topic {topic} does not exist.");
     };
 
@@ -41,7 +37,10 @@ pub async fn offsets(client: &Client, topic: &TopicName, spec: OffsetSpec) -> Re
     let found = client
         .partition_offsets(&all, spec, Isolation::ReadCommitted)
         .await?;
-    found.into_values().map(|at| Ok(at?.offset.get())).collect()
+    found
+        .into_values()
+        .map(|listed| Ok(listed?.offset.get()))
+        .collect()
 }
 
 pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
@@ -78,18 +77,20 @@ pub async fn fetch_kept(
             fetched => return Ok(fetched?),
         };
 
-        let start = client
+        let earliest = client
             .list_offsets(
                 topic,
                 partition,
                 OffsetSpec::Earliest,
                 Isolation::ReadCommitted,
             )
-            .await?
-            .offset
-            .get();
-        if start <= std::mem::replace(&mut offset, start) {
+            .await?;
+        let log_start = earliest.offset.get();
+        if log_start <= offset {
             return Err(error.into());
         }
+
+        milena_probe::reachable!("retention deletes records that a query is about to read");
+        offset = log_start;
     }
 }

@@ -29,38 +29,30 @@ async fn ranges(
 ) -> Result<Vec<(i32, Range<i64>)>> {
     let ends = offsets(client, topic, OffsetSpec::Latest).await?;
     let time = *bounds.time.start();
-    let starts = offsets(
-        client,
-        topic,
-        if time > 0 {
-            OffsetSpec::At(Timestamp(time))
-        } else {
-            OffsetSpec::Earliest
-        },
-    )
-    .await?;
-
-    let own = bounds
-        .key
-        .as_ref()
-        .filter(|_| !ends.is_empty())
-        .map(|key| partition_of_key(key, ends.len() as i32).get());
-
-    let all = (0..)
-        .zip(starts.into_iter().zip(ends))
-        .filter(|(partition, (start, _))| {
-            *start >= 0
-                && bounds.partition.contains(&i64::from(*partition))
-                && own.is_none_or(|own| own == *partition)
-        });
-
-    let narrow = |(start, end): (i64, i64)| {
-        start.max(*bounds.offset.start())..end.min(bounds.offset.end().saturating_add(1))
+    let from = if time > 0 {
+        OffsetSpec::At(Timestamp(time))
+    } else {
+        OffsetSpec::Earliest
     };
-    Ok(all
-        .map(|(partition, range)| (partition, narrow(range)))
-        .filter(|(_, range)| !range.is_empty())
-        .collect())
+    let starts = offsets(client, topic, from).await?;
+
+    let key_partition = match &bounds.key {
+        Some(key) if !ends.is_empty() => Some(partition_of_key(key, ends.len() as i32).get()),
+        _ => None,
+    };
+
+    let mut ranges = Vec::new();
+    for (partition, (start, end)) in (0..).zip(starts.into_iter().zip(ends)) {
+        let can_match = start >= 0
+            && bounds.partition.contains(&i64::from(partition))
+            && key_partition.is_none_or(|only| only == partition);
+        let start = start.max(*bounds.offset.start());
+        let end = end.min(bounds.offset.end().saturating_add(1));
+        if can_match && start < end {
+            ranges.push((partition, start..end));
+        }
+    }
+    Ok(ranges)
 }
 
 struct Chunk {
@@ -99,26 +91,27 @@ async fn fetch(
         }
 
         while start < end {
-            let fetched = fetch_kept(&client, &topic, partition, start).await;
-            let chunk = fetched.map(|mut fetched| {
-                fetched.records.truncate(
-                    fetched
-                        .records
-                        .partition_point(|record| record.offset.get() < end),
-                );
-
-                let from = std::mem::replace(&mut start, fetched.next_offset.get().min(end));
-                Chunk {
-                    partition,
-                    records: fetched.records,
-                    offsets: start.abs_diff(from),
-                    is_last: start == end,
+            let fetched = match fetch_kept(&client, &topic, partition, start).await {
+                Ok(fetched) => fetched,
+                Err(error) => {
+                    _ = chunks.send(Err(error)).await;
+                    return;
                 }
-            });
-            let has_failed = chunk.is_err();
-            if chunks.send(chunk).await.is_err() || has_failed {
+            };
+
+            let next = fetched.next_offset.get().min(end);
+            let mut records = fetched.records;
+            records.truncate(records.partition_point(|record| record.offset.get() < end));
+            let chunk = Chunk {
+                partition,
+                records,
+                offsets: next.abs_diff(start),
+                is_last: next == end,
+            };
+            if chunks.send(Ok(chunk)).await.is_err() {
                 return;
             }
+            start = next;
         }
     }
 }
@@ -169,10 +162,13 @@ impl Run<'_> {
         let is_copied = source.kind == SourceKind::Table
             && source.key.format.in_registry().is_none()
             && is_whole;
-        let copies = self
-            .tables
-            .filter(|_| is_copied)
-            .map(|it| (it.clone(), bounds.key.clone().unwrap_or_default()));
+        let copies = match self.tables {
+            Some(tables) if is_copied => {
+                Some((tables.clone(), bounds.key.clone().unwrap_or_default()))
+            }
+            _ => None,
+        };
+
         let (sender, mut chunks) = mpsc::channel(1);
         client.runtime().spawn(
             Lane::Data,
@@ -209,13 +205,11 @@ impl Run<'_> {
                         .as_deref()
                         .and_then(|value| schema_id(value, &record.headers));
 
-                    if selects_all_fields && of_value.is_some_and(|(own, _)| own == id) {
-                        let schema = scanner.known.get(&id).and_then(|found| found.as_ref().ok());
-                        left_out.extend(
-                            schema
-                                .map(|schema| fields::missing_from(&source, schema))
-                                .unwrap_or_default(),
-                        );
+                    if selects_all_fields
+                        && of_value.is_some_and(|(own, _)| own == id)
+                        && let Some(Ok(schema)) = scanner.known.get(&id)
+                    {
+                        left_out.extend(fields::missing_from(&source, schema));
                     }
                 }
 
@@ -238,12 +232,12 @@ impl Run<'_> {
         scanner.finish()?;
         self.send_rows(&plan, scanner.take(), false).await;
 
-        for slot in scanner.unseen.iter().filter(|_| done > 0) {
-            let name = &source.columns[slot - source.first_slot()].name;
-            self.send(Event::Warning(format!(
-                "No record that was read has a value for the field {name}."
-            )))
-            .await;
+        if done > 0 {
+            for slot in &scanner.unseen {
+                let name = &source.columns[slot - source.first_slot()].name;
+                let warning = format!("No record that was read has a value for the field {name}.");
+                self.send(Event::Warning(warning)).await;
+            }
         }
 
         if !left_out.is_empty() {

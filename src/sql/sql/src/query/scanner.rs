@@ -33,6 +33,15 @@ fn size(row: &[Value]) -> usize {
     ENTRY_BYTES + row.iter().map(Value::size).sum::<usize>()
 }
 
+/// The bytes in the fields of [`Scanner`] that have these names.
+#[derive(Default)]
+struct Held {
+    latest: usize,
+    groups: usize,
+    unsorted: usize,
+    earlier: usize,
+}
+
 pub struct Scanner {
     plan: Arc<Plan>,
     reader: RowReader,
@@ -53,8 +62,8 @@ pub struct Scanner {
     earlier: BTreeMap<Vec<u8>, Group>,
     /// The values to sort by, then the selected ones.
     unsorted: Vec<Row>,
-    /// The memory of `latest`, `groups`, `unsorted` and `earlier`.
-    held: [usize; 4],
+    held: Held,
+    /// The bytes of input since the groups were last measured.
     unmeasured: usize,
     /// Results for the caller to take.
     pub ready: Vec<Row>,
@@ -65,14 +74,19 @@ pub struct Scanner {
 impl Scanner {
     pub fn new(plan: Arc<Plan>, limits: Limits, env: Env, problems: Problems) -> Result<Scanner> {
         let source = &plan.inputs[0].source;
-        let table_key =
-            Vec::from_iter((3..source.first_slot()).chain(source.slots(ColumnRole::Key)));
-        let table_key = Some(table_key).filter(|_| source.kind == SourceKind::Table);
+        let mut table_key = None;
+        if source.kind == SourceKind::Table {
+            let window_bounds = 3..source.first_slot();
+            table_key = Some(Vec::from_iter(
+                window_bounds.chain(source.slots(ColumnRole::Key)),
+            ));
+        }
 
         // Which records give a row must not depend on the columns that a query names. Those of a
         // topic always do. A stream or table skips a record if any of its columns does not parse,
         // as in a persistent query.
         let wanted = source.is_topic.then(|| plan.wanted());
+
         if let Some(window) = plan.grouping.as_ref().and_then(|grouping| grouping.window)
             && let WindowKind::Hopping {
                 size_ms,
@@ -96,7 +110,7 @@ impl Scanner {
             latest: BTreeMap::new(),
             groups: BTreeMap::new(),
             unsorted: Vec::new(),
-            held: [0; 4],
+            held: Held::default(),
             earlier: BTreeMap::new(),
             unmeasured: 0,
             ready: Vec::new(),
@@ -115,21 +129,18 @@ impl Scanner {
     /// Returns a schema that has to be known before this record is fed again.
     #[inline]
     pub fn feed(&mut self, partition: i32, record: &Record) -> Result<Option<SchemaId>> {
-        let has_value =
-            match self
-                .reader
-                .read(Raw::of(partition, record), &self.known, &mut self.row)
-            {
-                Ok(has_value) => has_value,
-                Err(Unread::NeedsSchema(id)) => return Ok(Some(id)),
-                Err(Unread::Invalid(why)) => {
-                    self.problems.report(format_args!(
-                        "partition {partition} offset {} is skipped: {why}",
-                        record.offset
-                    ));
-                    return Ok(None);
-                }
-            };
+        let raw = Raw::of(partition, record);
+        let has_value = match self.reader.read(raw, &self.known, &mut self.row) {
+            Ok(has_value) => has_value,
+            Err(Unread::NeedsSchema(id)) => return Ok(Some(id)),
+            Err(Unread::Invalid(why)) => {
+                self.problems.report(format_args!(
+                    "partition {partition} offset {} is skipped: {why}",
+                    record.offset
+                ));
+                return Ok(None);
+            }
+        };
 
         if !self.unseen.is_empty() {
             self.unseen.retain(|slot| self.row[*slot].is_null());
@@ -144,16 +155,16 @@ impl Scanner {
 
         if let Some(slots) = &self.table_key {
             self.key.clear();
-            slots
-                .iter()
-                .for_each(|slot| self.row[*slot].encode_key(&mut self.key));
-            self.held[0] -= self
-                .latest
-                .remove(&self.key)
-                .map_or(0, |row| self.key.len() + size(&row));
+            for &slot in slots {
+                self.row[slot].encode_key(&mut self.key);
+            }
 
+            // The record replaces the row of its key, also if it does not pass the filter itself.
+            if let Some(old) = self.latest.remove(&self.key) {
+                self.held.latest -= self.key.len() + size(&old);
+            }
             if passes && record.key.is_some() {
-                self.held[0] += self.key.len() + size(&self.row);
+                self.held.latest += self.key.len() + size(&self.row);
                 self.latest.insert(self.key.clone(), self.row.clone());
                 self.check_memory()?;
             }
@@ -168,34 +179,32 @@ impl Scanner {
 
     /// The rows of a table are final only now.
     pub fn end_partition(&mut self) -> Result<()> {
-        self.held[0] = 0;
+        self.held.latest = 0;
         let mut rows = Vec::from_iter(std::mem::take(&mut self.latest).into_values());
         let slots = self.table_key.clone().unwrap_or_default();
-        rows.sort_by(|one, other| {
-            slots
-                .iter()
-                .map(|at| &one[*at])
-                .cmp(slots.iter().map(|at| &other[*at]))
+        rows.sort_by(|left, right| {
+            let left_key = slots.iter().map(|&slot| &left[slot]);
+            let right_key = slots.iter().map(|&slot| &right[slot]);
+            left_key.cmp(right_key)
         });
-        rows.into_iter().try_for_each(|row| self.accept(&row))?;
+        for row in rows {
+            self.accept(&row)?;
+        }
 
-        if let Some(grouping) = self
-            .plan
-            .grouping
-            .as_ref()
-            .filter(|grouping| grouping.is_ordered)
+        if let Some(grouping) = &self.plan.grouping
+            && grouping.is_ordered
         {
-            self.held[1] = 0;
+            self.held.groups = 0;
             for (key, group) in std::mem::take(&mut self.groups) {
                 let merged = match self.earlier.remove(&key) {
                     Some(mut old) => {
-                        self.held[3] -= key.len() + size(&old.state);
+                        self.held.earlier -= key.len() + size(&old.state);
                         grouping.merge(&mut old.state, &group.state, &self.problems);
                         old
                     }
                     None => group,
                 };
-                self.held[3] += key.len() + size(&merged.state);
+                self.held.earlier += key.len() + size(&merged.state);
                 self.earlier.insert(key, merged);
             }
         }
@@ -204,8 +213,9 @@ impl Scanner {
     }
 
     fn check_memory(&self) -> Result<()> {
-        self.limits
-            .check_memory(self.held.iter().sum::<usize>() + self.ready_bytes)
+        let held = &self.held;
+        let total = held.latest + held.groups + held.unsorted + held.earlier + self.ready_bytes;
+        self.limits.check_memory(total)
     }
 
     #[inline]
@@ -253,15 +263,15 @@ impl Scanner {
                 .map(|key| key.eval(row, &self.env).unwrap_or_default());
             let mut state = grouping.start(keys.collect());
             grouping.add(&mut state, row, &self.env, &self.problems);
-            self.held[1] += self.key.len() + size(&state);
+            self.held.groups += self.key.len() + size(&state);
             self.groups
                 .insert(self.key.clone(), Group { state, window });
             self.check_memory()?;
         }
 
-        if self.unmeasured > MEASURE_AFTER_BYTES.max(self.held[1] / 4) {
+        if self.unmeasured > MEASURE_AFTER_BYTES.max(self.held.groups / 4) {
             self.unmeasured = 0;
-            self.held[1] = self
+            self.held.groups = self
                 .groups
                 .iter()
                 .map(|(key, group)| key.len() + size(&group.state))
@@ -291,17 +301,15 @@ impl Scanner {
             }
         });
         let entry = Row::from_iter(sorts.chain(selected));
-        self.held[2] += size(&entry);
+        self.held.unsorted += size(&entry);
         self.unsorted.push(entry);
 
         // with a limit, only the best rows so far are kept
-        if self
-            .plan
-            .limit
-            .is_some_and(|limit| self.unsorted.len() as u64 / 2 >= limit.max(256))
+        if let Some(limit) = self.plan.limit
+            && self.unsorted.len() as u64 / 2 >= limit.max(256)
         {
             self.sort();
-            self.held[2] = self.unsorted.iter().map(|entry| size(entry)).sum();
+            self.held.unsorted = self.unsorted.iter().map(|entry| size(entry)).sum();
         }
 
         self.check_memory()
@@ -309,13 +317,11 @@ impl Scanner {
 
     fn sort(&mut self) {
         self.unsorted
-            .sort_by(|one, other| compare(&self.plan.order_by, one, other));
-        self.unsorted.truncate(
-            self.plan
-                .limit
-                .and_then(|limit| limit.try_into().ok())
-                .unwrap_or(usize::MAX),
-        );
+            .sort_by(|left, right| compare(&self.plan.order_by, left, right));
+        if let Some(limit) = self.plan.limit {
+            self.unsorted
+                .truncate(limit.try_into().unwrap_or(usize::MAX));
+        }
     }
 
     fn emit(&mut self, row: Row) -> Result<()> {
@@ -347,9 +353,10 @@ impl Scanner {
 
         if let Some(grouping) = &plan.grouping {
             self.groups.append(&mut self.earlier);
-            self.held[3] = 0;
+            self.held.earlier = 0;
 
             let mut groups = Vec::from_iter(std::mem::take(&mut self.groups).into_values());
+            // Aggregates without `GROUP BY` give a row even if there is no input.
             if groups.is_empty() && grouping.keys.is_empty() && grouping.window.is_none() {
                 groups.push(Group {
                     state: grouping.start(Row::new()),
@@ -358,10 +365,10 @@ impl Scanner {
             }
 
             let keys = grouping.keys.len();
-            groups.sort_by(|one, other| {
-                (&one.state[..keys], one.window).cmp(&(&other.state[..keys], other.window))
+            groups.sort_by(|left, right| {
+                (&left.state[..keys], left.window).cmp(&(&right.state[..keys], right.window))
             });
-            self.held[1] = 0;
+            self.held.groups = 0;
 
             for group in groups {
                 let row = grouping.result(&group.state, group.window);
@@ -375,10 +382,12 @@ impl Scanner {
         }
 
         self.sort();
-        self.held[2] = 0;
-        std::mem::take(&mut self.unsorted)
-            .into_iter()
-            .try_for_each(|mut it| self.emit(it.split_off(plan.order_by.len())))
+        self.held.unsorted = 0;
+        for mut entry in std::mem::take(&mut self.unsorted) {
+            let selected = entry.split_off(plan.order_by.len());
+            self.emit(selected)?;
+        }
+        Ok(())
     }
 }
 
@@ -397,31 +406,30 @@ fn windows(grouping: &Grouping, time: i64) -> impl Iterator<Item = Option<[i64; 
     let sized = move |start: i64, size: i64| Some([start, start.saturating_add(size)]);
     let last = shape.and_then(|(size, advance)| sized(time.max(0) / advance * advance, size));
     std::iter::successors(Some(last), move |later| {
-        let ([start, _], (size, advance)) = later.zip(shape)?;
-        let start = start - advance;
+        let (size, advance) = shape?;
+        let [later_start, _] = (*later)?;
+        let start = later_start - advance;
         (start >= 0 && start.saturating_add(size) > time).then(|| sized(start, size))
     })
 }
 
-fn compare(sorts: &[Sort], one: &[Value], other: &[Value]) -> Ordering {
-    let mut orders = sorts
-        .iter()
-        .zip(one.iter().zip(other))
-        .map(|(sort, (one, other))| {
-            // NULL is the greatest value
-            let is_reversed = if one.is_null() || other.is_null() {
-                sort.nulls_first
-            } else {
-                sort.descending
-            };
+fn compare(sorts: &[Sort], left: &[Value], right: &[Value]) -> Ordering {
+    for (sort, (left, right)) in sorts.iter().zip(left.iter().zip(right)) {
+        // NULL is the greatest value.
+        let is_reversed = if left.is_null() || right.is_null() {
+            sort.nulls_first
+        } else {
+            sort.descending
+        };
 
-            if is_reversed {
-                other.cmp(one)
-            } else {
-                one.cmp(other)
-            }
-        });
-    orders
-        .find(|order| order.is_ne())
-        .unwrap_or(Ordering::Equal)
+        let order = if is_reversed {
+            right.cmp(left)
+        } else {
+            left.cmp(right)
+        };
+        if order.is_ne() {
+            return order;
+        }
+    }
+    Ordering::Equal
 }

@@ -55,25 +55,22 @@ impl Copy {
         let Some(key) = own(&record.key) else { return };
         self.bytes -= self.records.remove(&key).as_ref().map_or(0, size);
 
-        if record.value.is_some() {
-            let header = |it: &Header| Header {
-                key: Bytes::copy_from_slice(&it.key),
-                value: own(&it.value),
-            };
-            let value = own(&record.value);
-            let headers = record.headers.iter().map(header).collect();
-            self.bytes += size(record);
-
-            self.records.insert(
-                key.clone(),
-                Record {
-                    key: Some(key),
-                    value,
-                    headers,
-                    ..*record
-                },
-            );
+        if record.value.is_none() {
+            return;
         }
+
+        let headers = record.headers.iter().map(|header| Header {
+            key: Bytes::copy_from_slice(&header.key),
+            value: own(&header.value),
+        });
+        let copied = Record {
+            key: Some(key.clone()),
+            value: own(&record.value),
+            headers: headers.collect(),
+            ..*record
+        };
+        self.bytes += size(record);
+        self.records.insert(key, copied);
     }
 }
 
@@ -95,13 +92,8 @@ impl Tables {
         offsets: &Range<i64>,
         prefix: Bytes,
     ) -> Result<Option<Vec<Record>>> {
-        let Some(id) = client
-            .describe_topics(std::slice::from_ref(topic))
-            .await?
-            .topics
-            .get(topic)
-            .map(|it| it.id)
-        else {
+        let described = client.describe_topics(std::slice::from_ref(topic)).await?;
+        let Some(id) = described.topics.get(topic).map(|info| info.id) else {
             return Ok(None);
         };
 
@@ -114,7 +106,11 @@ impl Tables {
                 bytes: 0,
                 used: now,
             });
-            entry.copy.clone().inspect(|_| entry.used = now)
+            // A partition that did not fit expires, and is then tried again.
+            if entry.copy.is_some() {
+                entry.used = now;
+            }
+            entry.copy.clone()
         });
         let Some(copy) = found else { return Ok(None) };
 
@@ -122,7 +118,9 @@ impl Tables {
         while copy.next < offsets.end {
             let fetched =
                 fetch_kept(client, topic, partition, copy.next.max(offsets.start)).await?;
-            fetched.records.iter().for_each(|record| copy.apply(record));
+            for record in &fetched.records {
+                copy.apply(record);
+            }
             copy.next = fetched.next_offset.get();
 
             let fits = self.partitions.with_now(|all| {
@@ -131,7 +129,10 @@ impl Tables {
                     return false;
                 };
 
-                entry.copy.take_if(|_| total - entry.bytes > self.bytes_max);
+                if total - entry.bytes > self.bytes_max {
+                    milena_probe::reachable!("the copy of a table outgrows its memory");
+                    entry.copy = None;
+                }
                 entry.bytes = if entry.copy.is_some() { copy.bytes } else { 0 };
                 entry.copy.is_some()
             });
@@ -144,12 +145,12 @@ impl Tables {
             .records
             .range(prefix.clone()..)
             .take_while(|(key, _)| key.starts_with(&prefix));
-        let mut records = Vec::from_iter(
-            matching
-                .map(|(_, it)| it)
-                .filter(|it| it.offset.get() >= offsets.start)
-                .cloned(),
-        );
+        let mut records = Vec::new();
+        for (_, record) in matching {
+            if record.offset.get() >= offsets.start {
+                records.push(record.clone());
+            }
+        }
         records.sort_by_key(|record| record.offset);
         Ok(Some(records))
     }

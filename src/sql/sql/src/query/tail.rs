@@ -1,6 +1,6 @@
 //! Follows partitions without a group, and gives their records in the order of time.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use milena_batch::{Batch, Codecs};
@@ -66,29 +66,20 @@ impl Tail {
             offsets(&self.client, topic, OffsetSpec::Earliest).await?
         };
 
-        for (partition, (next, end)) in (0..).zip(starts.iter().zip(&ends)) {
-            let (next, end, preloaded) = (
-                Offset(*next),
-                Offset(*end),
-                Offset(if start == Start::Preloaded { *end } else { 0 }),
-            );
-
+        for (index, (&next, &end)) in (0..).zip(starts.iter().zip(&ends)) {
+            let partition = TopicPartition {
+                topic: topic.clone(),
+                partition: PartitionIndex(index),
+            };
             let position = Position {
-                next,
-                end,
-                from: next,
+                next: Offset(next),
+                end: Offset(end),
+                from: Offset(next),
                 batches: VecDeque::new(),
                 records: VecDeque::new(),
-                preloaded,
+                preloaded: Offset(if start == Start::Preloaded { end } else { 0 }),
             };
-
-            self.positions.insert(
-                TopicPartition {
-                    topic: topic.clone(),
-                    partition: PartitionIndex(partition),
-                },
-                position,
-            );
+            self.positions.insert(partition, position);
         }
 
         Ok(ends.len())
@@ -96,7 +87,7 @@ impl Tail {
 
     /// The next record, if it is known without a fetch that no other partition has an earlier one.
     pub fn next(&mut self) -> Result<Option<(TopicPartition, Record)>> {
-        for (at, position) in &mut self.positions {
+        for (partition, position) in &mut self.positions {
             while position.records.is_empty()
                 && let Some(batch) = position.batches.pop_front()
             {
@@ -108,9 +99,8 @@ impl Tail {
                 {
                     let record = record.map_err(ClientError::from)?;
                     if record.offset >= position.from {
-                        position
-                            .records
-                            .push_back((self.order.rank(&at.topic, &record, now_ms), record));
+                        let rank = self.order.rank(&partition.topic, &record, now_ms);
+                        position.records.push_back((rank, record));
                     }
                 }
             }
@@ -124,22 +114,27 @@ impl Tail {
             .positions
             .iter_mut()
             .filter(|(_, position)| !position.records.is_empty());
-        let first = heads.min_by_key(|(_, it)| {
-            it.records
-                .front()
-                .map(|(rank, head)| (head.offset >= it.preloaded, *rank))
+        let first = heads.min_by_key(|(_, position)| {
+            let (rank, head) = position.records.front()?;
+            Some((head.offset >= position.preloaded, *rank))
         });
-        Ok(first.and_then(|(at, position)| Some((at.clone(), position.records.pop_front()?.1))))
+        let Some((partition, position)) = first else {
+            return Ok(None);
+        };
+        let head = position.records.pop_front();
+        Ok(head.map(|(_, record)| (partition.clone(), record)))
     }
 
     /// Fetches for the partitions that have nothing left. It waits briefly if no partition has
     /// records.
     pub async fn fetch(&mut self) -> Result<()> {
-        let empty = self
-            .positions
-            .iter()
-            .filter(|(_, it)| it.records.is_empty() && it.batches.is_empty());
-        let wanted = Vec::from_iter(empty.map(|(at, _)| at.clone()));
+        let mut wanted = Vec::new();
+        for (partition, position) in &self.positions {
+            if position.records.is_empty() && position.batches.is_empty() {
+                wanted.push(partition.clone());
+            }
+        }
+
         let is_behind = self
             .positions
             .values()
@@ -151,51 +146,59 @@ impl Tail {
             isolation: Isolation::ReadCommitted,
             min_bytes: 1,
         };
+
         let (leaders, mut is_stale) = self.client.leaders(&wanted).await;
         let mut by_leader = BTreeMap::<_, Vec<_>>::new();
-        leaders.into_iter().for_each(|(at, node)| {
-            by_leader
-                .entry(node)
-                .or_default()
-                .push((at.clone(), self.positions[&at].next))
-        });
-        let mut errors = Vec::new();
+        for (partition, node) in leaders {
+            let next = self.positions[&partition].next;
+            by_leader.entry(node).or_default().push((partition, next));
+        }
         is_stale |= by_leader.is_empty();
 
+        let mut errors = Vec::new();
         for (node, wanted) in by_leader {
-            let fetched = self.client.fetch_batches(node, &wanted, &options).await;
-            for (at, fetched) in fetched
-                .map_err(|error| errors.push(error))
-                .unwrap_or_default()
-            {
-                if let (Ok(fetched), Some(it)) = (
-                    fetched.map_err(|error| errors.push(error)),
-                    self.positions.get_mut(&at),
-                ) {
-                    it.from = it.next;
-                    it.next = fetched.next_offset;
-                    it.end = fetched.end_offset;
-                    it.batches = fetched.batches.into();
+            let response = match self.client.fetch_batches(node, &wanted, &options).await {
+                Ok(response) => response,
+                Err(error) => {
+                    errors.push(error);
+                    continue;
+                }
+            };
+
+            for (partition, fetched) in response {
+                match (fetched, self.positions.get_mut(&partition)) {
+                    (Ok(fetched), Some(position)) => {
+                        position.from = position.next;
+                        position.next = fetched.next_offset;
+                        position.end = fetched.end_offset;
+                        position.batches = fetched.batches.into();
+                    }
+                    (Ok(_), None) => {}
+                    (Err(error), _) => errors.push(error),
                 }
             }
         }
 
-        if let Some(error) = errors
+        let out_of_range = errors
             .iter()
-            .find(|it| it.code() == Some(ErrorCode::OffsetOutOfRange))
-        {
+            .find(|error| error.code() == Some(ErrorCode::OffsetOutOfRange));
+        if let Some(error) = out_of_range {
             return Err(error.clone().into());
-        } else if is_stale || !errors.is_empty() {
+        }
+
+        if is_stale || !errors.is_empty() {
+            milena_probe::reachable!("a push query looks for the leaders again");
             self.client.runtime().sleep(WAIT).await;
-            // it fails if a topic is gone, or if no broker answers in time
-            let topics =
-                std::collections::BTreeSet::from_iter(wanted.into_iter().map(|at| at.topic));
+            // This fails if a topic is gone, or if no broker answers in time.
+            let topics = BTreeSet::from_iter(wanted.into_iter().map(|partition| partition.topic));
             self.client.describe_topics(&Vec::from_iter(topics)).await?;
         }
 
-        Ok(errors
-            .into_iter()
-            .find(|it| it.code().is_some() && !it.is_retriable())
-            .map_or(Ok(()), Err)?)
+        for error in errors {
+            if error.code().is_some() && !error.is_retriable() {
+                return Err(error.into());
+            }
+        }
+        Ok(())
     }
 }
