@@ -30,8 +30,9 @@ const LIMITS: [(&str, u64); 3] = [
     (MAX_ROWS, 1_000_000),
 ];
 /// The keys of Streams that a statement may set. The others concern the machine.
-const STREAMS_KEYS: &str = "auto.offset.reset processing.guarantee commit.interval.ms statestore.cache.max.bytes \
-    num.stream.threads num.standby.replicas max.task.idle.ms replication.factor compression.type max.request.size";
+const STREAMS_KEYS: &str = "auto.offset.reset processing.guarantee commit.interval.ms \
+    statestore.cache.max.bytes num.stream.threads num.standby.replicas max.task.idle.ms \
+    replication.factor compression.type max.request.size";
 /// They switch on what is always on here, or choose between ways that give the same result.
 const SWITCHES: [&str; 5] = [
     "ksql.query.pull.table.scan.enabled",
@@ -53,13 +54,14 @@ pub(crate) fn is_internal(topic: &str) -> bool {
     topic.starts_with("__") || topic.starts_with("_confluent") || names.contains(&topic)
 }
 
+/// The name under which [`Properties`] keep a key.
 fn plain_key(key: &str) -> &str {
     let key = key.strip_prefix("ksql.streams.").unwrap_or(key);
-    match key
+    let key = key
         .strip_prefix("consumer.")
         .or(key.strip_prefix("producer."))
-        .unwrap_or(key)
-    {
+        .unwrap_or(key);
+    match key {
         "cache.max.bytes.buffering" => "statestore.cache.max.bytes",
         key => key,
     }
@@ -69,7 +71,7 @@ fn session_keys() -> impl Iterator<Item = &'static str> {
     STREAMS_KEYS
         .split(' ')
         .chain(SWITCHES)
-        .chain(LIMITS.map(|it| it.0))
+        .chain(LIMITS.map(|(key, _)| key))
         .chain([DEFAULT_KEY_FORMAT, DEFAULT_VALUE_FORMAT])
 }
 
@@ -136,19 +138,16 @@ pub(crate) fn check_property(key: &str, value: &str) -> Result<String> {
 
 /// The entries of a JSON object as text.
 pub(crate) fn properties_of(json: &serde_json::Value) -> Properties {
-    let text = |value: &serde_json::Value| {
-        value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned)
-    };
-    let entries = json
-        .as_object()
-        .into_iter()
-        .flatten()
-        .filter(|(_, value)| !value.is_null());
-    entries
-        .map(|(key, value)| (plain_key(key).to_owned(), text(value)))
-        .collect()
+    let mut properties = Properties::new();
+    for (key, value) in json.as_object().into_iter().flatten() {
+        let text = match value {
+            serde_json::Value::Null => continue,
+            serde_json::Value::String(text) => text.clone(),
+            other => other.to_string(),
+        };
+        properties.insert(plain_key(key).to_owned(), text);
+    }
+    properties
 }
 
 /// What a query that a client waits for may use.
@@ -223,9 +222,8 @@ impl Session {
         match warning_for(key, value)? {
             Some(warning) => self.warnings.push(warning),
             None => {
-                _ = self
-                    .properties
-                    .insert(check_property(key, value)?, value.to_owned())
+                let key = check_property(key, value)?;
+                self.properties.insert(key, value.to_owned());
             }
         }
 
@@ -325,7 +323,7 @@ impl Settings {
             "ksql.security.",
         ]
         .iter()
-        .any(|it| key.contains(it));
+        .any(|part| key.contains(part));
 
         match key {
             "ksql.service.id" if value.len() > 64 || TopicName::new(value).is_err() => {
@@ -344,13 +342,13 @@ impl Settings {
                 self.replicas = Some(value.parse().map_err(|error| invalid(&error))?)
             }
             "ksql.max.concurrent.push.queries" => {
-                self.max_client_queries = value.parse().map_err(|it| invalid(&it))?
+                self.max_client_queries = value.parse().map_err(|error| invalid(&error))?
             }
             "milena.sql.table.cache.bytes" => {
-                self.table_cache_bytes = value.parse().map_err(|it| invalid(&it))?
+                self.table_cache_bytes = value.parse().map_err(|error| invalid(&error))?
             }
             "ksql.query.persistent.active.limit" => {
-                self.max_persistent_queries = value.parse().map_err(|it| invalid(&it))?
+                self.max_persistent_queries = value.parse().map_err(|error| invalid(&error))?
             }
             _ if is_security || (key.ends_with("security.protocol") && value != "PLAINTEXT") => {
                 return Err(invalid(
@@ -358,9 +356,8 @@ impl Settings {
                 ));
             }
             _ if check_key(key).is_ok() => {
-                _ = self
-                    .properties
-                    .insert(check_property(key, value)?, value.to_owned())
+                let key = check_property(key, value)?;
+                self.properties.insert(key, value.to_owned());
             }
             _ if ["state.dir", "memory.max.bytes", "transaction.timeout.ms"]
                 .contains(&plain_key(key)) =>
@@ -386,10 +383,10 @@ impl Settings {
     /// committed for it.
     pub(crate) fn streams_config(&self, properties: &Properties) -> Result<StreamsConfig> {
         let mut config = self.streams.clone();
-        for (key, value) in properties
-            .iter()
-            .filter(|(key, _)| STREAMS_KEYS.split(' ').skip(1).any(|it| it == *key))
-        {
+        for (key, value) in properties {
+            if key == OFFSET_RESET || !STREAMS_KEYS.split(' ').any(|known| known == key) {
+                continue;
+            }
             config
                 .set(key, &streams_value(value))
                 .map_err(|error| Error::new(error.to_string()))?;

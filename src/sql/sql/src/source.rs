@@ -53,29 +53,23 @@ impl KeyWindow {
 
     /// The key without its window, and the start and end of that.
     pub fn split(self, key: &[u8]) -> Option<(&[u8], [i64; 2])> {
-        let (key, start) = key
-            .split_last_chunk()
-            .map(|(key, start)| (key, i64::from_be_bytes(*start)))?;
-        match self.size() {
-            Some(size) => Some((key, [start, start.saturating_add(size)])),
-            None => key
-                .split_last_chunk()
-                .map(|(key, end)| (key, [start, i64::from_be_bytes(*end)])),
+        let (key, start) = key.split_last_chunk()?;
+        let start = i64::from_be_bytes(*start);
+        if let Some(size) = self.size() {
+            return Some((key, [start, start.saturating_add(size)]));
         }
+
+        // The key of a session also has its end, before the start.
+        let (key, end) = key.split_last_chunk()?;
+        Some((key, [start, i64::from_be_bytes(*end)]))
     }
 
     pub fn join(self, key: &[u8], [start, end]: [i64; 2]) -> Vec<u8> {
-        let end = end.to_be_bytes();
-        [
-            key,
-            if self == KeyWindow::Session {
-                &end
-            } else {
-                &[]
-            },
-            &start.to_be_bytes(),
-        ]
-        .concat()
+        if self == KeyWindow::Session {
+            [key, &end.to_be_bytes(), &start.to_be_bytes()].concat()
+        } else {
+            [key, &start.to_be_bytes()].concat()
+        }
     }
 }
 
@@ -129,6 +123,7 @@ pub fn topic_name(text: &str) -> Result<TopicName> {
 }
 
 impl Source {
+    /// The place in a row of the first declared column. The pseudo columns come before it.
     pub fn first_slot(&self) -> usize {
         if self.window.is_some() { 5 } else { 3 }
     }
@@ -152,14 +147,14 @@ impl Source {
         self.columns
             .iter()
             .position(|column| column.name == name)
-            .map(|at| self.first_slot() + at)
+            .map(|index| self.first_slot() + index)
     }
 
     fn part(&self, role: ColumnRole, encoding: &Encoding) -> Part {
         let is_key = role == ColumnRole::Key;
-        let fields = self.with_role(role).map(|(_, it)| Field {
-            name: it.name.clone(),
-            ty: it.ty.clone(),
+        let fields = self.with_role(role).map(|(_, column)| Field {
+            name: column.name.clone(),
+            ty: column.ty.clone(),
         });
         Part {
             is_key,
@@ -204,32 +199,25 @@ impl Source {
 
     /// All columns of a row, for a query that calls the source `alias`.
     pub fn scope_columns(&self, alias: &str) -> Vec<Column> {
-        let pseudo = PSEUDO_COLUMNS[..self.first_slot()].iter().map(|name| {
-            Column::new(
-                *name,
-                if *name == "ROWPARTITION" {
-                    SqlType::Int
-                } else {
-                    SqlType::BigInt
-                },
-            )
-            .pseudo()
-        });
-
-        let declared = self
-            .columns
-            .iter()
-            .map(|column| Column::new(&column.name, column.ty.clone()));
-        pseudo
-            .chain(declared)
-            .map(|column| column.of(alias))
-            .collect()
+        let mut columns = Vec::new();
+        for &name in &PSEUDO_COLUMNS[..self.first_slot()] {
+            let ty = if name == "ROWPARTITION" {
+                SqlType::Int
+            } else {
+                SqlType::BigInt
+            };
+            columns.push(Column::new(name, ty).pseudo().of(alias));
+        }
+        for column in &self.columns {
+            columns.push(Column::new(&column.name, column.ty.clone()).of(alias));
+        }
+        columns
     }
 
     /// Fails unless the columns fit the formats and each other.
     pub fn check(&self) -> Result<()> {
         let mut names = std::collections::BTreeSet::new();
-        let mut headers = Vec::new();
+        let mut headers: Vec<&ColumnRole> = Vec::new();
         let entry = SqlType::structure([("KEY", SqlType::String), ("VALUE", SqlType::Bytes)]);
 
         for SourceColumn { name, ty, role } in &self.columns {
@@ -246,14 +234,13 @@ impl Source {
                 ColumnRole::Header(_) => SqlType::Bytes,
                 _ => continue,
             };
-            let all = ColumnRole::Headers;
+            let overlaps = headers.iter().any(|&other| {
+                other == role || *other == ColumnRole::Headers || *role == ColumnRole::Headers
+            });
 
             if *ty != expected {
                 refuse!("Invalid type for the header column {name}: expected {expected}.");
-            } else if headers
-                .iter()
-                .any(|other| *other == role || *other == &all || *role == all)
-            {
+            } else if overlaps {
                 refuse!("The column {name} repeats headers that another column has.");
             }
 

@@ -55,8 +55,8 @@ impl Store for Measured {
         } else {
             0
         };
-        self.total
-            .with_now(|total| *total = *total + value.map_or(0, |value| size(key, value)) - old);
+        let new = value.map_or(0, |value| size(key, value));
+        self.total.with_now(|total| *total = *total + new - old);
         self.store.put(key, value);
     }
 
@@ -72,16 +72,26 @@ impl Store for Measured {
         else {
             return;
         };
-        old.iter().for_each(|(key, _)| self.put(key, None));
+        for (key, _) in &old {
+            self.put(key, None);
+        }
     }
+}
+
+/// Where the records of a source topic go.
+#[derive(Clone, Copy)]
+struct Route {
+    subtopology: usize,
+    /// The position of the topic among the sources of the subtopology.
+    source: usize,
+    partitions: i32,
 }
 
 pub struct Tasks {
     runtime: Runtime,
     topology: Topology,
-    /// For each source topic: its subtopology, its position among the sources of that, and its
-    /// partitions.
-    routes: BTreeMap<TopicName, (usize, usize, i32)>,
+    routes: BTreeMap<TopicName, Route>,
+    /// By subtopology and partition.
     tasks: BTreeMap<(usize, i32), Task>,
     bytes: Shared<usize>,
     topic_limits: Arc<LimitsByTopic>,
@@ -102,12 +112,14 @@ impl Tasks {
                 .filter_map(|source| partitions.get(&source.topic))
                 .max();
             let count = *own.or(partitions.values().max()).unwrap_or(&1);
-            routes.extend(
-                part.sources
-                    .iter()
-                    .enumerate()
-                    .map(|(at, it)| (it.topic.clone(), (id, at, count.max(1)))),
-            );
+            for (position, source) in part.sources.iter().enumerate() {
+                let route = Route {
+                    subtopology: id,
+                    source: position,
+                    partitions: count.max(1),
+                };
+                routes.insert(source.topic.clone(), route);
+            }
         }
 
         Tasks {
@@ -176,7 +188,7 @@ impl Tasks {
     /// its row is deleted. Returns the size of what it has caused.
     pub async fn process(
         &mut self,
-        at: TopicPartition,
+        partition: TopicPartition,
         record: Record,
         results: &mut Vec<(Row, bool)>,
         most: u64,
@@ -191,7 +203,8 @@ impl Tasks {
         };
 
         let wall_clock = self.runtime.clock.wall().get();
-        self.run(at, record, wall_clock, limits, collect).await
+        self.run(partition, record, wall_clock, limits, collect)
+            .await
     }
 
     /// Processes a record and all that it causes at the time `wall_clock`. `emit` gets the records
@@ -199,16 +212,21 @@ impl Tasks {
     /// caused.
     pub async fn run(
         &mut self,
-        at: TopicPartition,
+        origin: TopicPartition,
         record: Record,
         wall_clock: i64,
         limits: &Limits,
         mut emit: impl FnMut(Output) -> bool,
     ) -> Result<usize> {
-        let mut waiting = VecDeque::from([(at.topic, at.partition.get(), record)]);
+        let mut waiting = VecDeque::from([(origin.topic, origin.partition.get(), record)]);
         let mut caused = 0;
         while let Some((topic, partition, record)) = waiting.pop_front() {
-            let Some(&(id, source, _)) = self.routes.get(&topic) else {
+            let Some(&Route {
+                subtopology: id,
+                source,
+                ..
+            }) = self.routes.get(&topic)
+            else {
                 continue;
             };
             if !self.tasks.contains_key(&(id, partition)) {
@@ -225,7 +243,7 @@ impl Tasks {
                 step.map_err(|error| Error::Unavailable(error.to_string()))?;
                 for output in task.drain() {
                     caused += size(&[], output.value.as_deref().unwrap_or_default());
-                    let Some(&(.., count)) = self.routes.get(&output.topic) else {
+                    let Some(route) = self.routes.get(&output.topic) else {
                         if !emit(output) {
                             return Ok(caused);
                         }
@@ -245,7 +263,7 @@ impl Tasks {
                     let by_key = partition_key
                         .as_ref()
                         .or(key.as_ref())
-                        .map(|key| partition_of_key(key, count).get());
+                        .map(|key| partition_of_key(key, route.partitions).get());
 
                     let record = Record {
                         offset: Offset::ZERO,

@@ -25,25 +25,25 @@ pub fn find<'a>(
             .filter(|topic| topic.as_str().eq_ignore_ascii_case(&name.written)),
     );
 
-    match (
-        similar.iter().find(|topic| topic.as_str() == name.written),
-        &similar[..],
-    ) {
-        (Some(topic), _) | (None, [topic]) => Ok((*topic).clone()),
-        (None, []) => {
+    if let Some(&exact) = similar.iter().find(|topic| topic.as_str() == name.written) {
+        return Ok(exact.clone());
+    }
+
+    match similar[..] {
+        [only] => Ok(only.clone()),
+        [] => {
             let error = SqlError::new(
                 name.at,
                 format!("There is no stream, table or topic {}.", name.written),
             );
-            let names = catalogue
-                .sources
-                .keys()
-                .map(String::as_str)
-                .chain(topics.map(|it| it.as_str()).collect::<Vec<_>>());
+            let mut names = Vec::from_iter(catalogue.sources.keys().map(String::as_str));
+            for topic in topics {
+                names.push(topic.as_str());
+            }
             Err(error.suggest(&name.written, names).into())
         }
-        (None, [one, other, ..]) => {
-            refuse!(name.at; "{} could be the topic {one} or {other}. Write it exactly.", name.written)
+        [first, second, ..] => {
+            refuse!(name.at; "{} could be the topic {first} or {second}. Write it exactly.", name.written)
         }
     }
 }
@@ -74,24 +74,17 @@ fn names_in(query: &Query) -> Vec<&Name> {
         }
     }
 
-    names.extend(
-        query
-            .filter
-            .iter()
-            .chain(&query.partition_by)
-            .flat_map(|expr| expr.columns()),
-    );
+    for expr in query.filter.iter().chain(&query.partition_by) {
+        names.extend(expr.columns());
+    }
 
-    let later = query
-        .group_by
-        .iter()
-        .chain(&query.having)
-        .chain(query.order_by.iter().map(|it| &it.expr));
-    names.extend(
-        later
-            .flat_map(|expr| expr.columns())
-            .filter(|(_, name)| !aliases.contains(name)),
-    );
+    // These clauses may use the aliases of the select list.
+    let sorts = query.order_by.iter().map(|sort| &sort.expr);
+    for expr in query.group_by.iter().chain(&query.having).chain(sorts) {
+        let columns = expr.columns().into_iter();
+        names.extend(columns.filter(|(_, name)| !aliases.contains(name)));
+    }
+
     names.into_iter().map(|(_, name)| name).collect()
 }
 
@@ -108,9 +101,10 @@ pub async fn define(
         PSEUDO_COLUMNS[..3]
             .iter()
             .chain(&["ROWKEY"])
-            .any(|it| it.eq_ignore_ascii_case(name))
+            .any(|pseudo| pseudo.eq_ignore_ascii_case(name))
     };
     fields.retain(|(name, _)| !is_pseudo(name));
+
     let names = names_in(query);
     let has_key = sample.iter().any(|record| record.key.is_some())
         || names.iter().any(|name| name.text == "ROWKEY");
@@ -126,29 +120,31 @@ pub async fn define(
         fields.push((WHOLE_VALUE.to_owned(), SqlType::Any));
     }
 
-    for name in names
-        .into_iter()
-        .filter(|name| format != Format::None && !PSEUDO_COLUMNS.contains(&name.text.as_str()))
-    {
-        if is_pseudo(&name.text)
-            || fields
-                .iter()
-                .any(|(field, _)| field.eq_ignore_ascii_case(&name.written))
-        {
+    for name in names {
+        if format == Format::None || PSEUDO_COLUMNS.contains(&name.text.as_str()) {
+            continue;
+        }
+        let is_known = fields
+            .iter()
+            .any(|(field, _)| field.eq_ignore_ascii_case(&name.written));
+        if is_known || is_pseudo(&name.text) {
             continue;
         }
 
         let sampled = fields[..fields.len() - unsampled.len()]
             .iter()
             .map(|(field, _)| field.as_str());
-        if let Some(meant) = closest(&name.written, sampled).filter(|_| !name.quoted) {
+        if !name.quoted
+            && let Some(meant) = closest(&name.written, sampled)
+        {
             refuse!(name.at; "No sampled record of {topic} has the field {0}. Did you mean {meant}? If not, write `{0}`.", name.written);
         }
 
         unsampled.push(first + fields.len());
         fields.push((name.written.clone(), SqlType::Any));
     }
-    // a number of 8 bytes starts as a schema id does
+
+    // A number of 8 bytes starts as a schema id does.
     let mut keys = sample
         .iter()
         .filter_map(|record| record.key.as_deref())
@@ -161,6 +157,7 @@ pub async fn define(
     } else {
         (Format::None, SqlType::Any)
     };
+
     let key = has_key.then(|| SourceColumn {
         name: "ROWKEY".to_owned(),
         ty,

@@ -96,9 +96,9 @@ fn ready<'a, T: Send + 'a>(value: T) -> BoxFuture<'a, T> {
 
 impl Services for Memory {
     fn env(&self) -> Env {
-        let calls = self.contents.with_now(|it| {
-            it.calls += 1;
-            it.calls
+        let calls = self.contents.with_now(|contents| {
+            contents.calls += 1;
+            contents.calls
         });
         Env::new(self.now_ms(), calls)
     }
@@ -117,36 +117,42 @@ impl Services for Memory {
     }
 
     fn schema(&self, id: SchemaId) -> BoxFuture<'_, Result<Schema>> {
-        let found = self.contents.with_now(|it| {
-            (1..)
-                .zip(&it.schemas)
-                .find(|(own, _)| SchemaId::Id(*own) == id)
-                .map(|it| it.1.1.clone())
+        let found = self.contents.with_now(|contents| {
+            for (own_id, (_, schema)) in (1..).zip(&contents.schemas) {
+                if SchemaId::Id(own_id) == id {
+                    return Some(schema.clone());
+                }
+            }
+            None
         });
         ready(found.ok_or_else(|| Error::new(format!("There is no schema {id}."))))
     }
 
     fn latest<'a>(&'a self, subject: &'a str) -> BoxFuture<'a, Result<Option<(i32, Schema)>>> {
-        let latest = |it: &mut Contents| {
-            (1..)
-                .zip(&it.schemas)
-                .filter(|(_, it)| it.0 == subject)
-                .last()
-                .map(|(id, it)| (id, it.1.clone()))
-        };
-        ready(Ok(self.contents.with_now(latest)))
+        let latest = self.contents.with_now(|contents| {
+            let index = contents
+                .schemas
+                .iter()
+                .rposition(|(own, _)| own == subject)?;
+            let (_, schema) = &contents.schemas[index];
+            Some((index as i32 + 1, schema.clone()))
+        });
+        ready(Ok(latest))
     }
 
     fn register<'a>(&'a self, subject: &'a str, schema: &'a Schema) -> BoxFuture<'a, Result<i32>> {
-        ready(Ok(self.contents.with_now(|it| {
-            let known = it
+        let id = self.contents.with_now(|contents| {
+            let known = contents
                 .schemas
                 .iter()
                 .position(|(own, other)| own == subject && other.text() == schema.text());
-            1 + known.unwrap_or_else(|| {
-                it.schemas.push((subject.to_owned(), schema.clone()));
-                it.schemas.len() - 1
-            }) as i32
-        })))
+            if let Some(index) = known {
+                return index as i32 + 1;
+            }
+
+            contents.schemas.push((subject.to_owned(), schema.clone()));
+            contents.schemas.len() as i32
+        });
+        ready(Ok(id))
     }
 }

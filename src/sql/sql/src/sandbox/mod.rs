@@ -5,15 +5,15 @@ mod queries;
 mod script;
 mod topics;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
 use milena_client::{NewTopic, Record, TopicName, TopicPartition};
 use milena_runtime::Runtime;
+use milena_sql_core::Parsed;
 use milena_sql_core::ast::{self, ColumnRole, CreateSource, Query, Statement};
-use milena_sql_core::{Parsed, Value};
 use milena_streams::{StreamRecord, StreamsConfig};
 
 use crate::catalogue::{Catalogue, command_id, define};
@@ -121,8 +121,8 @@ impl Sandbox {
         let source = self.catalogue.writable(&row.target)?;
         let services = &*self.around.services;
         let values = insert::listed(&source, row, &services.env())?;
-        let ([key, value], time) =
-            insert::record(&source, &now(row_writer(services, &source))?, values)?;
+        let writer = now(row_writer(services, &source))?;
+        let ([key, value], time) = insert::record(&source, &writer, values)?;
 
         let now_ms = self.memory.now_ms();
         let timestamp = time.unwrap_or(now_ms);
@@ -131,15 +131,13 @@ impl Sandbox {
             refuse!("The record was refused: {why}.");
         }
 
-        self.send(
-            &source.topic,
-            StreamRecord {
-                key,
-                value,
-                timestamp,
-                headers: Vec::new(),
-            },
-        )?;
+        let record = StreamRecord {
+            key,
+            value,
+            timestamp,
+            headers: Vec::new(),
+        };
+        self.send(&source.topic, record)?;
         // as on a server, the next row gets a later time
         self.memory.tick();
         Ok(())
@@ -174,6 +172,7 @@ impl Sandbox {
                 now(self.around.services.create_topic(topic))?;
             }
         }
+
         let prepared = now(prepare(&self.around, &self.catalogue, parsed, &properties))?;
         // a server does not log such a statement, and the ids of queries count those in the log
         if prepared.expected.is_skipped {
@@ -188,10 +187,12 @@ impl Sandbox {
             } => Some(self.catalogue.source(name)?),
             _ => None,
         };
+
         let applied = self.catalogue.replay(&prepared.command, self.sequence)?;
         self.sequence += 1;
         self.running
             .retain(|id, _| self.catalogue.queries.contains_key(id));
+
         if let Some(source) = deleted {
             self.delete_topic(&source);
         }
@@ -209,8 +210,8 @@ impl Sandbox {
         let of = |topic: TopicName| {
             self.records
                 .iter()
-                .filter(move |it| it.0 == topic)
-                .map(|it| &it.1)
+                .filter(move |(own, _)| *own == topic)
+                .map(|(_, record)| record)
         };
 
         let plan = if self.catalogue.sources.contains_key(&query.from.name.text)
@@ -218,18 +219,10 @@ impl Sandbox {
         {
             self.catalogue.plan(query, Purpose::Scan)?
         } else {
-            let topics = std::collections::BTreeSet::from_iter(self.records.iter().map(|it| &it.0));
-            let topic = topic::find(
-                &query.from.name,
-                topics.into_iter().collect::<Vec<_>>().into_iter(),
-                &self.catalogue,
-            )?;
-            let (source, _) = now(topic::define(
-                services,
-                topic.clone(),
-                &Vec::from_iter(of(topic).cloned()),
-                query,
-            ))?;
+            let topics = BTreeSet::from_iter(self.records.iter().map(|(topic, _)| topic));
+            let topic = topic::find(&query.from.name, topics.iter().copied(), &self.catalogue)?;
+            let sample = Vec::from_iter(of(topic.clone()).cloned());
+            let (source, _) = now(topic::define(services, topic, &sample, query))?;
             Plan::new(query, vec![Arc::new(source)], Purpose::Scan)?
         };
         let plan = Arc::new(plan);
@@ -240,9 +233,10 @@ impl Sandbox {
             self.around.problems.clone(),
         )?;
 
-        for (at, places) in self.partitions_of(&plan.inputs[0].source.topic) {
-            for place in places {
-                while let Some(id) = scanner.feed(at.partition.get(), &self.records[*place].1)? {
+        for (partition, places) in self.partitions_of(&plan.inputs[0].source.topic) {
+            for &place in places {
+                let (_, record) = &self.records[place];
+                while let Some(id) = scanner.feed(partition.partition.get(), record)? {
                     now(learn_schema(services, id, &mut scanner.known))?;
                 }
             }
@@ -277,7 +271,7 @@ impl Sandbox {
         if !has_value && expected.columns.is_empty() {
             expected.columns = source
                 .with_role(ColumnRole::Key)
-                .map(|(_, it)| ast::Name::exact(&it.name))
+                .map(|(_, column)| ast::Name::exact(&column.name))
                 .collect();
         }
 
@@ -288,38 +282,35 @@ impl Sandbox {
             .iter()
             .enumerate()
             .skip(from.copied().unwrap_or(0));
-        let Some((at, (_, record))) = unseen.find(|(_, it)| it.0 == source.topic) else {
+        let Some((place, (_, record))) = unseen.find(|(_, (topic, _))| *topic == source.topic)
+        else {
             return Err(Error::Assertion(format!(
                 "Expected another record in {}, but there is none.",
                 source.name
             )));
         };
 
-        let actual = self.read(&source, record)?;
-        self.asserted.insert(source.name.clone(), at + 1);
-
-        if actual.1 != has_value || values.iter().any(|(slot, value)| actual.0[*slot] != *value) {
-            let list =
-                |all: Vec<&Value>| Vec::from_iter(all.iter().map(ToString::to_string)).join(", ");
-            let wanted = list(values.iter().map(|it| &it.1).collect());
-            let found = list(values.iter().map(|it| &actual.0[it.0]).collect());
-
-            let kind = |has_value| {
-                if has_value {
-                    "the row"
-                } else {
-                    "a null value with"
-                }
-            };
-
-            return Err(Error::Assertion(format!(
-                "Expected {} ({wanted}), but got {} ({found}).",
-                kind(has_value),
-                kind(actual.1)
-            )));
+        let (row, found_value) = self.read(&source, record)?;
+        self.asserted.insert(source.name.clone(), place + 1);
+        if found_value == has_value && values.iter().all(|(slot, value)| row[*slot] == *value) {
+            return Ok(());
         }
 
-        Ok(())
+        let wanted = Vec::from_iter(values.iter().map(|(_, value)| value.to_string())).join(", ");
+        let found =
+            Vec::from_iter(values.iter().map(|(slot, _)| row[*slot].to_string())).join(", ");
+        let kind = |has_value| {
+            if has_value {
+                "the row"
+            } else {
+                "a null value with"
+            }
+        };
+        Err(Error::Assertion(format!(
+            "Expected {} ({wanted}), but got {} ({found}).",
+            kind(has_value),
+            kind(found_value)
+        )))
     }
 
     fn assert_source(&self, expected: &CreateSource) -> Result<()> {
@@ -328,7 +319,7 @@ impl Sandbox {
         let columns = expected
             .columns
             .iter()
-            .map(|it| define::column(expected.kind, it))
+            .map(|definition| define::column(expected.kind, definition))
             .collect::<Result<Vec<_>>>()?;
         let key = actual.key.format.name();
         let value = actual.value.format.name();
@@ -340,30 +331,24 @@ impl Sandbox {
             ("VALUE_FORMAT", value),
             ("FORMAT", key),
             ("FORMAT", value),
+            ("TIMESTAMP", time.map_or("", |column| &column.name)),
         ];
-
-        let mut facts = facts
-            .into_iter()
-            .chain([("TIMESTAMP", time.map_or("", |it| &it.name))]);
-        let problem = match facts.find(|(name, own)| {
+        let contradicted = facts.into_iter().find(|(name, own)| {
             with.text(name)
-                .is_some_and(|it| !it.eq_ignore_ascii_case(own))
-        }) {
+                .is_some_and(|stated| !stated.eq_ignore_ascii_case(own))
+        });
+
+        let problem = match contradicted {
             Some((name, own)) => format!("has {name}='{own}'"),
             None if actual.kind != expected.kind => {
                 format!("is a {}", crate::source::kind_name(actual.kind))
             }
             None if !columns.is_empty() && columns != actual.columns => {
-                format!(
-                    "has the columns {}",
-                    Vec::from_iter(
-                        actual
-                            .columns
-                            .iter()
-                            .map(|it| format!("{} {}", it.name, it.ty))
-                    )
-                    .join(", ")
-                )
+                let texts = actual
+                    .columns
+                    .iter()
+                    .map(|column| format!("{} {}", column.name, column.ty));
+                format!("has the columns {}", Vec::from_iter(texts).join(", "))
             }
             None => return Ok(()),
         };

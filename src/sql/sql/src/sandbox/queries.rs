@@ -39,10 +39,9 @@ impl Sandbox {
             );
 
             if starts_at_end(source, &query.command.properties) {
-                positions.extend(
-                    self.partitions_of(&source.topic)
-                        .map(|(at, places)| (at.clone(), places.len())),
-                );
+                for (partition, places) in self.partitions_of(&source.topic) {
+                    positions.insert(partition.clone(), places.len());
+                }
             }
         }
 
@@ -51,14 +50,12 @@ impl Sandbox {
             tasks.take_over(replaced.tasks);
             positions = replaced.positions;
         }
-        self.running.insert(
-            query.id.clone(),
-            Running {
-                tasks,
-                order,
-                positions,
-            },
-        );
+        let running = Running {
+            tasks,
+            order,
+            positions,
+        };
+        self.running.insert(query.id.clone(), running);
         Ok(())
     }
 
@@ -87,8 +84,8 @@ impl Sandbox {
         loop {
             let before = self.records.len();
             for query in &queries {
-                while let Some((at, record)) = self.next_record(query) {
-                    self.process(query, at, record)?;
+                while let Some((partition, record)) = self.next_record(query) {
+                    self.process(query, partition, record)?;
                 }
             }
 
@@ -104,58 +101,53 @@ impl Sandbox {
 
         let mut heads = Vec::new();
         for input in &query.plan.inputs {
-            for (at, places) in self.partitions_of(&input.source.topic) {
-                let Some(place) = places.get(running.positions.get(at).copied().unwrap_or(0))
-                else {
+            for (partition, places) in self.partitions_of(&input.source.topic) {
+                let position = running.positions.get(partition).copied().unwrap_or(0);
+                let Some(&place) = places.get(position) else {
                     continue;
                 };
-                let record = &self.records[*place].1;
-                heads.push((running.order.rank(&at.topic, record, now_ms), at, record));
+                let (_, record) = &self.records[place];
+                let rank = running.order.rank(&partition.topic, record, now_ms);
+                heads.push((rank, partition, record));
             }
         }
-        let (_, at, record) = heads.into_iter().min_by_key(|(rank, ..)| *rank)?;
-        Some((at.clone(), record.clone()))
+
+        let (_, partition, record) = heads.into_iter().min_by_key(|(rank, ..)| *rank)?;
+        Some((partition.clone(), record.clone()))
     }
 
-    fn process(&mut self, query: &Persistent, at: TopicPartition, record: Record) -> Result<()> {
+    fn process(
+        &mut self,
+        query: &Persistent,
+        partition: TopicPartition,
+        record: Record,
+    ) -> Result<()> {
         let Some(running) = self.running.get_mut(&query.id) else {
             return Ok(());
         };
-        *running.positions.entry(at.clone()).or_default() += 1;
+        *running.positions.entry(partition.clone()).or_default() += 1;
 
         // a server keeps its stores on the disk, so they have no limit
         let mut limits = Limits::new(&query.command.properties, None);
         limits.memory = usize::MAX;
         let mut outputs = Vec::new();
-        let collect = |output| {
+        let collect = |output: Output| {
             outputs.push(output);
             true
         };
         now(running
             .tasks
-            .run(at, record, self.memory.now_ms(), &limits, collect))?;
+            .run(partition, record, self.memory.now_ms(), &limits, collect))?;
 
-        for Output {
-            topic,
-            key,
-            value,
-            timestamp,
-            headers,
-            partition_key,
-            ..
-        } in outputs
-        {
-            let partition_key = partition_key.or(key.clone());
-            self.append(
-                &topic,
-                partition_key.as_ref(),
-                StreamRecord {
-                    key,
-                    value,
-                    timestamp,
-                    headers,
-                },
-            )?;
+        for output in outputs {
+            let partition_key = output.partition_key.or(output.key.clone());
+            let record = StreamRecord {
+                key: output.key,
+                value: output.value,
+                timestamp: output.timestamp,
+                headers: output.headers,
+            };
+            self.append(&output.topic, partition_key.as_ref(), record)?;
         }
         Ok(())
     }

@@ -146,18 +146,16 @@ impl Sandbox {
         let problem = match now(services.topic(&topic_name(topic)?))? {
             // no connector runs here, so the script is taken at its word
             None if exists && self.has_source_connector => {
-                return now(services.create_topic(NewTopic::new(
-                    topic,
-                    partitions.unwrap_or(1),
-                    replicas.unwrap_or(1),
-                )));
+                let new = NewTopic::new(topic, partitions.unwrap_or(1), replicas.unwrap_or(1));
+                return now(services.create_topic(new));
             }
             None if exists => "does not exist".to_owned(),
             Some(_) if !exists => "exists".to_owned(),
-            Some(found)
-                if found != (partitions.unwrap_or(found.0), replicas.unwrap_or(found.1)) =>
+            Some((has_partitions, has_replicas))
+                if partitions.is_some_and(|wanted| wanted != has_partitions)
+                    || replicas.is_some_and(|wanted| wanted != has_replicas) =>
             {
-                format!("has {} partitions and {} replicas", found.0, found.1)
+                format!("has {has_partitions} partitions and {has_replicas} replicas")
             }
             _ => return Ok(()),
         };

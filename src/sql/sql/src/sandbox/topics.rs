@@ -33,6 +33,7 @@ impl Sandbox {
         if self.records.len() >= RECORDS_MAX {
             refuse!("A test can have at most {RECORDS_MAX} records.");
         }
+
         let count = self.memory.partition_count(topic);
         let partition = partition_key.map_or(PartitionIndex(0), |key| partition_of_key(key, count));
         let places = self
@@ -43,24 +44,15 @@ impl Sandbox {
             })
             .or_default();
 
-        let StreamRecord {
-            key,
-            value,
-            timestamp,
-            headers,
-        } = record;
-        let offset = Offset(places.len() as i64);
+        let record = Record {
+            offset: Offset(places.len() as i64),
+            timestamp: Timestamp(record.timestamp),
+            key: record.key,
+            value: record.value,
+            headers: record.headers,
+        };
         places.push(self.records.len());
-        self.records.push((
-            topic.clone(),
-            Record {
-                offset,
-                timestamp: Timestamp(timestamp),
-                key,
-                value,
-                headers,
-            },
-        ));
+        self.records.push((topic.clone(), record));
         Ok(())
     }
 
@@ -69,28 +61,27 @@ impl Sandbox {
         &self,
         topic: &TopicName,
     ) -> impl Iterator<Item = (&TopicPartition, &Vec<usize>)> {
-        let at = |partition| TopicPartition {
+        let partition = |index| TopicPartition {
             topic: topic.clone(),
-            partition: PartitionIndex(partition),
+            partition: PartitionIndex(index),
         };
-        self.partitions.range(at(0)..=at(i32::MAX))
+        self.partitions.range(partition(0)..=partition(i32::MAX))
     }
 
     /// Deletes the topic of `source`, with its records and subjects.
     pub(super) fn delete_topic(&mut self, source: &Source) {
         self.memory.delete_topic(&source.topic);
-        self.partitions.retain(|at, _| at.topic != source.topic);
+        self.partitions
+            .retain(|partition, _| partition.topic != source.topic);
 
         let deleted = Vec::from_iter(
             (0..self.records.len()).filter(|place| self.records[*place].0 == source.topic),
         );
         self.records.retain(|(topic, _)| *topic != source.topic);
-        for place in self
-            .partitions
-            .values_mut()
-            .flatten()
-            .chain(self.asserted.values_mut())
-        {
+
+        // The records that remain have moved up.
+        let places = self.partitions.values_mut().flatten();
+        for place in places.chain(self.asserted.values_mut()) {
             *place -= deleted.partition_point(|gone| *gone < *place);
         }
     }

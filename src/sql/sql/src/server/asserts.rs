@@ -48,10 +48,12 @@ impl WaitingRequests {
             .retain_mut(|request| request.try_recv() == Err(TryRecvError::Empty));
         if self.0.len() >= WAITING_REQUESTS_MAX {
             self.0.pop_front();
+            milena_probe::reachable!("the oldest waiting SQL request loses its place");
         }
 
         let (sender, receiver) = oneshot::channel();
         self.0.push_back(receiver);
+        milena_probe::always!(self.0.len() <= WAITING_REQUESTS_MAX);
         Place(sender)
     }
 }
@@ -70,7 +72,8 @@ impl Place {
 
         select! {
             () = self.0.closed() => Err(Error::Unavailable(format!(
-                "{WAITING_REQUESTS_MAX} newer requests wait in ASSERT statements, so this one is given up."
+                "{WAITING_REQUESTS_MAX} newer requests wait in ASSERT statements, so this one is \
+                 given up."
             ))),
             result = execution => result,
         }
@@ -121,17 +124,15 @@ impl Server {
         properties: &Properties,
     ) -> Result<()> {
         let with = With::new(properties, "PARTITIONS REPLICAS")?;
-        let wanted = (
-            with.number::<i32>("PARTITIONS", 1)?,
-            with.number::<i16>("REPLICAS", 1)?,
-        );
+        let wanted_partitions = with.number::<i32>("PARTITIONS", 1)?;
+        let wanted_replicas = with.number::<i16>("REPLICAS", 1)?;
 
         let problem = match (self.cluster.topic(&topic_name(topic)?).await?, exists) {
             (None, true) => "does not exist".to_owned(),
             (Some(_), false) => "exists".to_owned(),
             (Some((partitions, replicas)), true)
-                if wanted.0.is_some_and(|it| it != partitions)
-                    || wanted.1.is_some_and(|it| it != replicas) =>
+                if wanted_partitions.is_some_and(|wanted| wanted != partitions)
+                    || wanted_replicas.is_some_and(|wanted| wanted != replicas) =>
             {
                 format!("has {partitions} partitions and {replicas} replicas")
             }
@@ -151,15 +152,11 @@ impl Server {
             };
 
             for version in registry.versions(subject).await? {
-                if id.is_none()
-                    || id
-                        == Some(
-                            registry
-                                .version(subject, Version::Number(version))
-                                .await?
-                                .id,
-                        )
-                {
+                let Some(id) = id else {
+                    return Ok(true);
+                };
+                let registered = registry.version(subject, Version::Number(version)).await?;
+                if registered.id == id {
                     return Ok(true);
                 }
             }
@@ -183,14 +180,14 @@ impl Server {
             return Ok(());
         }
 
-        let which = subject
-            .map(|it| format!(" subject name {it}"))
-            .into_iter()
-            .chain(id.map(|it| format!(" id {it}")));
-        Err(Error::Assertion(format!(
-            "Schema with{} {}.",
-            String::from_iter(which),
-            if exists { "does not exist" } else { "exists" }
-        )))
+        let mut which = String::new();
+        if let Some(subject) = subject {
+            which += &format!(" subject name {subject}");
+        }
+        if let Some(id) = id {
+            which += &format!(" id {id}");
+        }
+        let fact = if exists { "does not exist" } else { "exists" };
+        Err(Error::Assertion(format!("Schema with{which} {fact}.")))
     }
 }

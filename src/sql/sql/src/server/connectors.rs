@@ -66,25 +66,22 @@ impl Server {
         if_not_exists: bool,
         properties: &[Property],
     ) -> Result<Json> {
-        if self
-            .connect_get(&format!("/connectors/{}", encode(&name.text)))
-            .await?
-            .is_some()
-        {
+        let path = format!("/connectors/{}", encode(&name.text));
+        if self.connect_get(&path).await?.is_some() {
             let message = format!("Connector {} already exists", name.text);
-            return if if_not_exists {
-                Ok(warning(&message))
-            } else {
-                refuse!(name.at; "{message}.")
-            };
+            if if_not_exists {
+                return Ok(warning(&message));
+            }
+            refuse!(name.at; "{message}.");
         }
-        let mut config = Map::from_iter(
-            properties
-                .iter()
-                .map(|it| (it.name.clone(), json!(it.value.to_string()))),
-        );
+
+        let mut config = Map::new();
+        for property in properties {
+            config.insert(property.name.clone(), json!(property.value.to_string()));
+        }
         config.insert("name".to_owned(), json!(name.text));
         let body = json!({ "name": name.text, "config": config });
+
         let mut info = self
             .connect_call(Method::POST, "/connectors", Some(body))
             .await?
@@ -99,24 +96,16 @@ impl Server {
             .as_object_mut()
             .and_then(|info| info.remove("warnings"))
         {
-            warnings.extend(
-                messages
-                    .into_iter()
-                    .map(|message| json!({ "message": message })),
-            );
+            for message in messages {
+                warnings.push(json!({ "message": message }));
+            }
         }
         Ok(json!({ "@type": "connector_info", "info": info, "warnings": warnings }))
     }
 
     pub(super) async fn drop_connector(&self, name: &Name, if_exists: bool) -> Result<Json> {
-        match self
-            .connect_call(
-                Method::DELETE,
-                &format!("/connectors/{}", encode(&name.text)),
-                None,
-            )
-            .await?
-        {
+        let path = format!("/connectors/{}", encode(&name.text));
+        match self.connect_call(Method::DELETE, &path, None).await? {
             Some(_) => Ok(json!({ "@type": "drop_connector", "connectorName": name.text })),
             None if if_exists => Ok(warning(&format!(
                 "Connector '{}' does not exist.",
@@ -131,28 +120,27 @@ impl Server {
             .connect_get("/connectors?expand=info&expand=status")
             .await?
             .unwrap_or_default();
-        let all = all.as_object().into_iter().flatten();
 
-        let describe = |(name, it): (&String, &Json)| {
-            let tasks = it["status"]["tasks"]
-                .as_array()
-                .map_or(&[][..], Vec::as_slice);
+        let mut connectors = Vec::new();
+        for (name, connector) in all.as_object().into_iter().flatten() {
+            let info = &connector["info"];
+            if kind.is_some_and(|kind| info["type"] != kind_name(kind)) {
+                continue;
+            }
+
+            let status = &connector["status"];
+            let tasks = status["tasks"].as_array().map_or(&[][..], Vec::as_slice);
             let running = tasks
                 .iter()
                 .filter(|task| task["state"] == "RUNNING")
                 .count();
-            let state = it["status"]["connector"]["state"]
+            let state = status["connector"]["state"]
                 .as_str()
                 .unwrap_or("UNASSIGNED");
             let state = format!("{state} ({running}/{} tasks RUNNING)", tasks.len());
-            json!({ "name": name, "type": it["info"]["type"], "className": it["info"]["config"]["connector.class"], "state": state })
-        };
-
-        let chosen =
-            all.filter(|(_, it)| kind.is_none_or(|kind| it["info"]["type"] == kind_name(kind)));
-        Ok(
-            json!({ "@type": "connector_list", "connectors": Json::from_iter(chosen.map(describe)) }),
-        )
+            connectors.push(json!({ "name": name, "type": info["type"], "className": info["config"]["connector.class"], "state": state }));
+        }
+        Ok(json!({ "@type": "connector_list", "connectors": connectors }))
     }
 
     pub(super) async fn list_plugins(&self) -> Result<Json> {
@@ -160,8 +148,11 @@ impl Server {
             .connect_get("/connector-plugins")
             .await?
             .unwrap_or_default();
-        let describe = |it: &Json| json!({ "className": it["class"], "type": it["type"], "version": it["version"] });
-        let plugins = Json::from_iter(all.as_array().into_iter().flatten().map(describe));
+
+        let mut plugins = Vec::new();
+        for plugin in all.as_array().into_iter().flatten() {
+            plugins.push(json!({ "className": plugin["class"], "type": plugin["type"], "version": plugin["version"] }));
+        }
         Ok(json!({ "@type": "connector_plugins_list", "connectorsPlugins": plugins }))
     }
 
@@ -186,12 +177,10 @@ impl Server {
             .unwrap_or_default();
 
         let mut sources = Vec::new();
-        for source in catalogue
-            .sources
-            .values()
-            .filter(|source| topics.contains(&json!(source.topic.as_str())))
-        {
-            sources.push(self.source_description(source, false, catalogue).await?);
+        for source in catalogue.sources.values() {
+            if topics.contains(&json!(source.topic.as_str())) {
+                sources.push(self.source_description(source, false, catalogue).await?);
+            }
         }
 
         let class = &info["config"]["connector.class"];

@@ -28,7 +28,7 @@ fn schema_info(ty: &SqlType) -> Json {
         SqlType::Struct(fields) => {
             info["fields"] = fields
                 .iter()
-                .map(|it| json!({ "name": it.name, "schema": schema_info(&it.ty) }))
+                .map(|field| json!({ "name": field.name, "schema": schema_info(&field.ty) }))
                 .collect();
         }
         SqlType::Decimal { precision, scale } => {
@@ -70,33 +70,38 @@ pub fn function(name: &Name) -> Result<Json> {
             format!("Can't find any functions with the name '{}'.", name.text),
         );
         return Err(error
-            .suggest(&name.text, functions().map(|it| it.name))
+            .suggest(&name.text, functions().map(|info| info.name))
             .into());
     };
 
-    let variant = |(arguments, result): (Vec<&str>, &str)| {
-        let argument = |ty: &str| json!({ "name": "", "type": ty, "description": "", "isVariadic": ty.ends_with("...") });
-        json!({ "arguments": Json::from_iter(arguments.into_iter().map(argument)), "returnType": result, "description": "" })
-    };
-    Ok(json!({
-        "@type": "describe_function", "name": info.name, "description": info.description, "author": "Milena", "version": "",
-        "path": "internal", "type": function_kind(info), "functions": Json::from_iter(info.variants().into_iter().map(variant)),
-    }))
+    let mut variants = Vec::new();
+    for (types, result) in info.variants() {
+        let mut arguments = Vec::new();
+        for ty in types {
+            arguments.push(json!({ "name": "", "type": ty, "description": "", "isVariadic": ty.ends_with("...") }));
+        }
+        variants.push(json!({ "arguments": arguments, "returnType": result, "description": "" }));
+    }
+
+    Ok(
+        json!({ "@type": "describe_function", "name": info.name, "description": info.description, "author": "Milena", "version": "", "path": "internal", "type": function_kind(info), "functions": variants }),
+    )
 }
 
 fn list_sources(kind: SourceKind, catalogue: &Catalogue) -> Json {
-    let info = |it: &Arc<Source>| {
-        json!({
-            "type": kind_name(kind), "name": it.name, "topic": it.topic.as_str(), "keyFormat": it.key.format.name(),
-            "valueFormat": it.value.format.name(), "isWindowed": it.window.is_some(),
-        })
-    };
+    let mut sources = Vec::new();
+    for source in catalogue.sources.values() {
+        if source.kind == kind {
+            sources.push(json!({ "type": kind_name(kind), "name": source.name, "topic": source.topic.as_str(), "keyFormat": source.key.format.name(), "valueFormat": source.value.format.name(), "isWindowed": source.window.is_some() }));
+        }
+    }
+
     let key = if kind == SourceKind::Stream {
         "streams"
     } else {
         "tables"
     };
-    json!({ "@type": key, key: Json::from_iter(catalogue.sources.values().filter(|it| it.kind == kind).map(info)) })
+    json!({ "@type": key, key: sources })
 }
 
 async fn list_topics(cluster: &Cluster, all: bool, extended: bool) -> Result<Json> {
@@ -105,29 +110,24 @@ async fn list_topics(cluster: &Cluster, all: bool, extended: bool) -> Result<Jso
     // for each topic, the groups that have offsets in it
     let mut groups = BTreeMap::<_, BTreeSet<String>>::new();
     if extended {
-        let ids = Vec::from_iter(
-            client
-                .list_groups(&GroupFilter::default())
-                .await?
-                .into_iter()
-                .map(|group| group.id),
-        );
-
+        let listed = client.list_groups(&GroupFilter::default()).await?;
+        let ids = Vec::from_iter(listed.into_iter().map(|group| group.id));
         for (id, offsets) in client.committed_offsets(&ids).await? {
-            offsets
-                .into_iter()
-                .flatten()
-                .for_each(|(at, _)| _ = groups.entry(at.topic).or_default().insert(id.clone()));
+            for (partition, _) in offsets.into_iter().flatten() {
+                groups
+                    .entry(partition.topic)
+                    .or_default()
+                    .insert(id.clone());
+            }
         }
     }
 
     let mut topics = Vec::new();
-    for (name, info) in cluster
-        .topics()
-        .await?
-        .into_iter()
-        .filter(|(it, _)| all || !is_internal(it.as_str()))
-    {
+    for (name, info) in cluster.topics().await? {
+        if !all && is_internal(name.as_str()) {
+            continue;
+        }
+
         let replicas = Json::from_iter(
             info.partitions
                 .values()
@@ -140,9 +140,12 @@ async fn list_topics(cluster: &Cluster, all: bool, extended: bool) -> Result<Jso
         topics.push(topic);
     }
 
-    Ok(
-        json!({ "@type": if extended { "kafka_topics_extended" } else { "kafka_topics" }, "topics": topics }),
-    )
+    let kind = if extended {
+        "kafka_topics_extended"
+    } else {
+        "kafka_topics"
+    };
+    Ok(json!({ "@type": kind, "topics": topics }))
 }
 
 impl Server {
@@ -177,14 +180,18 @@ impl Server {
                 let all = catalogue
                     .queries
                     .values()
-                    .map(|query| self.persistent_description(query));
-                json!({ "@type": "query_descriptions", "queryDescriptions": all.collect::<Result<Json>>()? })
+                    .map(|query| self.persistent_description(query))
+                    .collect::<Result<Json>>()?;
+                json!({ "@type": "query_descriptions", "queryDescriptions": all })
             }
             Show::Connectors(kind) => self.list_connectors(kind).await?,
             Show::ConnectorPlugins => self.list_plugins().await?,
             Show::Functions => {
-                let info = |it: &FunctionInfo| json!({ "name": it.name, "type": function_kind(it), "category": it.category });
-                json!({ "@type": "function_names", "functions": Json::from_iter(functions().map(info)) })
+                let mut all = Vec::new();
+                for info in functions() {
+                    all.push(json!({ "name": info.name, "type": function_kind(info), "category": info.category }));
+                }
+                json!({ "@type": "function_names", "functions": all })
             }
             Show::Types => {
                 let types = catalogue
@@ -218,20 +225,22 @@ impl Server {
             ("ksql.connect.url", &self.settings.connect),
         ];
         let mut all = self.properties(catalogue, session);
-        all.extend(
-            urls.into_iter()
-                .filter_map(|(key, url)| Some((key.to_owned(), url.as_ref()?.to_string()))),
-        );
+        for (key, url) in urls {
+            if let Some(url) = url {
+                all.insert(key.to_owned(), url.to_string());
+            }
+        }
         all.insert(
             "ksql.service.id".to_owned(),
             self.settings.service_id.clone(),
         );
 
-        let property = |(key, value): (&String, &String)| json!({ "name": full(key), "scope": "KSQL", "value": value, "editable": crate::settings::check_key(key).is_ok() });
-        json!({
-            "@type": "properties", "properties": Json::from_iter(all.iter().map(property)), "defaultProperties": [],
-            "overwrittenProperties": Json::from_iter(session.properties.keys().map(|key| full(key))),
-        })
+        let mut properties = Vec::new();
+        for (key, value) in &all {
+            properties.push(json!({ "name": full(key), "scope": "KSQL", "value": value, "editable": crate::settings::check_key(key).is_ok() }));
+        }
+        let overwritten = Vec::from_iter(session.properties.keys().map(|key| full(key)));
+        json!({ "@type": "properties", "properties": properties, "defaultProperties": [], "overwrittenProperties": overwritten })
     }
 
     fn running(&self, query: &Persistent) -> Option<Arc<Running>> {
@@ -241,10 +250,10 @@ impl Server {
 
     /// Its state on this server, and the error that stops it.
     fn state(&self, query: &Persistent) -> (&'static str, Option<(String, i64)>) {
-        match self
-            .running(query)
-            .and_then(|running| running.report.with_now(|report| report.error.clone()))
-        {
+        let running = self.running(query);
+        let error =
+            running.and_then(|running| running.report.with_now(|report| report.error.clone()));
+        match error {
             _ if query.is_paused => ("PAUSED", None),
             None => ("RUNNING", None),
             error => ("ERROR", error),
@@ -252,7 +261,7 @@ impl Server {
     }
 
     fn running_query(&self, query: &Persistent) -> Json {
-        let state = self.state(query).0;
+        let (state, _) = self.state(query);
         json!({
             "id": query.id, "queryString": query.command.statement, "sinks": [query.sink.name], "queryType": "PERSISTENT",
             "sinkKafkaTopics": [query.sink.topic.as_str()], "statusCount": { state: 1 }, "state": state,
@@ -295,15 +304,20 @@ impl Server {
             }
         }
 
+        let readers = || catalogue.readers(&source.name);
+        let writers = catalogue.writers(&source.name);
+        let read_queries = Json::from_iter(readers().map(|query| self.running_query(query)));
+        let write_queries = Json::from_iter(writers.map(|query| self.running_query(query)));
+        let constraints = Json::from_iter(readers().map(|query| query.sink.name.as_str()));
+
         Ok(json!({
             "name": source.name, "type": kind_name(source.kind), "topic": source.topic.as_str(), "statement": source.statement,
             "windowType": source.window.map(|window| window.name()), "fields": Json::from_iter(source.columns.iter().map(field_info)),
-            "readQueries": Json::from_iter(catalogue.readers(&source.name).map(|query| self.running_query(query))),
-            "writeQueries": Json::from_iter(catalogue.writers(&source.name).map(|query| self.running_query(query))),
+        "readQueries": read_queries, "writeQueries": write_queries,
             "timestamp": source.timestamp.as_ref().map_or("", |column| &column.name), "extended": extended,
             "keyFormat": source.key.format.name(), "valueFormat": source.value.format.name(), "partitions": partitions,
             "replication": replicas, "statistics": statistics, "errorStats": errors, "queryOffsetSummaries": [],
-            "sourceConstraints": Json::from_iter(catalogue.readers(&source.name).map(|query| query.sink.name.as_str())),
+        "sourceConstraints": constraints,
             "clusterStatistics": [], "clusterErrorStats": [],
         }))
     }
@@ -349,24 +363,25 @@ impl Server {
         )?
         .describe();
 
-        let field = |it: &crate::plan::Selected| {
-            let role = if it.key.is_some() {
+        let mut fields = Vec::new();
+        for selected in &plan.select {
+            let role = if selected.key.is_some() {
                 ColumnRole::Key
             } else {
                 ColumnRole::Value
             };
-            field_info(&SourceColumn {
-                name: it.name.clone(),
-                ty: it.expr.ty().clone(),
+            fields.push(field_info(&SourceColumn {
+                name: selected.name.clone(),
+                ty: selected.expr.ty().clone(),
                 role,
-            })
-        };
+            }));
+        }
+        let sources = Json::from_iter(plan.inputs.iter().map(|input| input.source.name.as_str()));
+        let steps = String::from_iter(plan.steps.iter().flat_map(|step| [" > ", step, "\n"]));
 
         Ok(json!({
             "id": "", "statementText": text, "windowType": plan.window.map(|window| window.name()), "sinks": [],
-            "fields": Json::from_iter(plan.select.iter().map(field)), "topology": topology, "queryType": "PUSH",
-            "sources": Json::from_iter(plan.inputs.iter().map(|input| input.source.name.as_str())), "queryErrors": [],
-            "executionPlan": String::from_iter(plan.steps.iter().flat_map(|step| [" > ", step, "\n"])),
+        "fields": fields, "topology": topology, "queryType": "PUSH", "sources": sources, "queryErrors": [], "executionPlan": steps,
             "overriddenProperties": {}, "ksqlHostQueryStatus": {}, "tasksMetadata": [], "consumerGroupId": "",
         }))
     }
@@ -374,29 +389,31 @@ impl Server {
     fn persistent_description(&self, query: &Persistent) -> Result<Json> {
         let application = self.application_id(query);
         let (state, error) = self.state(query);
-        let mut it = self.plan_description(&query.plan, &application, &query.command.statement)?;
-        it["topology"] = json!(
-            it["topology"]
-                .as_str()
-                .map(|text| text.replace(Target::CLIENT_TOPIC, query.sink.topic.as_str()))
-        );
-        it["id"] = json!(query.id);
-        it["sinks"] = json!([query.sink.name]);
-        it["queryType"] = json!("PERSISTENT");
-        it["state"] = json!(state);
-        it["consumerGroupId"] = json!(application);
-        it["overriddenProperties"] = json!(query.command.properties);
+        let mut description =
+            self.plan_description(&query.plan, &application, &query.command.statement)?;
 
-        let error = error
-            .map(|(message, time)| json!({ "timestamp": time, "errorMessage": message, "type": "UNKNOWN" }));
-        it["queryErrors"] = Json::from_iter(error);
-        Ok(it)
+        let topology = description["topology"]
+            .as_str()
+            .map(|text| text.replace(Target::CLIENT_TOPIC, query.sink.topic.as_str()));
+        description["topology"] = json!(topology);
+        description["id"] = json!(query.id);
+        description["sinks"] = json!([query.sink.name]);
+        description["queryType"] = json!("PERSISTENT");
+        description["state"] = json!(state);
+        description["consumerGroupId"] = json!(application);
+        description["overriddenProperties"] = json!(query.command.properties);
+        description["queryErrors"] = match error {
+            Some((message, time)) => {
+                json!([{ "timestamp": time, "errorMessage": message, "type": "UNKNOWN" }])
+            }
+            None => json!([]),
+        };
+        Ok(description)
     }
 
     pub(super) fn explain_running(&self, id: &Name, catalogue: &Catalogue) -> Result<Json> {
-        Ok(
-            json!({ "@type": "queryDescription", "queryDescription": self.persistent_description(&*catalogue.query(id)?)? }),
-        )
+        let description = self.persistent_description(&*catalogue.query(id)?)?;
+        Ok(json!({ "@type": "queryDescription", "queryDescription": description }))
     }
 
     pub(super) async fn explain(
@@ -408,25 +425,20 @@ impl Server {
     ) -> Result<Json> {
         let description = match &parsed.statement {
             Statement::Query(query) => {
-                let plan = crate::query::plan(cluster, catalogue, query).await?.0;
+                let (plan, _) = crate::query::plan(cluster, catalogue, query).await?;
                 self.plan_description(&Arc::new(plan), "query", &parsed.text)?
             }
             _ => {
-                let (prepared, _) = rehearse(
-                    cluster,
-                    catalogue,
-                    parsed,
-                    &self.properties(catalogue, session),
-                )
-                .await?;
+                let properties = self.properties(catalogue, session);
+                let (prepared, _) = rehearse(cluster, catalogue, parsed, &properties).await?;
                 let Some(query) = prepared.query else {
                     refuse!(parsed.at; "The statement does not run a query.")
                 };
 
-                let mut it = self.plan_description(&query.plan, "query", &parsed.text)?;
-                it["sinks"] = json!([query.sink.name]);
-                it["queryType"] = json!("PERSISTENT");
-                it
+                let mut description = self.plan_description(&query.plan, "query", &parsed.text)?;
+                description["sinks"] = json!([query.sink.name]);
+                description["queryType"] = json!("PERSISTENT");
+                description
             }
         };
         Ok(json!({ "@type": "queryDescription", "queryDescription": description }))

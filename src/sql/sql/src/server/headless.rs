@@ -27,13 +27,13 @@ fn rewritten(parsed: &Parsed, statement: Statement) -> Parsed {
     }
 }
 
-fn reads_the_same_records(one: &Source, other: &Source) -> bool {
-    one.kind == other.kind
-        && one.topic == other.topic
-        && one.key == other.key
-        && one.value == other.value
-        && one.window == other.window
-        && one.timestamp == other.timestamp
+fn reads_the_same_records(old: &Source, new: &Source) -> bool {
+    old.kind == new.kind
+        && old.topic == new.topic
+        && old.key == new.key
+        && old.value == new.value
+        && old.window == new.window
+        && old.timestamp == new.timestamp
 }
 
 impl Server {
@@ -70,15 +70,8 @@ impl Server {
                 ..Command::default()
             };
 
-            match self
-                .log
-                .append(
-                    &self.producer,
-                    &format!("terminate/{}/execute", query.id),
-                    &command,
-                )
-                .await
-            {
+            let id = format!("terminate/{}/execute", query.id);
+            match self.log.append(&self.producer, &id, &command).await {
                 // Another server with the same file was faster.
                 Ok(_) | Err(Error::Statement(_)) => {}
                 Err(error) => return Err(error),
@@ -113,6 +106,7 @@ impl Server {
             if !is_change || self.missing_change(parsed, &now, session).await?.is_some() {
                 return Err(error);
             }
+            milena_probe::reachable!("another SQL server applies a statement of the file first");
         }
         Ok(query_of(parsed, &self.log.catalogue()))
     }
@@ -169,13 +163,8 @@ impl Server {
         let mut without = catalogue.clone();
         let old = catalogue.source(&create.name)?;
         without.sources.remove(&old.name);
-        let (_, after) = rehearse(
-            &*self.cluster,
-            &without,
-            parsed,
-            &self.properties(catalogue, session),
-        )
-        .await?;
+        let properties = self.properties(catalogue, session);
+        let (_, after) = rehearse(&*self.cluster, &without, parsed, &properties).await?;
         let new = after.source(&create.name)?;
 
         // A newer schema in the registry may have dropped or moved a field. The stored rows of

@@ -36,11 +36,8 @@ impl Server {
     /// With HTTP/2, rows are acknowledged while further ones arrive.
     pub(super) async fn inserts(&self, request: &Request, caller: Caller) -> Result<Response> {
         let body = request.body().trim_ascii_start();
-        let (first, rows) = body.split_at(
-            body.iter()
-                .position(|byte| *byte == b'\n')
-                .unwrap_or(body.len()),
-        );
+        let line_end = body.iter().position(|&byte| byte == b'\n');
+        let (first, rows) = body.split_at(line_end.unwrap_or(body.len()));
         let arguments = json_of(first)?;
         let (Some(target), Some(server)) = (arguments["target"].as_str(), self.this.upgrade())
         else {
@@ -50,11 +47,8 @@ impl Server {
         let quoted = ['`', '"']
             .iter()
             .find_map(|quote| target.strip_prefix(*quote)?.strip_suffix(*quote));
-        let source = self
-            .log
-            .catch_up()
-            .await?
-            .writable(&Name::exact(quoted.unwrap_or(&target.to_uppercase())))?;
+        let name = Name::exact(quoted.unwrap_or(&target.to_uppercase()));
+        let source = self.log.catch_up().await?.writable(&name)?;
         caller
             .require(&[Need::topic(Operation::Write, &source.topic)])
             .await?;
@@ -82,7 +76,14 @@ impl Server {
 
 impl Inserts {
     async fn follow(mut self, mut acks: String, mut more: MoreLines, body: mpsc::Sender<Bytes>) {
-        while (acks.is_empty() || body.send(acks.into()).await.is_ok()) && !self.has_failed {
+        loop {
+            if !acks.is_empty() && body.send(acks.into()).await.is_err() {
+                return;
+            }
+            if self.has_failed {
+                return;
+            }
+
             let rows = select! { () = body.closed() => return, rows = more.read() => rows };
 
             // a permission can be revoked while the request lasts
@@ -109,27 +110,29 @@ impl Inserts {
             ..
         } = &*self;
 
-        for line in rows
-            .split(|byte| *byte == b'\n')
-            .filter(|line| !line.trim_ascii().is_empty())
-        {
-            sent.push(
-                async {
-                    server
-                        .insert(source, writer, insert::from_json(source, line)?)
-                        .await
-                }
-                .await,
-            );
+        for line in rows.split(|byte| *byte == b'\n') {
+            if line.trim_ascii().is_empty() {
+                continue;
+            }
 
-            if sent.last().is_some_and(Result::is_err) {
+            let delivery = match insert::from_json(source, line) {
+                Ok(values) => server.insert(source, writer, values).await,
+                Err(error) => Err(error),
+            };
+            let has_failed = delivery.is_err();
+            sent.push(delivery);
+            if has_failed {
                 break;
             }
         }
 
         let mut acks = String::new();
         for delivery in sent {
-            acks += &self.ack(async { Ok(delivery?.await.map(drop)?) }.await);
+            let outcome = match delivery {
+                Ok(delivery) => delivery.await.map(drop).map_err(Error::from),
+                Err(error) => Err(error),
+            };
+            acks += &self.ack(outcome);
         }
 
         acks
@@ -137,12 +140,14 @@ impl Inserts {
 
     fn ack(&mut self, outcome: Result<()>) -> String {
         let sequence = self.sequence;
-        (self.sequence, self.has_failed) = (sequence + 1, self.has_failed || outcome.is_err());
+        self.sequence += 1;
+        self.has_failed |= outcome.is_err();
 
         let ack = match outcome {
             Ok(()) => json!({ "status": "ok", "seq": sequence }),
             Err(error) => {
-                let code = &error_entity(&error).1["error_code"];
+                let (_, entity) = error_entity(&error);
+                let code = &entity["error_code"];
                 json!({ "status": "error", "seq": sequence, "error_code": code, "message": error.to_string() })
             }
         };

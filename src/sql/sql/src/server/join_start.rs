@@ -90,10 +90,18 @@ impl Server {
 
             select! {
                 () = self.until_halted(&writer, &application, &query.id) => {
-                    tracing::warn!("query {} starts without waiting for {}, which does not run", query.id, writer.id);
+                    tracing::warn!(
+                        "query {} starts without waiting for {}, which does not run",
+                        query.id,
+                        writer.id
+                    );
                 }
                 caught_up = until_caught_up(client, &writers) => if let Err(error) = caught_up {
-                    tracing::warn!("query {} starts without waiting for {}: {error}", query.id, writer.id);
+                    tracing::warn!(
+                        "query {} starts without waiting for {}: {error}",
+                        query.id,
+                        writer.id
+                    );
                 },
             }
         }
@@ -128,9 +136,8 @@ impl Server {
     }
 
     async fn member_count(&self, group: &str) -> Result<usize> {
-        match self
-            .cluster
-            .client
+        let client = &self.cluster.client;
+        match client
             .describe_streams_groups(&[group])
             .await?
             .remove(group)
@@ -176,6 +183,7 @@ impl Server {
         let patient_until = self.runtime.clock.now().after(JOIN_PATIENCE);
         while self.log.is_news_from_another_server(query.sequence) {
             if self.runtime.clock.now() >= patient_until && self.member_count(group).await? == 0 {
+                milena_probe::reachable!("the server that accepted a join never starts it");
                 break;
             }
             self.runtime.sleep(CHECK_INTERVAL).await;

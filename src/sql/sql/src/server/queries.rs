@@ -40,10 +40,8 @@ pub struct Report {
 
 impl Report {
     pub fn streams(&self, sequence: i64) -> Option<Arc<Streams>> {
-        self.instance
-            .clone()
-            .filter(|(own, _)| *own == sequence)
-            .map(|(_, streams)| streams)
+        let (own_sequence, streams) = self.instance.as_ref()?;
+        (*own_sequence == sequence).then(|| streams.clone())
     }
 }
 
@@ -65,49 +63,51 @@ impl Server {
 
     /// Starts a task for each query that has none.
     pub(super) fn start_queries(self: &Arc<Self>) {
-        for query in self
-            .log
-            .catalogue()
-            .queries
-            .values()
-            .filter(|_| !self.is_stopping())
-        {
+        for query in self.log.catalogue().queries.values() {
+            if self.is_stopping() {
+                continue;
+            }
+
             let application = self.application_id(query);
-            self.running.with_now(|running| {
-                running.entry(application.clone()).or_insert_with(|| {
-                    let report = self.runtime.shared(Report::default());
-                    let running = Arc::new(Running {
-                        problems: Problems::new(&self.runtime, Some(&query.id)),
-                        report,
-                    });
-                    self.runtime.spawn(
-                        Lane::Data,
-                        "sql query",
-                        self.clone()
-                            .supervise(query.id.clone(), application, running.clone()),
-                    );
-                    running
+            self.running.with_now(|all| {
+                if all.contains_key(&application) {
+                    return;
+                }
+
+                let report = self.runtime.shared(Report::default());
+                let running = Arc::new(Running {
+                    problems: Problems::new(&self.runtime, Some(&query.id)),
+                    report,
                 });
+                let supervisor =
+                    self.clone()
+                        .supervise(query.id.clone(), application.clone(), running.clone());
+                self.runtime.spawn(Lane::Data, "sql query", supervisor);
+                all.insert(application, running);
             });
         }
     }
 
+    /// Runs the query `id` until it is terminated or the server stops. It follows pauses and
+    /// replacements, and starts the query again after a failure.
     async fn supervise(self: Arc<Self>, id: String, application: String, running: Arc<Running>) {
         let current = || {
             self.log
                 .catalogue()
                 .queries
                 .get(&id)
-                .filter(|it| self.application_id(it) == application)
+                .filter(|query| self.application_id(query) == application)
                 .cloned()
         };
 
         let mut failures = 0;
-        while let Some(query) = current().filter(|_| !self.is_stopping()) {
+        while let Some(query) = current()
+            && !self.is_stopping()
+        {
             let is_outdated = || {
                 self.is_stopping()
-                    || current().is_none_or(|it| {
-                        (it.sequence, it.is_paused) != (query.sequence, query.is_paused)
+                    || current().is_none_or(|latest| {
+                        latest.sequence != query.sequence || latest.is_paused != query.is_paused
                     })
             };
             if query.is_paused {
@@ -116,17 +116,14 @@ impl Server {
             }
 
             let started = self.runtime.clock.now();
-            let Err(error) = self
-                .run_while_allowed(
-                    &query,
-                    &application,
-                    &running,
-                    self.log.changed.until(is_outdated),
-                )
-                .await
-            else {
+            let outdated = self.log.changed.until(is_outdated);
+            let outcome = self
+                .run_while_allowed(&query, &application, &running, outdated)
+                .await;
+            let Err(error) = outcome else {
                 continue;
             };
+            milena_probe::reachable!("a persistent query fails");
 
             if self.runtime.clock.now().since(started) > BACKOFF_MAX {
                 failures = 0;
@@ -183,7 +180,10 @@ impl Server {
             }
         };
         let result = self.run_query(query, application, running, ended).await;
-        denial.map_or(result, |denial| Err(denial.into()))
+        match denial {
+            Some(denial) => Err(denial.into()),
+            None => result,
+        }
     }
 
     /// Runs it until it fails, or until `outdated`.
@@ -199,6 +199,7 @@ impl Server {
                 "ksqlDB started this query, and its state cannot be taken over. Drop its sink and create it again."
             );
         }
+
         let around = Surroundings {
             services: self.cluster.clone(),
             problems: running.problems.clone(),
@@ -227,7 +228,9 @@ impl Server {
             let until = async {
                 select! {
                     _ = &mut outdated => {}
-                    outcome = until_caught_up(&self.cluster.client, &topology) => caught_up = Some(outcome),
+                    outcome = until_caught_up(&self.cluster.client, &topology) => {
+                        caught_up = Some(outcome);
+                    }
                 }
             };
             self.run_instance(&single, topology.clone(), running, until)
@@ -281,35 +284,35 @@ impl Server {
         let client = &self.cluster.client;
         let mut offsets = CommittedOffsets::new();
         for (topic, partition, offset) in &query.command.start_offsets {
-            let at = TopicPartition {
+            let partition = TopicPartition {
                 topic: crate::source::topic_name(topic)?,
                 partition: PartitionIndex(*partition),
             };
-            offsets.insert(at, CommittedOffset::new(Offset(*offset)));
+            offsets.insert(partition, CommittedOffset::new(Offset(*offset)));
         }
 
         if offsets.is_empty() {
             return Ok(());
         }
 
-        match client
-            .committed_offsets(&[application])
-            .await?
-            .remove(application)
-        {
-            Some(Ok(committed)) if !committed.is_empty() => Ok(()),
+        let mut by_group = client.committed_offsets(&[application]).await?;
+        match by_group.remove(application) {
+            Some(Ok(committed)) if !committed.is_empty() => return Ok(()),
             Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => {
-                Err(error.into())
+                return Err(error.into());
             }
-            // it fails if another server has joined, which has then committed them
-            _ => client
-                .alter_offsets(application, &offsets)
-                .await?
-                .pop()
-                .map_or(Ok(()), |(_, error)| Err(error.into())),
+            _ => {}
+        }
+
+        // This fails if another server has joined, which has then committed them.
+        let mut failures = client.alter_offsets(application, &offsets).await?;
+        match failures.pop() {
+            Some((_, error)) => Err(error.into()),
+            None => Ok(()),
         }
     }
 
+    /// Deletes the files, the group and the internal topics of a terminated query.
     pub(super) async fn clean_up(&self, application: &str) -> Result<()> {
         let client = &self.cluster.client;
         self.remove_state(application)
@@ -326,6 +329,7 @@ impl Server {
                     if error.code() == Some(ErrorCode::NonEmptyGroup)
                         && attempt < DELETE_ATTEMPTS =>
                 {
+                    milena_probe::reachable!("the group of a terminated query still has members");
                     self.runtime.sleep(Duration::from_secs(1)).await;
                 }
                 Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => {
@@ -341,7 +345,7 @@ impl Server {
             .await?
             .topics
             .into_keys()
-            .filter(|it| it.as_str().starts_with(&prefix))
+            .filter(|topic| topic.as_str().starts_with(&prefix))
             .collect();
         if !own.is_empty() {
             client.delete_topics(&own).await?;
@@ -366,9 +370,11 @@ impl Server {
             };
 
             for entry in entries {
-                match (format!("{directory}/{}", entry.name), entry.kind) {
-                    (path, EntryKind::Directory) => directories.push(path),
-                    (path, _) => disk.remove(&path).await?,
+                let path = format!("{directory}/{}", entry.name);
+                if matches!(entry.kind, EntryKind::Directory) {
+                    directories.push(path);
+                } else {
+                    disk.remove(&path).await?;
                 }
             }
             next += 1;

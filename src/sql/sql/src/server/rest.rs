@@ -46,27 +46,20 @@ fn statements(body: &[u8], catalogue: &Catalogue) -> Result<(Vec<Parsed>, Sessio
         refuse!("The request has no statements in \"ksql\" or \"sql\".");
     };
 
-    for (key, value) in properties_of(&request["streamsProperties"])
-        .iter()
-        .chain(&properties_of(&request["properties"]))
-    {
-        session.set(key, value)?;
+    for field in ["streamsProperties", "properties"] {
+        for (key, value) in properties_of(&request[field]) {
+            session.set(&key, &value)?;
+        }
+    }
+    for (name, value) in properties_of(&request["sessionVariables"]) {
+        session.define(&name, &value);
     }
 
-    properties_of(&request["sessionVariables"])
-        .iter()
-        .for_each(|(name, value)| session.define(name, value));
-
-    Ok((
-        parse(
-            text,
-            &Context {
-                variables: session.variables.clone(),
-                types: catalogue.types.clone(),
-            },
-        )?,
-        session,
-    ))
+    let context = Context {
+        variables: session.variables.clone(),
+        types: catalogue.types.clone(),
+    };
+    Ok((parse(text, &context)?, session))
 }
 
 impl Server {
@@ -78,7 +71,8 @@ impl Server {
         let may_wait = statements
             .iter()
             .any(|parsed| timeout_of(&parsed.statement).is_some());
-        let Some(this) = self.this.upgrade().filter(|_| may_wait) else {
+        let this = if may_wait { self.this.upgrade() } else { None };
+        let Some(this) = this else {
             return self.execute_all(statements, session, &caller, None).await;
         };
 
@@ -94,9 +88,10 @@ impl Server {
                 };
                 let answer = off_lane.drive(execution).await;
 
-                // sending fails if the client has gone
-                _ = sender
-                    .send(answer.unwrap_or_else(|error| statement_error(&error, "", Vec::new())));
+                let response =
+                    answer.unwrap_or_else(|error| statement_error(&error, "", Vec::new()));
+                // Sending fails if the client has gone.
+                _ = sender.send(response);
             });
         Ok(response)
     }
@@ -119,13 +114,14 @@ impl Server {
             };
 
             match result {
-                Ok(entity) => entities.extend(entity.map(|mut entity| {
+                Ok(None) => {}
+                Ok(Some(mut entity)) => {
                     entity["statementText"] = json!(shown(parsed));
                     if entity["warnings"].is_null() {
                         entity["warnings"] = json!([]);
                     }
-                    entity
-                })),
+                    entities.push(entity);
+                }
                 Err(error) => return Ok(statement_error(&error, &shown(parsed), entities)),
             }
         }
@@ -136,11 +132,9 @@ impl Server {
             .first_mut()
             .and_then(|entity| entity["warnings"].as_array_mut())
         {
-            warnings.extend(
-                request_warnings
-                    .iter()
-                    .map(|message| json!({ "message": message })),
-            );
+            for message in &request_warnings {
+                warnings.push(json!({ "message": message }));
+            }
         }
         Ok(reply(StatusCode::OK, &entities.into()))
     }
@@ -148,9 +142,12 @@ impl Server {
     async fn query(&self, body: &[u8], caller: Caller, shape: Shape) -> Result<Response> {
         let catalogue = self.log.catch_up().await?;
         let (mut statements, session) = statements(body, &catalogue)?;
-        let (Some(parsed), true, Some(this)) =
-            (statements.pop(), statements.is_empty(), self.this.upgrade())
-        else {
+        let only = if statements.len() == 1 {
+            statements.pop()
+        } else {
+            None
+        };
+        let Some((parsed, this)) = only.zip(self.this.upgrade()) else {
             refuse!("Expected exactly one statement.");
         };
 
@@ -163,25 +160,24 @@ impl Server {
 
     /// The last status of each command id.
     fn statuses(&self) -> Map<String, Json> {
-        let status = |(id, outcome): &crate::log::Outcome| match outcome {
-            Ok(it) => (
-                id.clone(),
-                json!({ "status": "SUCCESS", "message": it.message, "queryId": it.query_id }),
-            ),
-            Err(error) => (
-                id.clone(),
-                json!({ "status": "ERROR", "message": error.to_string(), "queryId": null }),
-            ),
+        let mut statuses = Map::new();
+        self.log.outcomes.with_now(|outcomes| {
+        for (id, outcome) in outcomes.values() {
+        let status = match outcome {
+        Ok(applied) => json!({ "status": "SUCCESS", "message": applied.message, "queryId": applied.query_id }),
+        Err(error) => json!({ "status": "ERROR", "message": error.to_string(), "queryId": null }),
         };
-        self.log
-            .outcomes
-            .with_now(|outcomes| outcomes.values().map(status).collect())
+        statuses.insert(id.clone(), status);
+        }
+        });
+        statuses
     }
 
     async fn health(&self) -> Response {
         let is_ready = self.is_ready();
         let has_kafka = is_ready && self.log.catch_up().await.is_ok();
-        let [ready, kafka] = [is_ready, has_kafka].map(|it| json!({ "isHealthy": it }));
+        let ready = json!({ "isHealthy": is_ready });
+        let kafka = json!({ "isHealthy": has_kafka });
         let details = json!({ "metastore": ready, "commandRunner": ready, "kafka": kafka });
         let state = if is_ready { "READY" } else { "INITIALIZING" };
         let status = if has_kafka {
@@ -198,7 +194,9 @@ impl Server {
     async fn about(&self, path: &[&str]) -> Result<Option<Json>> {
         let cluster = self.cluster.client.cluster().await.cluster_id;
         let service = &self.settings.service_id;
-        let id = json!({ "scope": { "path": [], "clusters": { "kafka-cluster": cluster, "ksql-cluster": service } }, "id": "" });
+        let clusters = json!({ "kafka-cluster": cluster, "ksql-cluster": service });
+        let id = json!({ "scope": { "path": [], "clusters": clusters }, "id": "" });
+
         Ok(match path {
             [] | ["info"] => {
                 let info = json!({ "version": VERSION, "kafkaClusterId": cluster, "ksqlServiceId": service, "serverStatus": "RUNNING" });
@@ -216,7 +214,10 @@ impl Server {
             }
             ["status", id @ ..] => self.statuses().remove(&id.join("/")),
             ["is_valid_property", key] if is_ignored(key) => Some(json!(true)),
-            ["is_valid_property", key] => Some(json!(check_key(key).map(|_| true)?)),
+            ["is_valid_property", key] => {
+                check_key(key)?;
+                Some(json!(true))
+            }
             _ => None,
         })
     }
@@ -247,9 +248,10 @@ impl Server {
             _ if !self.is_ready() => {
                 Err(Error::Unavailable("The server is starting or stopping.".to_owned()))
             }
-            ("GET", path) => {
-                Ok(self.about(path).await?.map_or_else(not_found, |body| reply(StatusCode::OK, &body)))
-            }
+            ("GET", path) => match self.about(path).await? {
+            Some(body) => Ok(reply(StatusCode::OK, &body)),
+            None => Ok(not_found()),
+            },
             _ if self.settings.queries_file.is_some() => Ok(self.refusal(
                 StatusCode::FORBIDDEN,
                 "This server runs the statements of ksql.queries.file, and takes none from clients.",
@@ -257,12 +259,13 @@ impl Server {
             ("POST", ["ksql"]) => self.ksql(request.body(), caller).await,
             ("POST", ["query"]) => self.query(request.body(), caller, Shape::Entities).await,
             ("POST", ["query-stream"]) => {
-                let shapes =
-                    [("application/json", Shape::Array), ("application/vnd.ksql.v1+json", Shape::Entities)];
-                let shape = shapes
-                    .iter()
-                    .find(|(name, _)| accepted.starts_with(name))
-                    .map_or(Shape::Delimited, |it| it.1);
+                let shape = if accepted.starts_with("application/json") {
+                Shape::Array
+                } else if accepted.starts_with("application/vnd.ksql.v1+json") {
+                Shape::Entities
+                } else {
+                Shape::Delimited
+                };
                 self.query(request.body(), caller, shape).await
             }
             ("POST", ["inserts-stream"]) => self.inserts(request, caller).await,
@@ -286,18 +289,13 @@ impl Service for Server {
         Box::pin(async move {
             // Planning and `INSERT … VALUES` evaluate expressions, which must not hold up other
             // requests.
-            let answer = match self
-                .this
-                .upgrade()
-                .filter(|_| request.uri().path().starts_with("/ksql"))
+            let answer = if request.uri().path().starts_with("/ksql")
+                && let Some(this) = self.this.upgrade()
             {
-                Some(this) => {
-                    self.cluster
-                        .off_lane
-                        .drive(async move { this.answer(&request).await })
-                        .await
-                }
-                None => self.answer(&request).await,
+                let answering = async move { this.answer(&request).await };
+                self.cluster.off_lane.drive(answering).await
+            } else {
+                self.answer(&request).await
             };
 
             answer.unwrap_or_else(|error| {
@@ -308,9 +306,8 @@ impl Service for Server {
     }
 
     fn refusal(&self, status: StatusCode, message: &str) -> Response {
-        reply(
-            status,
-            &json!({ "@type": "generic_error", "error_code": u32::from(status.as_u16()) * 100, "message": message }),
-        )
+        let code = u32::from(status.as_u16()) * 100;
+        let body = json!({ "@type": "generic_error", "error_code": code, "message": message });
+        reply(status, &body)
     }
 }

@@ -56,23 +56,20 @@ impl Encoder {
     fn header(&self, columns: &[ResultColumn]) -> String {
         let names = Json::from_iter(columns.iter().map(|column| column.name.as_str()));
         if self.shape == Shape::Entities {
-            let key = |it: &ResultColumn| {
-                if it.is_key && self.is_pull {
+            let mut schema = Vec::new();
+            for column in columns {
+                let name = column.name.replace('`', "``");
+                let key = if column.is_key && self.is_pull {
                     " KEY"
                 } else {
                     ""
-                }
-            };
+                };
+                schema.push(format!("`{name}` {}{key}", column.ty));
+            }
 
-            let schema = Vec::from_iter(
-                columns
-                    .iter()
-                    .map(|it| format!("`{}` {}{}", it.name.replace('`', "``"), it.ty, key(it))),
-            );
-            return format!(
-                "[{},\n",
-                json!({ "header": { "queryId": self.id, "schema": schema.join(", "), "columnNames": names } })
-            );
+            let schema = schema.join(", ");
+            let header = json!({ "queryId": self.id, "schema": schema, "columnNames": names });
+            return format!("[{},\n", json!({ "header": header }));
         }
 
         let types = Json::from_iter(columns.iter().map(|column| column.ty.to_string()));
@@ -116,10 +113,8 @@ impl Encoder {
     fn end(&self, outcome: Result<&str>) -> String {
         match (outcome.map_err(|error| error_entity(&error).1), self.shape) {
             (Ok(message), Shape::Entities) => {
-                format!(
-                    "{}]\n",
-                    json!({ "finalMessage": format!("{message}{}", self.warnings) })
-                )
+                let message = format!("{message}{}", self.warnings);
+                format!("{}]\n", json!({ "finalMessage": message }))
             }
             (Err(error), Shape::Entities) => format!("{}]\n", json!({ "errorMessage": error })),
             (Ok(_), Shape::Delimited) => String::new(),
@@ -147,18 +142,16 @@ impl Server {
     pub(super) async fn transient_queries(&self, caller: &Caller) -> Result<Vec<Json>> {
         let needs = [Need::cluster(Operation::Alter)];
         let sees_all = caller.grants(&needs).await?.allows(&needs[0]);
-        let is_shown = |(_, it): &(&String, &Transient)| {
-            sees_all || it.caller.principal() == caller.principal()
-        };
-        let describe = |(id, it): (&String, &Transient)| {
-            json!({
-                "id": id, "queryString": it.text, "sinks": [], "sinkKafkaTopics": [], "queryType": "PUSH",
-                "statusCount": { "RUNNING": 1 }, "state": "RUNNING",
-            })
-        };
-        Ok(self
-            .transient
-            .with_now(|all| all.iter().filter(is_shown).map(describe).collect()))
+
+        let mut queries = Vec::new();
+        self.transient.with_now(|all| {
+        for (id, query) in all.iter() {
+        if sees_all || query.caller.principal() == caller.principal() {
+        queries.push(json!({ "id": id, "queryString": query.text, "sinks": [], "sinkKafkaTopics": [], "queryType": "PUSH", "statusCount": { "RUNNING": 1 }, "state": "RUNNING" }));
+        }
+        }
+        });
+        Ok(queries)
     }
 
     /// Fails if the statement fails before its result has started.
@@ -174,11 +167,9 @@ impl Server {
             Statement::Query(query) => (query.emit.is_none(), shape),
             _ => (false, Shape::Delimited),
         };
-        let id = format!(
-            "{}_{}",
-            if is_pull { "query" } else { "transient" },
-            self.runtime.entropy.next_u64() >> 1
-        );
+        let prefix = if is_pull { "query" } else { "transient" };
+        let id = format!("{prefix}_{}", self.runtime.entropy.next_u64() >> 1);
+
         let (cancel, cancelled) = oneshot::channel();
         let most = self.settings.max_client_queries;
         let transient = Transient {
@@ -187,10 +178,10 @@ impl Server {
             _cancel: cancel,
         };
 
-        if !self
+        let is_admitted = self
             .transient
-            .with_now(|all| all.len() < most && all.insert(id.clone(), transient).is_none())
-        {
+            .with_now(|all| all.len() < most && all.insert(id.clone(), transient).is_none());
+        if !is_admitted {
             return Err(Error::Unavailable(format!(
                 "Clients run {most} queries already (ksql.max.concurrent.push.queries)."
             )));
@@ -215,11 +206,26 @@ impl Server {
             let properties = self.properties(&catalogue, &session);
             let limits = Limits::new(&properties, Some(&self.settings.properties));
             let cluster = &self.cluster.for_caller(caller);
-let tables = Some(&self.tables);
-            let run = Run { cluster, catalogue: &catalogue, properties: &properties, limits, tables, events: &events };
-            let done = if is_pull { "Pull query complete" } else { "Limit Reached" };
+            let run = Run {
+                cluster,
+                catalogue: &catalogue,
+                properties: &properties,
+                limits,
+                tables: Some(&self.tables),
+                events: &events,
+            };
+
+            let done = if is_pull {
+                "Pull query complete"
+            } else {
+                "Limit Reached"
+            };
             let outcome = select! {
-                _ = cancelled => if is_pull { Err(Error::new("The query was terminated.")) } else { Ok("Query Completed") },
+                _ = cancelled => if is_pull {
+                    Err(Error::new("The query was terminated."))
+                } else {
+                    Ok("Query Completed")
+                },
                 () = events.closed() => Ok(""),
                 result = run.execute(&parsed.statement) => result.map(|()| done),
             };
@@ -228,11 +234,10 @@ let tables = Some(&self.tables);
         });
 
         let Some(first) = received.recv().await else {
-            return Err(outcome
-                .await
-                .ok()
-                .and_then(Result::err)
-                .unwrap_or_else(|| Error::new("The query was terminated.")));
+            return match outcome.await {
+                Ok(Err(error)) => Err(error),
+                _ => Err(Error::new("The query was terminated.")),
+            };
         };
 
         let (response, body) = streamed(&runtime, shape.media_type());
@@ -245,9 +250,8 @@ let tables = Some(&self.tables);
                 next = select! { () = body.closed() => return, event = received.recv() => event };
             }
 
-            _ = body
-                .send(encoder.end(outcome.await.unwrap_or(Ok(""))).into())
-                .await;
+            let outcome = outcome.await.unwrap_or(Ok(""));
+            _ = body.send(encoder.end(outcome).into()).await;
         });
 
         Ok(response)

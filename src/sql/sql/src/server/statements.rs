@@ -51,22 +51,17 @@ impl Server {
         let catalogue = self.log.catch_up().await?;
         if caller.is_limited() {
             let properties = self.properties(&catalogue, session);
-            caller
-                .require(&permissions::of_statement(
-                    &parsed.statement,
-                    &catalogue,
-                    &properties,
-                )?)
-                .await?;
+            let needs = permissions::of_statement(&parsed.statement, &catalogue, &properties)?;
+            caller.require(&needs).await?;
         }
 
         Ok(Some(match &parsed.statement {
             Statement::InsertValues(row) => {
                 let source = catalogue.writable(&row.target)?;
                 let values = insert::listed(&source, row, &self.cluster.env())?;
-                self.insert(&source, &row_writer(&*self.cluster, &source).await?, values)
-                    .await?
-                    .await?;
+                let writer = row_writer(&*self.cluster, &source).await?;
+                let delivery = self.insert(&source, &writer, values).await?;
+                delivery.await?;
                 return Ok(None);
             }
             Statement::Terminate(Some(id)) if self.close_transient(&id.text, caller).await? => {
@@ -174,19 +169,15 @@ impl Server {
         values: Vec<(usize, Value)>,
     ) -> Result<Delivery> {
         let ([key, value], time) = insert::record(source, writer, values)?;
-        let topic = source.topic.clone();
-        let timestamp = time.map(Timestamp);
-        Ok(self
-            .producer
-            .send(ProducerRecord {
-                topic,
-                partition: None,
-                timestamp,
-                key,
-                value,
-                headers: Vec::new(),
-            })
-            .await?)
+        let record = ProducerRecord {
+            topic: source.topic.clone(),
+            partition: None,
+            timestamp: time.map(Timestamp),
+            key,
+            value,
+            headers: Vec::new(),
+        };
+        Ok(self.producer.send(record).await?)
     }
 
     /// A statement that goes into the log.
@@ -200,12 +191,12 @@ impl Server {
     ) -> Result<Json> {
         let properties = self.properties(catalogue, session);
         let most = self.settings.max_persistent_queries;
-        if catalogue.queries.len() >= most
-            && matches!(
-                parsed.statement,
-                Statement::CreateAs(_) | Statement::InsertInto { .. }
-            )
-        {
+        let query = match &parsed.statement {
+            Statement::CreateAs(create) => Some(&*create.query),
+            Statement::InsertInto { query, .. } => Some(&**query),
+            _ => None,
+        };
+        if query.is_some() && catalogue.queries.len() >= most {
             refuse!(
                 "There are {most} persistent queries already (ksql.query.persistent.active.limit)."
             );
@@ -213,11 +204,6 @@ impl Server {
 
         let cluster = self.cluster.for_caller(caller.clone());
         let prepared = prepare(&cluster.surroundings(), catalogue, parsed, &properties).await;
-        let query = match &parsed.statement {
-            Statement::CreateAs(create) => Some(&*create.query),
-            Statement::InsertInto { query, .. } => Some(&**query),
-            _ => None,
-        };
 
         // "It does not exist" would puzzle a user who has just queried the topic of that name.
         if let (Err(Error::Statement(_)), Some(query)) = (&prepared, query) {
@@ -242,18 +228,18 @@ impl Server {
             });
         }
 
-        for source in prepared
-            .query
-            .iter()
-            .flat_map(|query| &query.plan.inputs)
-            .map(|input| &input.source)
-        {
-            if starts_at_end(source, &properties) {
-                let ends = (0..)
-                    .zip(offsets(&self.cluster.client, &source.topic, OffsetSpec::Latest).await?);
-                prepared.command.start_offsets.extend(
-                    ends.map(|(partition, end)| (source.topic.to_string(), partition, end)),
-                );
+        // The query starts where its topics end now, whenever and wherever it first runs.
+        if let Some(query) = &prepared.query {
+            for source in query.plan.inputs.iter().map(|input| &input.source) {
+                if !starts_at_end(source, &properties) {
+                    continue;
+                }
+
+                let ends = offsets(&self.cluster.client, &source.topic, OffsetSpec::Latest).await?;
+                for (partition, end) in (0..).zip(ends) {
+                    let start = (source.topic.to_string(), partition, end);
+                    prepared.command.start_offsets.push(start);
+                }
             }
         }
 
@@ -276,8 +262,10 @@ impl Server {
             .await?;
 
         // The queries of a file start when all its statements have been applied.
-        if !session.is_queries_file {
-            self.this.upgrade().inspect(Server::start_queries);
+        if !session.is_queries_file
+            && let Some(this) = self.this.upgrade()
+        {
+            this.start_queries();
         }
 
         self.until_closed(catalogue).await;
@@ -302,22 +290,26 @@ impl Server {
     async fn until_closed(&self, before: &Catalogue) {
         let now = self.log.catalogue();
         for old in before.queries.values() {
-            if now
+            let goes_on = now
                 .queries
                 .get(&old.id)
-                .is_none_or(|new| new.is_paused || new.sequence != old.sequence)
+                .is_some_and(|new| !new.is_paused && new.sequence == old.sequence);
+            if goes_on {
+                continue;
+            }
+
+            let running = self
+                .running
+                .with_now(|running| running.get(&self.application_id(old)).cloned());
+            if let Some(running) = running
+                && let Some(streams) = running
+                    .report
+                    .with_now(|report| report.streams(old.sequence))
             {
-                let running = self
-                    .running
-                    .with_now(|running| running.get(&self.application_id(old)).cloned());
-                if let Some(streams) =
-                    running.and_then(|it| it.report.with_now(|report| report.streams(old.sequence)))
-                {
-                    _ = self
-                        .runtime
-                        .timeout(CLOSE_TIMEOUT, streams.until_stopped())
-                        .await;
-                }
+                _ = self
+                    .runtime
+                    .timeout(CLOSE_TIMEOUT, streams.until_stopped())
+                    .await;
             }
         }
     }
@@ -325,31 +317,22 @@ impl Server {
     /// Also deletes its subjects, softly.
     async fn delete_topic(&self, catalogue: &Catalogue, name: &Name) -> Result<()> {
         let source = catalogue.source(name)?;
-        for deleted in self
-            .cluster
-            .client
-            .delete_topics(std::slice::from_ref(&source.topic))
-            .await?
-        {
-            deleted.result.or_else(|it| {
-                if it.code() == Some(ErrorCode::UnknownTopicOrPartition) {
-                    Ok(())
-                } else {
-                    Err(it)
-                }
-            })?;
+        let topics = std::slice::from_ref(&source.topic);
+        for deleted in self.cluster.client.delete_topics(topics).await? {
+            if let Err(error) = deleted.result
+                && error.code() != Some(ErrorCode::UnknownTopicOrPartition)
+            {
+                return Err(error.into());
+            }
         }
 
-        for part in [source.key_part(), source.value_part()]
-            .iter()
-            .filter(|it| it.encoding.format.in_registry().is_some())
-        {
-            match self
-                .cluster
-                .registry()?
-                .delete(&format!("{}-{}", source.topic, part.name()), None, false)
-                .await
-            {
+        for part in [source.key_part(), source.value_part()] {
+            if part.encoding.format.in_registry().is_none() {
+                continue;
+            }
+
+            let subject = format!("{}-{}", source.topic, part.name());
+            match self.cluster.registry()?.delete(&subject, None, false).await {
                 Ok(_) | Err(RegistryError::Refused { status: 404, .. }) => {}
                 Err(error) => return Err(error.into()),
             }

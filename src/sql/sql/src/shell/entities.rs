@@ -81,25 +81,27 @@ fn table(names: &[&str], entries: impl Iterator<Item = Json>) -> Vec<Event> {
 
 /// A line or more for each of the fields that has a value.
 fn facts(of: &Json, names: &str) -> Vec<Event> {
-    let fact = |name: &str| {
+    let mut events = Vec::new();
+    for name in names.split(' ') {
         let value = text(&of[name]);
+        if value.is_empty() {
+            continue;
+        }
+
         let separator = if value.trim_end().contains('\n') {
             "\n"
         } else {
             " "
         };
-        Vec::from_iter(
-            format!("{name}:{separator}{value}")
-                .lines()
-                .filter(|_| !value.is_empty())
-                .map(|it| Event::Text(it.to_owned())),
-        )
-    };
-    names.split(' ').flat_map(fact).collect()
+        for line in format!("{name}:{separator}{value}").lines() {
+            events.push(Event::Text(line.to_owned()));
+        }
+    }
+    events
 }
 
 fn type_text(schema: &Json) -> String {
-    let field = |it: &Json| format!("{} {}", text(&it["name"]), type_text(&it["schema"]));
+    let field = |field: &Json| format!("{} {}", text(&field["name"]), type_text(&field["schema"]));
     match text(&schema["type"]).as_str() {
         "ARRAY" => format!("ARRAY<{}>", type_text(&schema["memberSchema"])),
         "MAP" => format!("MAP<STRING, {}>", type_text(&schema["memberSchema"])),
@@ -118,38 +120,38 @@ fn type_text(schema: &Json) -> String {
 }
 
 fn fields(of: &Json) -> Vec<Event> {
-    let field = |it: &Json| json!({ "field": it["name"], "type": type_text(&it["schema"]), "part": text(&it["type"]) });
-    table(&["field", "type", "part"], items(&of["fields"]).map(field))
+    let rows = items(&of["fields"]).map(|field| {
+    json!({ "field": field["name"], "type": type_text(&field["schema"]), "part": text(&field["type"]) })
+    });
+    table(&["field", "type", "part"], rows)
 }
 
-fn source(it: &Json) -> Vec<Event> {
-    let mut it = it.clone();
+fn source(description: &Json) -> Vec<Event> {
+    let mut description = description.clone();
     for key in ["readQueries", "writeQueries"] {
-        it[key] = items(&it[key])
+        description[key] = items(&description[key])
             .map(|query| format!("{} ({})", text(&query["id"]), text(&query["state"])))
             .collect();
     }
 
-    let extended = "name type topic partitions replication keyFormat valueFormat windowType timestamp readQueries writeQueries \
-                    statistics errorStats statement";
-    [
-        facts(
-            &it,
-            if it["extended"] == true {
-                extended
-            } else {
-                "name"
-            },
-        ),
-        fields(&it),
-    ]
-    .concat()
+    let names = if description["extended"] == true {
+        "name type topic partitions replication keyFormat valueFormat windowType timestamp \
+         readQueries writeQueries statistics errorStats statement"
+    } else {
+        "name"
+    };
+    [facts(&description, names), fields(&description)].concat()
 }
 
-fn query(it: &Json) -> Vec<Event> {
-    let errors = json!({ "error": it["queryErrors"][0]["errorMessage"] });
+fn query(description: &Json) -> Vec<Event> {
+    let errors = json!({ "error": description["queryErrors"][0]["errorMessage"] });
     let names = "id state statementText sources sinks consumerGroupId executionPlan topology";
-    [facts(it, names), facts(&errors, "error"), fields(it)].concat()
+    [
+        facts(description, names),
+        facts(&errors, "error"),
+        fields(description),
+    ]
+    .concat()
 }
 
 pub fn events(entity: &Json) -> Vec<Event> {
@@ -178,21 +180,17 @@ pub fn events(entity: &Json) -> Vec<Event> {
             )
         }
         "describe_function" => {
-            let variant = |it: &Json| json!({ "arguments": Json::from_iter(items(&it["arguments"]).map(|it| it["type"].clone())), "result": it["returnType"] });
-            [
-                facts(entity, "name type description"),
-                table(
-                    &["arguments", "result"],
-                    items(&entity["functions"]).map(variant),
-                ),
-            ]
-            .concat()
+            let variants = items(&entity["functions"]).map(|variant| {
+                let types = items(&variant["arguments"]).map(|argument| argument["type"].clone());
+                json!({ "arguments": Json::from_iter(types), "result": variant["returnType"] })
+            });
+            let mut events = facts(entity, "name type description");
+            events.extend(table(&["arguments", "result"], variants));
+            events
         }
         "connector_description" => {
-            let (status, tasks) = (
-                &entity["status"],
-                items(&entity["status"]["tasks"]).cloned(),
-            );
+            let status = &entity["status"];
+            let tasks = items(&status["tasks"]).cloned();
             let head = [
                 facts(status, "name type"),
                 facts(&status["connector"], "state trace"),

@@ -30,14 +30,15 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 pub fn statements(script: &str) -> Result<Vec<(usize, &str)>, Error> {
     let mut line = 1;
     let mut counted = 0;
-    let place = |text| {
-        let start = str::as_ptr(text) as usize - script.as_ptr() as usize;
-        line += script[std::mem::replace(&mut counted, start)..start]
-            .matches('\n')
-            .count();
-        (line, text)
-    };
-    Ok(split(script)?.into_iter().map(place).collect())
+    let mut placed = Vec::new();
+    for text in split(script)? {
+        // Each text is a slice of the script.
+        let start = text.as_ptr().addr() - script.as_ptr().addr();
+        line += script[counted..start].matches('\n').count();
+        counted = start;
+        placed.push((line, text));
+    }
+    Ok(placed)
 }
 
 /// Runs statements in one session.
@@ -85,15 +86,8 @@ impl Shell {
     }
 
     async fn send_warnings(&mut self, events: &mpsc::Sender<Event>) {
-        remote::send_all(
-            self.session
-                .take_warnings()
-                .into_iter()
-                .map(Event::Warning)
-                .collect(),
-            events,
-        )
-        .await;
+        let warnings = self.session.take_warnings().into_iter().map(Event::Warning);
+        remote::send_all(warnings.collect(), events).await;
     }
 
     /// Runs one statement, and sends its answer to `events`. For `RUN SCRIPT` it returns the path,
@@ -113,7 +107,7 @@ impl Shell {
         text: &str,
         events: &mpsc::Sender<Event>,
     ) -> Result<Option<String>, Error> {
-        // those of the properties that the caller has set
+        // These are the warnings for the properties that the caller has set.
         self.send_warnings(events).await;
         let mut context = Context {
             variables: self.session.variables.clone(),
@@ -123,10 +117,10 @@ impl Shell {
         // this fails for the names of types, which only the catalogue has
         let statement =
             parse(text, &context).map(|mut all| all.pop().map(|parsed| parsed.statement));
-        let wait = statement
-            .as_ref()
-            .ok()
-            .and_then(|statement| timeout_of(statement.as_ref()?));
+        let wait = match &statement {
+            Ok(Some(statement)) => timeout_of(statement),
+            _ => None,
+        };
 
         let is_query = match statement {
             Ok(None) => return Ok(None),

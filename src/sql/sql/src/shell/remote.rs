@@ -57,10 +57,12 @@ pub async fn execute(
         .send(Method::POST, "/ksql", body(text, session))
         .await
         .map_err(unreachable)?;
-    let all = serde_json::from_slice::<Vec<Json>>(response.body())
-        .ok()
-        .filter(|_| response.status().is_success());
-    for entity in all.ok_or_else(|| refusal(response.status(), response.body()))? {
+    let all = match serde_json::from_slice::<Vec<Json>>(response.body()) {
+        Ok(all) if response.status().is_success() => all,
+        _ => return Err(refusal(response.status(), response.body())),
+    };
+
+    for entity in all {
         send_all(entities::events(&entity), events).await;
     }
     Ok(())
@@ -74,13 +76,13 @@ fn row(line: &[u8]) -> Parsed<Event> {
         parser.object(|parser, name| {
             if name == b"columns" {
                 return parser.array(|parser| {
-                    parser
-                        .raw()
-                        .map(|cell| cells.push(String::from_utf8_lossy(cell).into_owned()))
+                    cells.push(String::from_utf8_lossy(parser.raw()?).into_owned());
+                    Ok(())
                 });
             }
 
-            is_deleted |= parser.raw()? == b"true" && name == b"tombstone";
+            let value = parser.raw()?;
+            is_deleted |= name == b"tombstone" && value == b"true";
             Ok(())
         })
     })?;
@@ -96,22 +98,25 @@ fn row(line: &[u8]) -> Parsed<Event> {
 fn line_events(line: &[u8]) -> Result<Vec<Event>> {
     let entity = line.strip_prefix(b"[").unwrap_or(line);
     if entity.starts_with(br#"{"row""#) {
-        return Ok(vec![row(entity).map_err(|why| {
-            Error::Unavailable(format!("The server sent a broken row: {why}."))
-        })?]);
-    } else if !entity.starts_with(b"{") {
-        return Ok(Vec::from_iter(
-            (line.len() > 1).then(|| Event::Text(String::from_utf8_lossy(line).into_owned())),
-        ));
+        return match row(entity) {
+            Ok(event) => Ok(vec![event]),
+            Err(why) => Err(Error::Unavailable(format!(
+                "The server sent a broken row: {why}."
+            ))),
+        };
+    }
+    if !entity.starts_with(b"{") {
+        if line.len() <= 1 {
+            return Ok(Vec::new());
+        }
+        let text = String::from_utf8_lossy(line).into_owned();
+        return Ok(vec![Event::Text(text)]);
     }
 
-    let json: Json = serde_json::from_slice(
-        &entity[..entity
-            .iter()
-            .rposition(|byte| *byte == b'}')
-            .map_or(0, |at| at + 1)],
-    )
-    .unwrap_or_default();
+    // A comma or the bracket that closes the response follows the object.
+    let last_brace = entity.iter().rposition(|&byte| byte == b'}');
+    let object = &entity[..last_brace.map_or(0, |index| index + 1)];
+    let json: Json = serde_json::from_slice(object).unwrap_or_default();
 
     if let Some(message) = json["errorMessage"]["message"]
         .as_str()
@@ -125,16 +130,17 @@ fn line_events(line: &[u8]) -> Result<Vec<Event>> {
         ty: SqlType::Any,
         is_key: false,
     };
-    let header = json["header"]["columnNames"]
-        .as_array()
-        .map(|names| Event::Columns(names.iter().map(column).collect()));
-    let warnings = json["finalMessage"]
-        .as_str()
-        .unwrap_or_default()
-        .lines()
-        .skip(1)
-        .map(|it| Event::Warning(it.to_owned()));
-    Ok(header.into_iter().chain(warnings).collect())
+    let mut events = Vec::new();
+    if let Some(names) = json["header"]["columnNames"].as_array() {
+        events.push(Event::Columns(names.iter().map(column).collect()));
+    }
+
+    // The lines after the first of the final message are warnings.
+    let final_message = json["finalMessage"].as_str().unwrap_or_default();
+    for warning in final_message.lines().skip(1) {
+        events.push(Event::Warning(warning.to_owned()));
+    }
+    Ok(events)
 }
 
 pub async fn query(
@@ -143,17 +149,15 @@ pub async fn query(
     session: &Session,
     events: &mpsc::Sender<Event>,
 ) -> Result<()> {
-    // the server limits the rows of a query that ends, and a push query comes at the pace of its
-    // topics
+    // The channel needs no bound: the server limits the rows of a query that ends, and a push query
+    // comes at the pace of its topics.
     let (sender, mut lines) = mpsc::unbounded_channel();
     let request = async move {
         let mut rest = Vec::new();
         let mut receive = |status: StatusCode, piece: &[u8]| {
             rest.extend_from_slice(piece);
-            if let Some(end) = piece
-                .iter()
-                .rposition(|byte| *byte == b'\n')
-                .filter(|_| status.is_success())
+            if status.is_success()
+                && let Some(end) = piece.iter().rposition(|byte| *byte == b'\n')
             {
                 let tail = rest.split_off(rest.len() - piece.len() + end + 1);
                 _ = sender.send(std::mem::replace(&mut rest, tail));
