@@ -151,7 +151,8 @@ impl SqlType {
             match ty {
                 SqlType::Array(element) => count(element, depth, left),
                 SqlType::Map(key, value) => {
-                    count(key, depth, left).and_then(|()| count(value, depth, left))
+                    count(key, depth, left)?;
+                    count(value, depth, left)
                 }
                 SqlType::Struct(fields) => fields
                     .iter()
@@ -161,7 +162,8 @@ impl SqlType {
         }
 
         let mut left = MAX_TYPE_PARTS;
-        count(self, crate::MAX_DEPTH, &mut left).map(|()| MAX_TYPE_PARTS - left)
+        count(self, crate::MAX_DEPTH, &mut left)?;
+        Some(MAX_TYPE_PARTS - left)
     }
 
     /// The text with back quotes only around the field names that need them, as in

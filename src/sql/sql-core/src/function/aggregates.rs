@@ -67,12 +67,10 @@ fn by_offset(call: &mut Call, is_latest: bool) -> Result<Fold, SqlError> {
 fn top(call: &mut Call, is_distinct: bool) -> Result<Fold, SqlError> {
     let count = count(call)?;
     if call.arguments.len() > 1 {
-        let name = |index: usize| {
-            index
-                .checked_sub(1)
-                .map_or_else(|| "sort_col".to_owned(), |other| format!("col{other}"))
-        };
-        let fields = (0..call.arguments.len()).map(|index| (name(index), call.ty(index).clone()));
+        let mut fields = vec![("sort_col".to_owned(), call.ty(0).clone())];
+        for (index, argument) in call.arguments[1..].iter().enumerate() {
+            fields.push((format!("col{index}"), argument.ty.clone()));
+        }
         call.result = SqlType::array(SqlType::structure(fields));
     }
 

@@ -45,12 +45,10 @@ catalogue! { "ARRAY":
 }
 
 fn concat(a: &Args<'_>) -> Outcome {
-    let is_null = a.get(0).is_null() && a.get(1).is_null();
-    Ok(if is_null {
-        Value::Null
-    } else {
-        Value::Array([a.array(0), a.array(1)].concat().into())
-    })
+    if a.get(0).is_null() && a.get(1).is_null() {
+        return Ok(Value::Null);
+    }
+    Ok(Value::Array([a.array(0), a.array(1)].concat().into()))
 }
 
 fn distinct<'a>(elements: impl IntoIterator<Item = &'a Value>) -> Value {
@@ -73,45 +71,34 @@ fn select(a: &Args<'_>, is_in_second: bool) -> Value {
 }
 
 fn remove(a: &Args<'_>) -> Outcome {
-    let kept = a
-        .array(0)
-        .iter()
-        .filter(|element| *element != a.get(1))
-        .cloned();
-    Ok(if a.get(0).is_null() {
-        Value::Null
-    } else {
-        Value::array(kept)
-    })
+    if a.get(0).is_null() {
+        return Ok(Value::Null);
+    }
+    let kept = a.array(0).iter().filter(|element| *element != a.get(1));
+    Ok(Value::array(kept.cloned()))
 }
 
 fn join(a: &Args<'_>) -> Outcome {
+    let Some(elements) = a.get(0).as_array() else {
+        return Ok(Value::Null);
+    };
     let delimiter = if a.len() == 1 { "," } else { a.text(1) };
-    check_size(
-        a.array(0)
-            .len()
-            .saturating_sub(1)
-            .saturating_mul(delimiter.len()),
-    )?;
-    Ok(a.get(0)
-        .as_array()
-        .map(|all| Vec::from_iter(all.iter().map(Value::to_string)).join(delimiter))
-        .into())
+    let delimiters = elements.len().saturating_sub(1);
+    check_size(delimiters.saturating_mul(delimiter.len()))?;
+
+    let texts = Vec::from_iter(elements.iter().map(Value::to_string));
+    Ok(texts.join(delimiter).into())
 }
 
 fn sort(a: &Args<'_>, order: Order) -> Outcome {
     let mut elements = a.array(0).to_vec();
-    match if a.len() == 1 {
-        "ASC".to_owned()
-    } else {
-        a.text(1).to_ascii_uppercase()
-    }
-    .as_str()
-    {
+    let direction = if a.len() == 1 { "ASC" } else { a.text(1) };
+    match direction.to_ascii_uppercase().as_str() {
         "ASC" | "ASCENDING" => elements.sort_by(order),
-        "DESC" | "DESCENDING" => {
-            elements.sort_by(|x, y| x.is_null().cmp(&y.is_null()).then_with(|| order(y, x)))
-        }
+        "DESC" | "DESCENDING" => elements.sort_by(|left, right| {
+            let nulls_last = left.is_null().cmp(&right.is_null());
+            nulls_last.then_with(|| order(right, left))
+        }),
         _ => return Ok(Value::Null),
     }
 
@@ -123,8 +110,10 @@ fn series(a: &Args<'_>) -> Outcome {
     let distance = i128::from(a.int(1)) - i128::from(a.int(0));
     let step = if a.len() == 3 {
         i128::from(a.int(2))
+    } else if distance < 0 {
+        -1
     } else {
-        distance.signum() | 1
+        1
     };
     if step == 0 || distance.signum() == -step.signum() {
         return Err(EvalError::new(
@@ -148,15 +137,17 @@ fn series(a: &Args<'_>) -> Outcome {
 }
 
 fn slice(a: &Args<'_>) -> Outcome {
-    let part = a.get(0).as_array().and_then(|elements| {
-        let start = usize::try_from(a.get(1).as_i64().unwrap_or(1) - 1).ok()?;
-        elements.get(
-            start
-                ..a.get(2)
-                    .as_i64()
-                    .map_or(Ok(elements.len()), usize::try_from)
-                    .ok()?,
-        )
-    });
-    Ok(part.map(|part| Value::Array(part.to_vec().into())).into())
+    let Some(elements) = a.get(0).as_array() else {
+        return Ok(Value::Null);
+    };
+    let first = a.get(1).as_i64().unwrap_or(1);
+    let last = a.get(2).as_i64().unwrap_or(elements.len() as i64);
+
+    let (Ok(start), Ok(end)) = (usize::try_from(first - 1), usize::try_from(last)) else {
+        return Ok(Value::Null);
+    };
+    match elements.get(start..end) {
+        Some(part) => Ok(Value::Array(part.to_vec().into())),
+        None => Ok(Value::Null),
+    }
 }

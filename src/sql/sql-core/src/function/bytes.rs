@@ -39,6 +39,16 @@ pub(super) fn hex(bytes: &[u8]) -> String {
         .collect()
 }
 
+fn decode_hex(text: &str) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    for pair in text.as_bytes().chunks(2) {
+        let &[high, low] = pair else { return None };
+        let byte = char::from(high).to_digit(16)? * 16 + char::from(low).to_digit(16)?;
+        bytes.push(byte as u8);
+    }
+    Some(bytes)
+}
+
 impl Encoding {
     fn named(name: &str) -> Result<Self, EvalError> {
         let all = [
@@ -47,34 +57,32 @@ impl Encoding {
             ("ascii", Self::Ascii),
             ("base64", Self::Base64),
         ];
-        let found = all
-            .into_iter()
-            .find(|(own, _)| own.eq_ignore_ascii_case(name))
-            .map(|(_, encoding)| encoding);
-        found.ok_or_else(|| {
-            EvalError::new(format!(
-                "The encoding {} is not hex, utf8, ascii or base64.",
-                excerpt(name)
-            ))
-        })
+        for (known, encoding) in all {
+            if known.eq_ignore_ascii_case(name) {
+                return Ok(encoding);
+            }
+        }
+
+        Err(EvalError::new(format!(
+            "The encoding {} is not hex, utf8, ascii or base64.",
+            excerpt(name)
+        )))
     }
 
     fn decode(self, text: &str) -> Result<Vec<u8>, EvalError> {
-        let byte = |pair: &[u8]| {
-            Some(char::from(pair[0]).to_digit(16)? * 16 + char::from(*pair.get(1)?).to_digit(16)?)
-        };
         let bytes = match self {
-            Self::Hex => text
-                .as_bytes()
-                .chunks(2)
-                .map(|pair| byte(pair).map(|byte| byte as u8))
-                .collect(),
+            Self::Hex => decode_hex(text),
             Self::Utf8 => Some(text.into()),
-            Self::Ascii => Some(
-                text.chars()
-                    .map(|each| if each.is_ascii() { each as u8 } else { b'?' })
-                    .collect(),
-            ),
+            Self::Ascii => {
+                let ascii = text.chars().map(|character| {
+                    if character.is_ascii() {
+                        character as u8
+                    } else {
+                        b'?'
+                    }
+                });
+                Some(ascii.collect())
+            }
             Self::Base64 => decode_base64(text),
         };
 
@@ -104,12 +112,10 @@ impl Encoding {
 fn from_bytes(a: &Args<'_>) -> Outcome {
     let encoding = Encoding::named(a.text(1))?;
     let text = encoding.encode(a.bytes(0));
-    Ok(if encoding == Encoding::Hex {
-        text.to_ascii_uppercase()
-    } else {
-        text
+    if encoding == Encoding::Hex {
+        return Ok(text.to_ascii_uppercase().into());
     }
-    .into())
+    Ok(text.into())
 }
 
 fn encode(a: &Args<'_>) -> Outcome {

@@ -21,17 +21,11 @@ impl Call {
     /// Removes the last argument, which must be a constant.
     pub fn take_constant(&mut self) -> Result<Value, SqlError> {
         let last = self.arguments.pop();
-        let value = last
-            .as_ref()
-            .and_then(Typed::constant)
-            .filter(|value| !value.is_null())
-            .cloned();
-        value.ok_or_else(|| {
-            SqlError::new(
-                last.map_or(self.at, |last| last.at),
-                "This argument must be a literal.",
-            )
-        })
+        let at = last.as_ref().map_or(self.at, |last| last.at);
+        match last.as_ref().and_then(Typed::constant) {
+            Some(value) if !value.is_null() => Ok(value.clone()),
+            _ => Err(SqlError::new(at, "This argument must be a literal.")),
+        }
     }
 }
 
@@ -50,15 +44,13 @@ impl<T> Prepared<T> {
         index: usize,
         compile: impl Fn(&str) -> Result<T, EvalError> + Send + Sync + 'static,
     ) -> Result<Self, SqlError> {
-        match arguments
-            .get(index)
-            .and_then(|argument| Some((argument.constant()?.as_str()?, argument.at)))
+        if let Some(argument) = arguments.get(index)
+            && let Some(Value::String(text)) = argument.constant()
         {
-            Some((text, at)) => compile(text)
-                .map(Self::Once)
-                .map_err(|error| SqlError::new(at, error.0)),
-            None => Ok(Self::EachRow(index, Box::new(compile))),
+            let compiled = compile(text).map_err(|error| SqlError::new(argument.at, error.0))?;
+            return Ok(Self::Once(compiled));
         }
+        Ok(Self::EachRow(index, Box::new(compile)))
     }
 
     pub fn is_compiled_for_each_row(&self) -> bool {

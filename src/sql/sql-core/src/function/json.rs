@@ -64,11 +64,8 @@ fn step(path: &str) -> Option<(String, &str)> {
 
     let inner = path.strip_prefix(['.', '['])?;
     let is_part = |character: char| character.is_alphanumeric() || "_:@-".contains(character);
-    let (name, rest) = inner.split_at(
-        inner
-            .find(|character| !is_part(character))
-            .unwrap_or(inner.len()),
-    );
+    let end = inner.find(|character| !is_part(character));
+    let (name, rest) = inner.split_at(end.unwrap_or(inner.len()));
     let rest = if path.starts_with('[') {
         rest.strip_prefix(']')?
     } else {
@@ -101,11 +98,8 @@ fn extract(call: &mut Call) -> Result<Kernel, SqlError> {
     Ok(kernel(move |a| {
         let root = parse(a.text(0))?;
         path.with(a, |steps| {
-            Ok(steps
-                .iter()
-                .try_fold(&root, |json, step| child(json, step))
-                .map(unquoted)
-                .into())
+            let found = steps.iter().try_fold(&root, |json, step| child(json, step));
+            Ok(found.map(unquoted).into())
         })
     }))
 }
@@ -146,27 +140,27 @@ fn concat(a: &Args<'_>) -> Outcome {
     let all = (0..a.len())
         .map(|index| parse(a.text(index)))
         .collect::<Result<Vec<_>, _>>()?;
-    let are_objects = all.iter().all(|json| matches!(json, Json::Object(_)));
-    let is_single = all.len() == 1;
+    if let [only] = &all[..] {
+        return Ok(only.to_string().into());
+    }
 
+    let are_objects = all.iter().all(|json| matches!(json, Json::Object(_)));
     let mut members = Vec::new();
     let mut elements = Vec::new();
     for json in all {
         match json {
-            _ if is_single => return Ok(json.to_string().into()),
             Json::Object(own) if are_objects => members.extend(own),
             Json::Array(own) => elements.extend(own),
             other => elements.push(other),
         }
     }
 
-    Ok(if are_objects {
+    let joined = if are_objects {
         Json::object(members)
     } else {
         Json::Array(elements)
-    }
-    .to_string()
-    .into())
+    };
+    Ok(joined.to_string().into())
 }
 
 fn keys(a: &Args<'_>) -> Outcome {

@@ -96,12 +96,10 @@ fn whole(call: &Call, double: fn(f64) -> f64, rounding: Rounding) -> Kernel {
     let ty = call.result.clone();
     kernel(move |a| match a.get(0) {
         Value::Double(number) => Ok(double(*number).into()),
-        Value::Decimal(number) => fitted(
-            &number
-                .rescale(0, rounding)
-                .rescale(number.scale(), rounding),
-            &ty,
-        ),
+        Value::Decimal(number) => {
+            let rounded = number.rescale(0, rounding);
+            fitted(&rounded.rescale(number.scale(), rounding), &ty)
+        }
         number => Ok(number.clone()),
     })
 }
@@ -133,11 +131,14 @@ fn round_untyped(number: &Value, places: i64, rounding: Rounding) -> Outcome {
 fn round(call: &mut Call, rounding: Rounding) -> Kernel {
     if call.result == SqlType::Any {
         return kernel(move |a| {
-            round_untyped(a.get(0), if a.len() == 1 { 0 } else { a.int(1) }, rounding)
+            let places = if a.len() == 1 { 0 } else { a.int(1) };
+            round_untyped(a.get(0), places, rounding)
         });
     }
 
-    if let (SqlType::Decimal { precision, scale }, 1) = (&call.result, call.arguments.len()) {
+    if call.arguments.len() == 1
+        && let SqlType::Decimal { precision, scale } = &call.result
+    {
         call.result = SqlType::Decimal {
             precision: precision.saturating_sub(*scale).max(1),
             scale: 0,
@@ -152,9 +153,15 @@ fn round(call: &mut Call, rounding: Rounding) -> Kernel {
             (Value::Double(number), 1) if rounding == Rounding::Down => {
                 Value::BigInt(*number as i64)
             }
-            (Value::Double(number), 1) => Value::BigInt(
-                (number.floor() + f64::from(u8::from(number - number.floor() >= 0.5))) as i64,
-            ),
+            (Value::Double(number), 1) => {
+                let floor = number.floor();
+                let rounded = if number - floor >= 0.5 {
+                    floor + 1.0
+                } else {
+                    floor
+                };
+                Value::BigInt(rounded as i64)
+            }
             (Value::Double(number), _) => {
                 let exact = Decimal::from_f64(*number)
                     .ok_or_else(|| EvalError::new("Cannot round NaN or infinity."))?;
@@ -186,14 +193,12 @@ fn geo_distance(a: &Args<'_>) -> Outcome {
         "mi" | "mile" | "miles" => 3959.0,
         _ => return Err(EvalError::new("The unit of GEO_DISTANCE is KM or MILES.")),
     };
+
     let haversine = |degrees: f64| (degrees.to_radians() / 2.0).sin().powi(2);
     let east = haversine(to_longitude - from_longitude)
         * from_latitude.to_radians().cos()
         * to_latitude.to_radians().cos();
-    Ok((2.0
-        * (haversine(to_latitude - from_latitude) + east)
-            .sqrt()
-            .asin()
-        * radius)
-        .into())
+    let north = haversine(to_latitude - from_latitude);
+    let angle = 2.0 * (north + east).sqrt().asin();
+    Ok((angle * radius).into())
 }

@@ -3,9 +3,17 @@
 /// Lists functions as `NAME [signatures] "description" Body(code);`. See `bind::signature` for the
 /// signatures.
 macro_rules! catalogue {
-    ($category:literal: $($name:ident [$($signature:literal),+] $description:literal $body:ident($code:expr);)+) => {
+    ($category:literal: $(
+        $name:ident [$($signature:literal),+] $description:literal $body:ident($code:expr);
+    )+) => {
         pub(super) static FUNCTIONS: &[super::FunctionInfo] = &[$(
-            super::FunctionInfo::new(stringify!($name), $category, $description, &[$($signature),+], super::Body::$body($code))
+            super::FunctionInfo::new(
+                stringify!($name),
+                $category,
+                $description,
+                &[$($signature),+],
+                super::Body::$body($code),
+            )
         ),+];
     };
 }

@@ -5,9 +5,14 @@ fn split_list(text: &str) -> Vec<&str> {
     let mut depth = 0;
     let mut previous = ' ';
     let parts = text.split(|character| {
-        let is_arrow = std::mem::replace(&mut previous, character) == '=';
-        depth += i32::from(matches!(character, '<' | '('))
-            - i32::from(matches!(character, '>' | ')') && !is_arrow);
+        match character {
+            '<' | '(' => depth += 1,
+            // This is the arrow of a lambda.
+            '>' | ')' if previous == '=' => {}
+            '>' | ')' => depth -= 1,
+            _ => {}
+        }
+        previous = character;
         character == ',' && depth == 0
     });
     parts
@@ -19,18 +24,16 @@ fn split_list(text: &str) -> Vec<&str> {
 /// The parameters and the result.
 pub(crate) fn split_signature(signature: &str) -> (Vec<&str>, &str) {
     let (parameters, result) = signature.rsplit_once(") -> ").unwrap_or_default();
-    (
-        split_list(parameters.strip_prefix('(').unwrap_or(parameters)),
-        result,
-    )
+    let parameters = parameters.strip_prefix('(').unwrap_or(parameters);
+    (split_list(parameters), result)
 }
 
 /// `MAP<K, V>` gives `MAP` and its two parts.
 pub(crate) fn split_pattern(pattern: &str) -> (&str, Vec<&str>) {
-    let parts = pattern
-        .strip_suffix('>')
-        .and_then(|pattern| pattern.split_once('<'));
-    parts.map_or((pattern, Vec::new()), |(name, parts)| {
-        (name, split_list(parts))
-    })
+    if let Some(unclosed) = pattern.strip_suffix('>')
+        && let Some((name, parts)) = unclosed.split_once('<')
+    {
+        return (name, split_list(parts));
+    }
+    (pattern, Vec::new())
 }

@@ -60,11 +60,13 @@ catalogue! { "STRING":
 /// Collects the parts of a split, and stops when they outgrow the limit.
 pub(super) fn bounded_array(parts: impl Iterator<Item = Value>) -> Outcome {
     let mut size = 0;
-    let parts = parts.map(|part| {
+    let mut elements = Vec::new();
+    for part in parts {
         size += part.size();
-        check_size(size).map(|()| part)
-    });
-    Ok(Value::Array(parts.collect::<Result<Vec<_>, _>>()?.into()))
+        check_size(size)?;
+        elements.push(part);
+    }
+    Ok(Value::Array(elements.into()))
 }
 
 fn length(value: &Value) -> usize {
@@ -82,59 +84,52 @@ fn byte_index(text: &str, characters: usize) -> usize {
 }
 
 fn chr(a: &Args<'_>) -> Outcome {
-    let Value::String(escapes) = a.get(0) else {
-        return Ok(u32::try_from(a.int(0))
+    let text = match a.get(0) {
+        Value::String(escapes) => from_escapes(escapes),
+        _ => u32::try_from(a.int(0))
             .ok()
             .and_then(char::from_u32)
-            .map(String::from)
-            .into());
+            .map(String::from),
     };
+    Ok(text.into())
+}
 
-    let units = escapes.strip_prefix("\\u").and_then(|escapes| {
-        let unit = |digits: &str| {
-            u16::from_str_radix(digits, 16)
-                .ok()
-                .filter(|_| digits.len() == 4)
-        };
-        escapes.split("\\u").map(unit).collect::<Option<Vec<_>>>()
-    });
-    Ok(units
-        .and_then(|units| String::from_utf16(&units).ok())
-        .into())
+/// The text of UTF-16 escapes, each with four digits.
+fn from_escapes(escapes: &str) -> Option<String> {
+    let mut units = Vec::new();
+    for digits in escapes.strip_prefix("\\u")?.split("\\u") {
+        if digits.len() != 4 {
+            return None;
+        }
+        units.push(u16::from_str_radix(digits, 16).ok()?);
+    }
+    String::from_utf16(&units).ok()
 }
 
 /// Joins the arguments from `first` on; one before them is the separator.
 fn concat(call: &Call, first: usize) -> Kernel {
     let is_text = call.result == SqlType::String;
+    let has_separator = first == 1;
     kernel(move |a| {
-        if first == 1 && a.get(0).is_null() {
+        if has_separator && a.get(0).is_null() {
             return Ok(Value::Null);
         }
 
         let present = (first..a.len()).filter(|index| !a.get(*index).is_null());
-        let (text, bytes) = if first == 1 {
-            (a.text(0), a.bytes(0))
-        } else {
-            ("", &[][..])
-        };
-        check_size(
-            present
-                .clone()
-                .map(|index| a.bytes(index).len() + bytes.len())
-                .sum(),
-        )?;
+        let separator = if has_separator { a.bytes(0) } else { &[] };
+        let sizes = present
+            .clone()
+            .map(|index| a.bytes(index).len() + separator.len());
+        check_size(sizes.sum())?;
 
-        Ok(if is_text {
-            Vec::from_iter(present.map(|index| a.text(index)))
-                .join(text)
-                .into()
+        if is_text {
+            let parts = Vec::from_iter(present.map(|index| a.text(index)));
+            let separator = if has_separator { a.text(0) } else { "" };
+            Ok(parts.join(separator).into())
         } else {
-            Value::Bytes(
-                Vec::from_iter(present.map(|index| a.bytes(index)))
-                    .join(bytes)
-                    .into(),
-            )
-        })
+            let parts = Vec::from_iter(present.map(|index| a.bytes(index)));
+            Ok(Value::Bytes(parts.join(separator).into()))
+        }
     })
 }
 
@@ -151,12 +146,8 @@ fn initcap(a: &Args<'_>) -> Outcome {
     let mut starts_word = true;
 
     // ksqlDB drops the spaces before the first word.
-    for character in a
-        .text(0)
-        .trim_start_matches(is_space)
-        .to_lowercase()
-        .chars()
-    {
+    let text = a.text(0).trim_start_matches(is_space).to_lowercase();
+    for character in text.chars() {
         if starts_word {
             out.extend(character.to_uppercase())
         } else {
@@ -193,17 +184,16 @@ fn instr(a: &Args<'_>) -> Outcome {
         occurrence as usize - 1,
     );
 
-    let before = found
-        .and_then(|index| text.get(..start_byte + index))
-        .map(|before| before.chars().count());
-    let position = before.map(|before| {
-        if start < 0 {
-            all - before - length(a.get(1))
-        } else {
-            before
-        }
-    });
-    Ok(position.map_or(0, |position| position as i32 + 1).into())
+    let Some(prefix) = found.and_then(|index| text.get(..start_byte + index)) else {
+        return Ok(0.into());
+    };
+    let before = prefix.chars().count();
+    let position = if start < 0 {
+        all - before - length(a.get(1))
+    } else {
+        before
+    };
+    Ok((position as i32 + 1).into())
 }
 
 fn padded<T: Clone>(
@@ -214,36 +204,34 @@ fn padded<T: Clone>(
 ) -> Vec<T> {
     let padding = Vec::from_iter(padding.cycle().take(length.saturating_sub(value.len())));
     let mut joined = if is_left {
-        [padding, value]
+        [padding, value].concat()
     } else {
-        [value, padding]
-    }
-    .concat();
+        [value, padding].concat()
+    };
     joined.truncate(length);
     joined
 }
 
 fn pad(a: &Args<'_>, is_left: bool) -> Outcome {
-    let Some(length) = usize::try_from(a.int(1))
-        .ok()
-        .filter(|_| !a.bytes(2).is_empty())
-    else {
+    let Ok(length) = usize::try_from(a.int(1)) else {
         return Ok(Value::Null);
     };
-
+    if a.bytes(2).is_empty() {
+        return Ok(Value::Null);
+    }
     a.work.check_room(length)?;
-    Ok(match a.get(0) {
-        Value::Bytes(bytes) => {
-            Value::Bytes(padded(bytes.to_vec(), a.bytes(2).iter().copied(), length, is_left).into())
-        }
-        _ => String::from_iter(padded(
-            a.text(0).chars().collect(),
-            a.text(2).chars(),
-            length,
-            is_left,
-        ))
-        .into(),
-    })
+
+    if let Value::Bytes(bytes) = a.get(0) {
+        let bytes = padded(bytes.to_vec(), a.bytes(2).iter().copied(), length, is_left);
+        return Ok(Value::Bytes(bytes.into()));
+    }
+    let characters = padded(
+        a.text(0).chars().collect(),
+        a.text(2).chars(),
+        length,
+        is_left,
+    );
+    Ok(String::from_iter(characters).into())
 }
 
 /// The masks start at the argument `first`; `range` gets the length of the text and the count in
@@ -264,21 +252,24 @@ fn mask(a: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) -> 
         .map_err(|_| EvalError::new("The number of characters is negative."))?;
     let all = length(a.get(0));
     let range = range(all, count.min(all));
-    let masked = a.text(0).chars().enumerate().map(|(index, character)| {
-        let kinds = [
-            character.is_uppercase(),
-            character.is_lowercase(),
-            character.is_numeric(),
-            true,
-        ];
-        let mask = kinds
-            .iter()
-            .zip(masks)
-            .find(|(is_kind, _)| **is_kind)
-            .and_then(|(_, mask)| mask);
-        mask.filter(|_| range.contains(&index)).unwrap_or(character)
-    });
-    Ok(String::from_iter(masked).into())
+
+    let [upper, lower, digit, other] = masks;
+    let mut masked = String::with_capacity(all);
+    for (index, character) in a.text(0).chars().enumerate() {
+        let mask = if !range.contains(&index) {
+            None
+        } else if character.is_uppercase() {
+            upper
+        } else if character.is_lowercase() {
+            lower
+        } else if character.is_numeric() {
+            digit
+        } else {
+            other
+        };
+        masked.push(mask.unwrap_or(character));
+    }
+    Ok(masked.into())
 }
 
 fn replace(a: &Args<'_>) -> Outcome {
@@ -305,9 +296,9 @@ fn split(a: &Args<'_>) -> Outcome {
             let ends = memmem::find_iter(bytes, delimiter).chain([bytes.len()]);
             let mut start = 0;
             bounded_array(ends.map(|end| {
-                bytes
-                    .slice(std::mem::replace(&mut start, end + delimiter.len())..end)
-                    .into()
+                let part = bytes.slice(start..end);
+                start = end + delimiter.len();
+                part.into()
             }))
         }
         _ if delimiter.is_empty() => {
@@ -338,11 +329,12 @@ fn substring(a: &Args<'_>) -> Outcome {
         all + position
     } else {
         position - 1
-    }
-    .clamp(0, all);
-    let end = if a.len() == 3 { start + a.int(2) } else { all }.clamp(start, all);
+    };
+    let start = start.clamp(0, all);
+    let end = if a.len() == 3 { start + a.int(2) } else { all };
+    let end = end.clamp(start, all) as usize;
     let start = start as usize;
-    let end = end as usize;
+
     let text = a.text(0);
     Ok(match a.get(0) {
         Value::Bytes(bytes) => bytes.slice(start..end).into(),

@@ -14,10 +14,13 @@ fn cube(a: &Args<'_>) -> Outcome {
     a.work
         .check_room(a.get(0).size().saturating_mul(1 << present.min(30)))?;
 
+    // `choice` has a bit for each element that is not NULL, the highest for the first.
     let row = |choice: usize| {
         let mut bit = 1 << present;
         Value::array(elements.iter().map(|element| {
-            bit >>= u8::from(!element.is_null());
+            if !element.is_null() {
+                bit >>= 1;
+            }
             if choice & bit == 0 {
                 Value::Null
             } else {

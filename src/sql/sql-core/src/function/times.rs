@@ -13,7 +13,7 @@ catalogue! { "DATE / TIME":
     DATETOSTRING ["(INT, STRING) -> STRING"] "Days since 1970 as text." Prepare(|call| with_pattern(call, format_date));
     FORMAT_DATE ["(DATE, STRING) -> STRING"] "The date as text." Prepare(|call| with_pattern(call, format_date));
     FORMAT_TIME ["(TIME, STRING) -> STRING"] "The time as text."
-        Prepare(|call| with_pattern(call, |pattern, zone, a| Ok(pattern.format(a.int(0), zone, &[Unit::Time])?.into())));
+        Prepare(|call| with_pattern(call, format_time));
     FORMAT_TIMESTAMP ["(TIMESTAMP, STRING, STRING?) -> STRING"] "The timestamp as text, in a zone."
         Prepare(|call| with_pattern(call, format_timestamp));
     FROM_DAYS ["(INT) -> DATE"] "The date a number of days after 1970-01-01." Strict(|a| date(a.int(0)));
@@ -22,11 +22,11 @@ catalogue! { "DATE / TIME":
     PARSE_DATE ["(STRING, STRING) -> DATE"] "Reads a date." Prepare(|call| with_pattern(call, parse_date));
     PARSE_TIME ["(STRING, STRING) -> TIME"] "Reads a time." Prepare(|call| with_pattern(call, parse_time));
     PARSE_TIMESTAMP ["(STRING, STRING, STRING?) -> TIMESTAMP"] "Reads a timestamp, in a zone."
-        Prepare(|call| with_pattern(call, |pattern, zone, a| pattern.parse(a.text(0), zone, false).map(Value::Timestamp)));
+        Prepare(|call| with_pattern(call, parse_timestamp));
     STRINGTODATE ["(STRING, STRING) -> INT"] "Reads a date as days since 1970."
-        Prepare(|call| with_pattern(call, |pattern, _, a| Ok(Value::Int(pattern.parse_millis(a.text(0))?.div_euclid(DAY) as i32))));
+        Prepare(|call| with_pattern(call, parse_days));
     STRINGTOTIMESTAMP ["(STRING, STRING, STRING?) -> BIGINT"] "Reads a timestamp as milliseconds since 1970."
-        Prepare(|call| with_pattern(call, |pattern, zone, a| pattern.parse(a.text(0), zone, false).map(Value::BigInt)));
+        Prepare(|call| with_pattern(call, parse_millis));
     TIMEADD ["(UNIT, INT, TIME) -> TIME"] "The time a number of units later." Strict(|a| shift(a, 1));
     TIMESTAMPADD ["(UNIT, INT, TIMESTAMP) -> TIMESTAMP"] "The timestamp a number of units later." Strict(|a| shift(a, 1));
     TIMESTAMPSUB ["(UNIT, INT, TIMESTAMP) -> TIMESTAMP"] "The timestamp a number of units earlier."
@@ -35,7 +35,7 @@ catalogue! { "DATE / TIME":
         Prepare(|call| with_pattern(call, format_timestamp));
     TIMESUB ["(UNIT, INT, TIME) -> TIME"] "The time a number of units earlier." Strict(|a| shift(a, -1));
     UNIX_DATE ["(DATE?) -> INT"] "The days since 1970 of a date, or of today."
-        Volatile(|a| Ok(Value::Int(if a.len() == 0 { a.env.now_ms.div_euclid(DAY) } else { a.int(0) } as i32)));
+        Volatile(unix_date);
     UNIX_TIMESTAMP ["(TIMESTAMP?) -> BIGINT"] "The milliseconds since 1970 of a timestamp, or of now."
         Volatile(|a| Ok(if a.len() == 0 { a.env.now_ms } else { a.int(0) }.into()));
 }
@@ -46,6 +46,15 @@ fn out_of_range() -> EvalError {
 
 fn date(days: i64) -> Outcome {
     days.try_into().map(Value::Date).map_err(|_| out_of_range())
+}
+
+fn unix_date(a: &Args<'_>) -> Outcome {
+    let days = if a.len() == 0 {
+        a.env.now_ms.div_euclid(DAY)
+    } else {
+        a.int(0)
+    };
+    Ok(Value::Int(days as i32))
 }
 
 fn shift(a: &Args<'_>, direction: i64) -> Outcome {
@@ -91,15 +100,30 @@ fn with_pattern(
 }
 
 fn format_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    Ok(pattern
-        .format(a.int(0).saturating_mul(DAY), zone, &[Unit::Date])?
-        .into())
+    let millis = a.int(0).saturating_mul(DAY);
+    Ok(pattern.format(millis, zone, &[Unit::Date])?.into())
+}
+
+fn format_time(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+    Ok(pattern.format(a.int(0), zone, &[Unit::Time])?.into())
 }
 
 fn format_timestamp(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    Ok(pattern
-        .format(a.int(0), zone, &[Unit::Date, Unit::Time, Unit::Zone])?
-        .into())
+    let units = [Unit::Date, Unit::Time, Unit::Zone];
+    Ok(pattern.format(a.int(0), zone, &units)?.into())
+}
+
+fn parse_timestamp(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+    pattern.parse(a.text(0), zone, false).map(Value::Timestamp)
+}
+
+fn parse_millis(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+    pattern.parse(a.text(0), zone, false).map(Value::BigInt)
+}
+
+fn parse_days(pattern: &TimePattern, _: &Zone, a: &Args<'_>) -> Outcome {
+    let millis = pattern.parse_millis(a.text(0))?;
+    Ok(Value::Int(millis.div_euclid(DAY) as i32))
 }
 
 fn parse_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
@@ -118,7 +142,6 @@ fn parse_time(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
         ));
     }
 
-    Ok(Value::Time(
-        pattern.parse(a.text(0), zone, false)?.rem_euclid(DAY) as i32,
-    ))
+    let millis = pattern.parse(a.text(0), zone, false)?;
+    Ok(Value::Time(millis.rem_euclid(DAY) as i32))
 }

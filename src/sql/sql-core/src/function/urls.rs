@@ -8,7 +8,7 @@ use crate::{EvalError, Value};
 catalogue! { "URL":
     URL_DECODE_PARAM ["(STRING) -> STRING"] "Decodes the value of a form parameter." Strict(decode_parameter);
     URL_ENCODE_PARAM ["(STRING) -> STRING"] "Encodes the value of a form parameter."
-        Strict(|a| Ok(utf8_percent_encode(a.text(0), ESCAPED).to_string().replace(' ', "+").into()));
+        Strict(encode_parameter);
     URL_EXTRACT_FRAGMENT ["(STRING) -> STRING"] "The part after #." Strict(|a| Ok(url(a)?.fragment.map(decode).into()));
     URL_EXTRACT_HOST ["(STRING) -> STRING"] "The host." Strict(|a| Ok(url(a)?.server().map(|(host, _)| host).into()));
     URL_EXTRACT_PARAMETER ["(STRING, STRING) -> STRING"] "The first value of a parameter of the query."
@@ -45,6 +45,11 @@ fn decode(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
+fn encode_parameter(a: &Args<'_>) -> Outcome {
+    let encoded = utf8_percent_encode(a.text(0), ESCAPED).to_string();
+    Ok(encoded.replace(' ', "+").into())
+}
+
 fn decode_parameter(a: &Args<'_>) -> Outcome {
     if !has_valid_escapes(a.text(0)) {
         return Err(EvalError::new(
@@ -65,8 +70,9 @@ fn url<'a>(a: &Args<'a>) -> Result<Url<'a>, EvalError> {
 }
 
 fn parse(text: &str) -> Option<Url<'_>> {
-    let is_illegal =
-        |each: char| each.is_whitespace() || each.is_control() || "\"<>\\^`{|}".contains(each);
+    let is_illegal = |character: char| {
+        character.is_whitespace() || character.is_control() || "\"<>\\^`{|}".contains(character)
+    };
     let (mut rest, fragment) = split_off(text, '#');
     if text.contains(is_illegal)
         || !has_valid_escapes(text)
@@ -80,18 +86,18 @@ fn parse(text: &str) -> Option<Url<'_>> {
         ..Url::default()
     };
 
-    if let Some((scheme, after)) = rest
-        .split_once(':')
-        .filter(|(scheme, _)| !scheme.contains(['/', '?']))
+    if let Some((scheme, after)) = rest.split_once(':')
+        && !scheme.contains(['/', '?'])
     {
         let is_name = scheme.starts_with(|first: char| first.is_ascii_alphabetic())
             && scheme
                 .chars()
-                .all(|each| each.is_ascii_alphanumeric() || "+-.".contains(each));
-        (url.scheme, rest) = (
-            Some(scheme),
-            Some(after).filter(|after| is_name && !matches!(*after, "" | "//"))?,
-        );
+                .all(|character| character.is_ascii_alphanumeric() || "+-.".contains(character));
+        if !is_name || matches!(after, "" | "//") {
+            return None;
+        }
+        url.scheme = Some(scheme);
+        rest = after;
 
         // As in mailto:name, there are no further parts.
         if !rest.starts_with('/') {
@@ -106,10 +112,11 @@ fn parse(text: &str) -> Option<Url<'_>> {
         rest = path;
     }
 
-    (!rest.contains(['[', ']'])).then_some(Url {
-        path: Some(rest),
-        ..url
-    })
+    if rest.contains(['[', ']']) {
+        return None;
+    }
+    url.path = Some(rest);
+    Some(url)
 }
 
 impl<'a> Url<'a> {
@@ -130,24 +137,23 @@ impl<'a> Url<'a> {
                     .bytes()
                     .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
         };
+        let is_name = host
+            .strip_suffix('.')
+            .unwrap_or(host)
+            .split('.')
+            .all(is_label);
+        if !is_name && !host.starts_with('[') {
+            return None;
+        }
 
-        let port = match port {
-            "" | ":" => None,
-            _ => Some(
-                port.strip_prefix(':')
-                    .filter(|port| !port.starts_with(['+', '-']))?
-                    .parse()
-                    .ok()?,
-            ),
-        };
-
-        (host.starts_with('[')
-            || host
-                .strip_suffix('.')
-                .unwrap_or(host)
-                .split('.')
-                .all(is_label))
-        .then_some((host, port))
+        if matches!(port, "" | ":") {
+            return Some((host, None));
+        }
+        let digits = port.strip_prefix(':')?;
+        if digits.starts_with(['+', '-']) {
+            return None;
+        }
+        Some((host, Some(digits.parse().ok()?)))
     }
 }
 

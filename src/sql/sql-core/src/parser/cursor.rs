@@ -44,16 +44,15 @@ impl<'a> Parser<'a> {
             span: source.len()..source.len(),
         });
 
-        let (expected, heights, parameters) = Default::default();
         Self {
             source,
             types,
             tokens,
             next: 0,
-            expected,
+            expected: Vec::new(),
             depth: 0,
-            heights,
-            parameters,
+            heights: Vec::new(),
+            parameters: Vec::new(),
             type_parts_left: MAX_TOKENS,
             patterns: 0,
         }
@@ -62,16 +61,10 @@ impl<'a> Parser<'a> {
     /// Applies a rule that must use all tokens.
     pub fn whole<T>(mut self, rule: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         // What follows a curly quote is misread, so this is the cause of any other error.
-        for token in self
-            .tokens
-            .iter()
-            .filter(|token| token.kind == Kind::Unknown)
-        {
-            if let Some(message) = token
-                .text
-                .chars()
-                .next()
-                .and_then(super::lexer::typographic_mistake)
+        for token in &self.tokens {
+            if token.kind == Kind::Unknown
+                && let Some(character) = token.text.chars().next()
+                && let Some(message) = super::lexer::typographic_mistake(character)
             {
                 return Err(SqlError::new(token.at, message));
             }
@@ -142,7 +135,10 @@ impl<'a> Parser<'a> {
         if !words.next().is_some_and(|first| self.eat_quietly(first)) {
             return Ok(false);
         }
-        words.try_for_each(|word| self.expect(word)).map(|()| true)
+        for word in words {
+            self.expect(word)?;
+        }
+        Ok(true)
     }
 
     /// The meaning of the next keyword, if it is among `choices`.
@@ -166,21 +162,19 @@ impl<'a> Parser<'a> {
             // A string may be a password.
             Kind::String => "Unexpected string.".to_owned(),
             Kind::Symbol | Kind::Unknown => format!("Unexpected '{}'.", token.text.escape_debug()),
-            _ => format!(
-                "Unexpected {}.",
-                self.source[token.span.clone()]
-                    .chars()
-                    .take(60)
-                    .collect::<String>()
-            ),
+            _ => {
+                let written = &self.source[token.span.clone()];
+                let start: String = written.chars().take(60).collect();
+                format!("Unexpected {start}.")
+            }
         };
 
         let mut expected: Vec<String> = Vec::new();
-        for each in &self.expected {
-            let text = if each.starts_with(char::is_alphabetic) {
-                (*each).to_owned()
+        for tried in &self.expected {
+            let text = if tried.starts_with(char::is_alphabetic) {
+                (*tried).to_owned()
             } else {
-                format!("'{each}'")
+                format!("'{tried}'")
             };
             if !expected.contains(&text) {
                 expected.push(text);
@@ -202,29 +196,30 @@ impl<'a> Parser<'a> {
 
     /// A misspelt keyword is the current token, or the one before if that passed as an alias.
     fn suggestion(&self) -> Option<String> {
-        let keywords = || {
-            self.expected
-                .iter()
-                .filter(|each| each.starts_with(char::is_uppercase))
-        };
         let previous = self.next.checked_sub(1).map(|index| &self.tokens[index]);
         if self.peek().is("=") && previous.is_some_and(|previous| previous.is("=")) {
             return Some("a single '='".to_owned());
         }
 
-        let is_alias = |token: &&Token| token.text.len() > 2 && self.peek().kind != Kind::End;
-        let words = [Some(self.peek()), previous.filter(is_alias)]
-            .into_iter()
-            .flatten();
-        words
-            .filter(|token| token.kind == Kind::Word && !is_reserved(&token.text))
-            .find_map(|token| {
-                let first_word = |phrase: &'static str| phrase.split(' ').next().unwrap_or(phrase);
-                let found = closest(&token.text, keywords().map(|phrase| first_word(phrase)))?;
-                keywords()
-                    .find(|phrase| first_word(phrase) == found && found != token.text)
-                    .map(|each| (*each).to_owned())
-            })
+        let keywords = self
+            .expected
+            .iter()
+            .copied()
+            .filter(|tried| tried.starts_with(char::is_uppercase));
+        let first_word = |phrase: &'static str| phrase.split(' ').next().unwrap_or(phrase);
+        let alias = previous.filter(|token| token.text.len() > 2 && self.peek().kind != Kind::End);
+
+        for token in [Some(self.peek()), alias].into_iter().flatten() {
+            if token.kind == Kind::Word
+                && !is_reserved(&token.text)
+                && let Some(meant) = closest(&token.text, keywords.clone().map(first_word))
+                && meant != token.text
+            {
+                let phrase = keywords.clone().find(|&phrase| first_word(phrase) == meant);
+                return phrase.map(str::to_owned);
+            }
+        }
+        None
     }
 
     pub fn too_deep(at: Position) -> SqlError {
@@ -375,16 +370,15 @@ impl<'a> Parser<'a> {
     }
 
     pub fn unit(&mut self) -> Result<TimeUnit> {
-        match TimeUnit::parse(&self.peek().text).filter(|_| self.peek().kind == Kind::Word) {
-            Some(unit) => {
-                self.advance();
-                Ok(unit)
-            }
-            None => {
-                self.expected.extend(TimeUnit::ALL.map(TimeUnit::name));
-                Err(self.unexpected())
-            }
+        if self.peek().kind == Kind::Word
+            && let Some(unit) = TimeUnit::parse(&self.peek().text)
+        {
+            self.advance();
+            return Ok(unit);
         }
+
+        self.expected.extend(TimeUnit::ALL.map(TimeUnit::name));
+        Err(self.unexpected())
     }
 
     /// `amount unit` in milliseconds.
@@ -404,17 +398,15 @@ impl<'a> Parser<'a> {
         let token = self.peek();
         let value = match token.kind {
             Kind::String => Value::string(token.text.as_str()),
-            Kind::Number => number(&format!(
-                "{}{}",
-                if is_negative { "-" } else { "" },
-                token.text
-            ))
-            .ok_or_else(|| {
-                SqlError::new(
-                    token.at,
-                    format!("This number is too large or has over {MAX_PRECISION} digits."),
-                )
-            })?,
+            Kind::Number => {
+                let sign = if is_negative { "-" } else { "" };
+                let Some(value) = number(&format!("{sign}{}", token.text)) else {
+                    let message =
+                        format!("This number is too large or has over {MAX_PRECISION} digits.");
+                    return Err(SqlError::new(token.at, message));
+                };
+                value
+            }
             _ if token.is("NULL") => Value::Null,
             _ if token.is("TRUE") || token.is("FALSE") => Value::Boolean(token.is("TRUE")),
             _ => return Ok(None),
@@ -429,20 +421,15 @@ impl<'a> Parser<'a> {
 /// holds it.
 fn number(text: &str) -> Option<Value> {
     if text.contains('E') {
-        return text
-            .parse()
-            .ok()
-            .filter(|number: &f64| number.is_finite())
-            .map(Value::Double);
+        let double: f64 = text.parse().ok()?;
+        double.is_finite().then_some(Value::Double(double))
+    } else if let Ok(int) = text.parse() {
+        Some(Value::Int(int))
+    } else if let Ok(bigint) = text.parse() {
+        Some(Value::BigInt(bigint))
+    } else {
+        Decimal::parse(text).map(Value::Decimal)
     }
-
-    let whole = text
-        .parse()
-        .map(Value::Int)
-        .or_else(|_| text.parse().map(Value::BigInt));
-    whole
-        .ok()
-        .or_else(|| Decimal::parse(text).map(Value::Decimal))
 }
 
 /// Refuses the first name that is there twice.

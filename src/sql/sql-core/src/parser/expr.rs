@@ -47,7 +47,9 @@ impl Parser<'_> {
     /// Makes every expression, after its operands, and so bounds the height of the tree.
     fn node(&mut self, kind: ExprKind, at: Position) -> Result<Tree> {
         let is_regex = matches!(&kind, ExprKind::Call { name, .. } if name.starts_with("REGEXP_"));
-        self.patterns += usize::from(is_regex || matches!(kind, ExprKind::Like { .. }));
+        if is_regex || matches!(kind, ExprKind::Like { .. }) {
+            self.patterns += 1;
+        }
         if self.patterns > MAX_PATTERNS {
             return Err(SqlError::new(
                 at,
@@ -159,14 +161,12 @@ impl Parser<'_> {
                 Comparison::Distinct
             };
 
-            return Ok((
-                ExprKind::Compare {
-                    op,
-                    left: value,
-                    right: self.operand()?,
-                },
-                false,
-            ));
+            let kind = ExprKind::Compare {
+                op,
+                left: value,
+                right: self.operand()?,
+            };
+            return Ok((kind, false));
         } else if !is && self.eat("BETWEEN") {
             let low = self.operand()?;
             self.expect("AND")?;
@@ -211,12 +211,12 @@ impl Parser<'_> {
     }
 
     fn operations(&mut self, mut left: Tree, strength: u8) -> Result<Tree> {
-        while let Some((_, own, op)) = OPERATORS
+        while let Some((_, own_strength, op)) = OPERATORS
             .iter()
-            .find(|each| each.1 >= strength && self.peek().is(each.0))
+            .find(|(symbol, own_strength, _)| *own_strength >= strength && self.peek().is(symbol))
         {
             let at = self.advance().at;
-            let right = self.value(own + 1)?;
+            let right = self.value(own_strength + 1)?;
             let kind = match op {
                 Some(op) => ExprKind::Arithmetic {
                     op: *op,
@@ -238,12 +238,11 @@ impl Parser<'_> {
         let mut places = Vec::new();
 
         // A minus sign before a number belongs to the literal.
-        while self.peek().is("+") || self.peek().is("-") && self.ahead(1).kind != Kind::Number {
-            places.extend(
-                Some(self.advance())
-                    .filter(|sign| sign.is("-"))
-                    .map(|sign| sign.at),
-            );
+        while self.peek().is("+") || (self.peek().is("-") && self.ahead(1).kind != Kind::Number) {
+            let sign = self.advance();
+            if sign.is("-") {
+                places.push(sign.at);
+            }
         }
 
         let primary = self.primary()?;
@@ -286,22 +285,24 @@ impl Parser<'_> {
         let at = self.at();
         if self.eat_quietly("(") {
             let inner = self.tree()?;
-            return self.expect(")").map(|()| inner);
+            self.expect(")")?;
+            return Ok(inner);
         }
 
         let opens =
             |parser: &Self, word, symbol| parser.peek().is(word) && parser.ahead(1).is(symbol);
-        let rule: fn(&mut Self) -> Result<ExprKind> = match () {
-            () if self.peek().is("CASE") => Self::case,
-            () if self.peek().is("CAST") => Self::cast,
-            () if opens(self, "ARRAY", "[")
-                || opens(self, "MAP", "(")
-                || opens(self, "STRUCT", "(") =>
-            {
-                Self::constructor
-            }
-            () if self.is_name(0) && self.ahead(1).is("(") => Self::call,
-            () => Self::leaf,
+        let is_constructor =
+            opens(self, "ARRAY", "[") || opens(self, "MAP", "(") || opens(self, "STRUCT", "(");
+        let rule: fn(&mut Self) -> Result<ExprKind> = if self.peek().is("CASE") {
+            Self::case
+        } else if self.peek().is("CAST") {
+            Self::cast
+        } else if is_constructor {
+            Self::constructor
+        } else if self.is_name(0) && self.ahead(1).is("(") {
+            Self::call
+        } else {
+            Self::leaf
         };
         let kind = rule(self)?;
         self.node(kind, at)
@@ -322,7 +323,9 @@ impl Parser<'_> {
             return self.interval();
         }
 
-        if let Some(ty) = simple_type(&name.text).filter(|_| self.peek().kind == Kind::String) {
+        if self.peek().kind == Kind::String
+            && let Some(ty) = simple_type(&name.text)
+        {
             let text = ExprKind::Literal(self.string()?.into());
             return Ok(ExprKind::Cast {
                 value: self.node(text, at)?,
@@ -386,7 +389,8 @@ impl Parser<'_> {
         } else {
             None
         };
-        self.expect("END").map(|()| ExprKind::Case {
+        self.expect("END")?;
+        Ok(ExprKind::Case {
             operand,
             branches,
             otherwise,
@@ -399,11 +403,14 @@ impl Parser<'_> {
         let value = self.tree()?;
         self.expect("AS")?;
         let ty = self.sql_type()?;
-        self.expect(")").map(|()| ExprKind::Cast { value, ty })
+        self.expect(")")?;
+        Ok(ExprKind::Cast { value, ty })
     }
 
     fn constructor(&mut self) -> Result<ExprKind> {
-        let (word, _) = (self.advance(), self.advance());
+        let word = self.advance();
+        // `primary` has seen the opening bracket.
+        self.advance();
         let assigned = |parser: &mut Self| parser.expect(":=").and_then(|()| parser.expression());
 
         if word.is("ARRAY") {
@@ -456,15 +463,17 @@ impl Parser<'_> {
         Ok(ExprKind::Call { name, arguments })
     }
 
+    /// Whether `name =>` or `(name, …) =>` is next.
     fn is_lambda(&self) -> bool {
-        let mut last = 0;
-        if self.peek().is("(") {
-            last = 2;
-            while self.is_name(last - 1) && self.ahead(last).is(",") {
-                last += 2;
-            }
+        if !self.peek().is("(") {
+            return self.ahead(1).is("=>");
         }
-        (last == 0 || self.ahead(last).is(")")) && self.ahead(last + 1).is("=>")
+
+        let mut after_name = 2;
+        while self.is_name(after_name - 1) && self.ahead(after_name).is(",") {
+            after_name += 2;
+        }
+        self.ahead(after_name).is(")") && self.ahead(after_name + 1).is("=>")
     }
 
     fn lambda(&mut self) -> Result<Expr> {

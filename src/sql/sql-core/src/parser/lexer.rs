@@ -92,11 +92,8 @@ fn number_length(text: &str) -> usize {
         }
     }
 
-    if text[..end].starts_with('.') && digits(1) == 1 {
-        0
-    } else {
-        end
-    }
+    let is_lone_point = text[..end].starts_with('.') && digits(1) == 1;
+    if is_lone_point { 0 } else { end }
 }
 
 impl<'a> Lexer<'a> {
@@ -148,16 +145,12 @@ impl<'a> Lexer<'a> {
 
     fn skip(&mut self, bytes: usize) {
         for character in self.rest()[..bytes].chars() {
-            self.at = match character {
-                '\n' => Position {
-                    line: self.at.line + 1,
-                    column: 1,
-                },
-                _ => Position {
-                    column: self.at.column + 1,
-                    ..self.at
-                },
-            };
+            if character == '\n' {
+                self.at.line += 1;
+                self.at.column = 1;
+            } else {
+                self.at.column += 1;
+            }
         }
 
         self.offset += bytes;
@@ -171,11 +164,10 @@ impl<'a> Lexer<'a> {
                     !matches!(character, '\n' | '\r')
                 }));
             } else if let Some(comment) = self.rest().strip_prefix("/*") {
-                let end = comment.find("*/");
-                self.skip(
-                    end.ok_or_else(|| SqlError::new(self.at, "This comment has no closing */."))?
-                        + 4,
-                );
+                let Some(length) = comment.find("*/") else {
+                    return Err(SqlError::new(self.at, "This comment has no closing */."));
+                };
+                self.skip("/*".len() + length + "*/".len());
             } else {
                 return Ok(());
             }
@@ -197,16 +189,13 @@ impl<'a> Lexer<'a> {
 
         let what = if quote == '\'' { "string" } else { "name" };
         let mut message = format!("This {what} has no closing {quote}.");
-        let line = self.source[..self.offset]
+        let line_before = self.source[..self.offset]
             .rsplit('\n')
             .next()
-            .into_iter()
-            .chain(self.rest().lines().next());
-
-        if let Some(curly) = line
-            .flat_map(str::chars)
-            .find(|character| "‘’‚“”„".contains(*character))
-        {
+            .unwrap_or_default();
+        let line_after = self.rest().lines().next().unwrap_or_default();
+        let mut line = line_before.chars().chain(line_after.chars());
+        if let Some(curly) = line.find(|character| "‘’‚“”„".contains(*character)) {
             message += &format!(" The curly quote {curly} in its line does not count as one.");
         }
 
@@ -231,13 +220,14 @@ impl<'a> Lexer<'a> {
             Some(_) if number > 0 && number >= word => plain(Kind::Number, number),
             Some(first) if word > 0 && first != '@' => plain(Kind::Word, word),
             Some(first) => {
-                match (
-                    variable_name(rest),
-                    SYMBOLS.iter().find(|each| rest.starts_with(**each)),
-                ) {
-                    (Some(name), _) => (Kind::Variable, (name.to_owned(), name.len() + 3)),
-                    (_, Some(symbol)) => plain(Kind::Symbol, symbol.len()),
-                    _ => plain(Kind::Unknown, first.len_utf8()),
+                if let Some(name) = variable_name(rest) {
+                    (Kind::Variable, (name.to_owned(), name.len() + "${}".len()))
+                } else if let Some(symbol) =
+                    SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol))
+                {
+                    plain(Kind::Symbol, symbol.len())
+                } else {
+                    plain(Kind::Unknown, first.len_utf8())
                 }
             }
         };

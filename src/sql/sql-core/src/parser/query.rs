@@ -99,12 +99,14 @@ impl Parser<'_> {
     }
 
     fn alias(&mut self) -> Result<Option<Name>> {
-        let starts_clause = self.peek().is("EMIT")
-            && !self.ahead(1).is(",")
-            && !self.ahead(1).is("FROM")
-            || (self.peek().is("PARTITION") || self.peek().is("ORDER")) && self.ahead(1).is("BY");
+        // These words are not reserved, so they can also be aliases.
+        let starts_emit =
+            self.peek().is("EMIT") && !self.ahead(1).is(",") && !self.ahead(1).is("FROM");
+        let starts_by =
+            (self.peek().is("PARTITION") || self.peek().is("ORDER")) && self.ahead(1).is("BY");
+        let is_bare_alias = self.is_name(0) && !starts_emit && !starts_by;
 
-        if self.eat_quietly("AS") || self.is_name(0) && !starts_clause {
+        if self.eat_quietly("AS") || is_bare_alias {
             self.name().map(Some)
         } else {
             Ok(None)
@@ -190,9 +192,9 @@ impl Parser<'_> {
             self.expect("(")?;
             self.expect("SIZE")?;
             let size_ms = self.duration()?;
-            [",", "ADVANCE", "BY"]
-                .into_iter()
-                .try_for_each(|text| self.expect(text))?;
+            self.expect(",")?;
+            self.expect("ADVANCE")?;
+            self.expect("BY")?;
             WindowKind::Hopping {
                 size_ms,
                 advance_ms: self.duration()?,

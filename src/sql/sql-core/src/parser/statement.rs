@@ -67,13 +67,12 @@ impl<'a> Parser<'a> {
             }),
             ("ASSERT", Self::assert),
             ("RUN", |parser| {
-                parser
-                    .expect("SCRIPT")
-                    .and_then(|()| parser.string())
-                    .map(Statement::RunScript)
+                parser.expect("SCRIPT")?;
+                parser.string().map(Statement::RunScript)
             }),
         ];
-        self.choice(&rules).ok_or_else(|| self.unexpected())?(self)
+        let rule = self.choice(&rules).ok_or_else(|| self.unexpected())?;
+        rule(self)
     }
 
     fn assigned(&mut self) -> Result<String> {
@@ -112,14 +111,16 @@ impl<'a> Parser<'a> {
             return self.create_type();
         }
 
-        let direction = self.choice(if or_replace {
+        // `SOURCE` starts a connector, or a read-only stream or table. `OR REPLACE` is not for
+        // connectors.
+        let directions = if or_replace {
             &DIRECTIONS[..1]
         } else {
             &DIRECTIONS
-        });
-
+        };
+        let direction = self.choice(directions);
         if let Some(kind) = direction
-            && (kind == ConnectorKind::Sink || !or_replace && self.sees("CONNECTOR"))
+            && (kind == ConnectorKind::Sink || (!or_replace && self.sees("CONNECTOR")))
         {
             self.expect("CONNECTOR")?;
             let if_not_exists = self.condition("IF NOT EXISTS")?;
@@ -400,8 +401,8 @@ impl<'a> Parser<'a> {
             Ok(Show::ConnectorPlugins)
         } else {
             let kind = self.choice(&DIRECTIONS).ok_or_else(|| self.unexpected())?;
-            self.expect("CONNECTORS")
-                .map(|()| Show::Connectors(Some(kind)))
+            self.expect("CONNECTORS")?;
+            Ok(Show::Connectors(Some(kind)))
         }
     }
 
@@ -493,13 +494,11 @@ impl<'a> Parser<'a> {
         } else if !exists {
             Err(self.unexpected())
         } else if self.eat("VALUES") {
-            self.name()
-                .and_then(|target| self.row(target, "VALUES"))
-                .map(Statement::AssertValues)
+            let target = self.name()?;
+            self.row(target, "VALUES").map(Statement::AssertValues)
         } else if self.phrase("NULL VALUES")? {
-            self.name()
-                .and_then(|target| self.row(target, "KEY"))
-                .map(Statement::AssertTombstone)
+            let target = self.name()?;
+            self.row(target, "KEY").map(Statement::AssertTombstone)
         } else {
             Ok(Statement::AssertSource(CreateSource {
                 kind: self.source_kind()?,

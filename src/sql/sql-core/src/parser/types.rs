@@ -66,13 +66,15 @@ impl Parser<'_> {
         if self.eat_quietly("ARRAY") {
             self.expect("<")?;
             let element = self.inner_type()?;
-            self.expect(">").map(|()| SqlType::array(element))
+            self.expect(">")?;
+            Ok(SqlType::array(element))
         } else if self.eat_quietly("MAP") {
             self.expect("<")?;
             let key = self.inner_type()?;
             self.expect(",")?;
             let value = self.inner_type()?;
-            self.expect(">").map(|()| SqlType::map(key, value))
+            self.expect(">")?;
+            Ok(SqlType::map(key, value))
         } else if self.eat_quietly("STRUCT") {
             let mut fields = Vec::new();
             if !self.eat_quietly("<>") {
@@ -100,7 +102,6 @@ impl Parser<'_> {
         let at = self.at();
         let precision = self.count()?;
         self.expect(",")?;
-
         let scale = self.count()?;
         self.expect(")")?;
         if !(1..=MAX_PRECISION).contains(&precision) || scale > precision {

@@ -39,16 +39,12 @@ impl Variables {
             return Ok(None);
         };
 
-        self.room = self.room.checked_sub(value.len()).ok_or_else(|| {
-            SqlError::new(
-                at,
-                format!(
-                    "Variables add more than {} MiB to the script.",
-                    MAX_SCRIPT_BYTES >> 20
-                ),
-            )
-        })?;
-
+        let Some(room) = self.room.checked_sub(value.len()) else {
+            let limit = MAX_SCRIPT_BYTES >> 20;
+            let message = format!("Variables add more than {limit} MiB to the script.");
+            return Err(SqlError::new(at, message));
+        };
+        self.room = room;
         Ok(Some(value))
     }
 
@@ -71,20 +67,19 @@ impl Variables {
                     let (value, parts) = self.bare(&token)?;
 
                     // Two minus signs in a row would start a comment.
-                    text.push_str(if text.ends_with('-') && value.starts_with('-') {
-                        " "
-                    } else {
-                        ""
-                    });
+                    if text.ends_with('-') && value.starts_with('-') {
+                        text.push(' ');
+                    }
 
                     let start = text.len();
                     text.push_str(&value);
-                    let placed = |part: Token| Token {
-                        at: token.at,
-                        span: start + part.span.start..start + part.span.end,
-                        ..part
-                    };
-                    expanded.extend(parts.into_iter().map(placed));
+                    for part in parts {
+                        expanded.push(Token {
+                            at: token.at,
+                            span: start + part.span.start..start + part.span.end,
+                            ..part
+                        });
+                    }
                     continue;
                 }
                 Kind::String if token.text.contains("${") => {
@@ -111,9 +106,10 @@ impl Variables {
             out.push_str(&rest[..start]);
             rest = &rest[start..];
             let name = variable_name(rest).unwrap_or_default();
-            let (value, length) = self
-                .get(name, token.at)?
-                .map_or(("$", 1), |value| (value, name.len() + 3));
+            let (value, length) = match self.get(name, token.at)? {
+                Some(value) => (value, name.len() + "${}".len()),
+                None => ("$", 1),
+            };
             out.push_str(value);
             rest = rest.get(length..).unwrap_or_default();
         }
@@ -121,6 +117,7 @@ impl Variables {
         Ok(out + rest)
     }
 
+    /// The value of a variable outside of a string, and its tokens.
     fn bare(&mut self, token: &Token) -> Result<(String, Vec<Token>), SqlError> {
         let name = &token.text;
         let Some(value) = self
@@ -143,7 +140,8 @@ impl Variables {
             _ => false,
         };
 
-        if !is_single || parts.iter().map(|part| part.span.len()).sum::<usize>() != value.len() {
+        let token_bytes: usize = parts.iter().map(|part| part.span.len()).sum();
+        if !is_single || token_bytes != value.len() {
             let message =
                 format!("The value of the variable {name} must be one name or literal here.");
             return Err(SqlError::new(token.at, message));

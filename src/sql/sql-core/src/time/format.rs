@@ -62,13 +62,11 @@ fn number(out: &mut String, letter: char, (min, max): (usize, usize), value: i64
     };
 
     let is_long_year = is_year && min >= 4 && value >= 10i64.pow(min as u32);
-    out.push_str(if value < 0 {
-        "-"
+    if value < 0 {
+        out.push('-');
     } else if is_long_year {
-        "+"
-    } else {
-        ""
-    });
+        out.push('+');
+    }
 
     // Writing to a string cannot fail.
     let _ = write!(out, "{:0min$}", value.abs());

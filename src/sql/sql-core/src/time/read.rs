@@ -54,7 +54,9 @@ impl Reader<'_> {
         for (index, item) in items.iter().enumerate() {
             match item {
                 Item::Literal(character) => {
-                    self.eat(character.encode_utf8(&mut [0; 4])).then_some(())?
+                    if !self.eat(character.encode_utf8(&mut [0; 4])) {
+                        return None;
+                    }
                 }
                 Item::Number { letter, min, max } => {
                     self.number(*letter, *min, *max, reserved_digits(&items[index + 1..]))?;
@@ -69,10 +71,10 @@ impl Reader<'_> {
                     } else {
                         [*length; 2]
                     };
-                    let found = lengths
-                        .iter()
-                        .find_map(|each| words.iter().position(|word| self.eat(cut(word, *each))));
-                    self.fields.push((*letter, found? as i64 + 1));
+                    let position = lengths.iter().find_map(|&length| {
+                        words.iter().position(|word| self.eat(cut(word, length)))
+                    })?;
+                    self.fields.push((*letter, position as i64 + 1));
                 }
                 Item::Offset(letter, count) => self.offset = Some(self.offset(*letter, *count)?),
                 Item::Zone(_) => self.zone = Some(self.zone()?),
@@ -105,11 +107,11 @@ impl Reader<'_> {
         } else {
             digits.saturating_sub(reserved).clamp(min, max)
         };
-        let (number, rest) = self
-            .rest
-            .split_at_checked(width)
-            .filter(|_| width <= digits)?;
+        if width > digits {
+            return None;
+        }
 
+        let (number, rest) = self.rest.split_at_checked(width)?;
         let number: i64 = number.parse().ok()?;
         let value = match letter {
             'S' => number.checked_mul(10i64.pow(9 - min as u32))?,
@@ -130,7 +132,7 @@ impl Reader<'_> {
         }
 
         let knows_z = letter == 'X' || (letter, count) == ('Z', 5);
-        if is_named && !self.rest.starts_with(['+', '-']) || knows_z && self.eat("Z") {
+        if (is_named && !self.rest.starts_with(['+', '-'])) || (knows_z && self.eat("Z")) {
             return Some(0);
         }
 
@@ -144,7 +146,7 @@ impl Reader<'_> {
         };
 
         let fits = |(shape, byte): (u8, u8)| {
-            shape == b'+' || shape == byte || shape == b'0' && byte.is_ascii_digit()
+            shape == b'+' || shape == byte || (shape == b'0' && byte.is_ascii_digit())
         };
         let (text, rest) = shapes.iter().find_map(|shape| {
             self.rest
@@ -152,28 +154,29 @@ impl Reader<'_> {
                 .filter(|(text, _)| shape.bytes().zip(text.bytes()).all(fits))
         })?;
         self.rest = rest;
-        parse_offset(&if text.find(':') == Some(2) {
-            format!("{}0{}", &text[..1], &text[1..])
+
+        let has_one_digit_hour = text.find(':') == Some(2);
+        if has_one_digit_hour {
+            parse_offset(&format!("{}0{}", &text[..1], &text[1..]))
         } else {
-            text.to_owned()
-        })
+            parse_offset(text)
+        }
     }
 
     fn zone(&mut self) -> Option<Zone> {
         let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"/_+-:".contains(byte);
         let longest = self.rest.bytes().take(40).take_while(is_part).count();
-        let (zone, rest) = (1..=longest).rev().find_map(|length| {
+        for length in (1..=longest).rev() {
             let (id, rest) = self.rest.split_at(length);
             let region = ABBREVIATIONS
                 .iter()
                 .find(|(names, _)| names.contains(&id.to_ascii_uppercase().as_str()));
-            Some((
-                Zone::parse(region.map_or(id, |(_, region)| region)).ok()?,
-                rest,
-            ))
-        })?;
-        self.rest = rest;
-        Some(zone)
+            if let Ok(zone) = Zone::parse(region.map_or(id, |(_, region)| region)) {
+                self.rest = rest;
+                return Some(zone);
+            }
+        }
+        None
     }
 
     /// The first field with one of the letters; `Err` if it is out of its range.
@@ -218,10 +221,9 @@ impl Reader<'_> {
     }
 
     fn time(&self) -> Result<i64, ()> {
-        if let Some(millis) = self.get("A", 0, DAY - 1)?.or(self
-            .get("N", 0, DAY * 1_000_000 - 1)?
-            .map(|n| n / 1_000_000))
-        {
+        let millis_of_day = self.get("A", 0, DAY - 1)?;
+        let nanos_of_day = self.get("N", 0, DAY * 1_000_000 - 1)?;
+        if let Some(millis) = millis_of_day.or(nanos_of_day.map(|nanos| nanos / 1_000_000)) {
             return Ok(millis);
         }
 
@@ -234,11 +236,11 @@ impl Reader<'_> {
             .get("H", 0, 24)?
             .or(self.get("k", 0, 24)?.map(|hour| hour % 24))
             .unwrap_or(half + of_half);
+        let minute = self.get("m", 0, 59)?.unwrap_or(0);
+        let second = self.get("s", 0, 59)?.unwrap_or(0);
+        let nanos = self.get("Sn", 0, 999_999_999)?.unwrap_or(0);
 
-        let seconds = hour * 3600
-            + self.get("m", 0, 59)?.unwrap_or(0) * 60
-            + self.get("s", 0, 59)?.unwrap_or(0);
-        let millis = seconds * 1000 + self.get("Sn", 0, 999_999_999)?.unwrap_or(0) / 1_000_000;
+        let millis = (hour * 3600 + minute * 60 + second) * 1000 + nanos / 1_000_000;
         if millis <= DAY || self.is_lenient {
             Ok(millis)
         } else {
@@ -263,10 +265,10 @@ impl Reader<'_> {
         }
 
         let local = days * DAY + time;
-        Some(self.offset.map_or_else(
-            || self.zone.as_ref().unwrap_or(default).instant_of(local),
-            |offset| local - offset,
-        ))
+        Some(match self.offset {
+            Some(offset) => local - offset,
+            None => self.zone.as_ref().unwrap_or(default).instant_of(local),
+        })
     }
 }
 
@@ -295,16 +297,18 @@ impl TimePattern {
             is_lenient,
         };
 
-        let read = reader
-            .read(&self.items)
-            .filter(|()| is_lenient || reader.rest.is_empty());
-        read.and_then(|()| reader.instant(zone)).ok_or_else(|| {
-            EvalError::new(format!(
-                "{} does not fit the pattern {}.",
-                excerpt(text),
-                excerpt(&self.text)
-            ))
-        })
+        if reader.read(&self.items).is_some()
+            && (is_lenient || reader.rest.is_empty())
+            && let Some(millis) = reader.instant(zone)
+        {
+            return Ok(millis);
+        }
+
+        Err(EvalError::new(format!(
+            "{} does not fit the pattern {}.",
+            excerpt(text),
+            excerpt(&self.text)
+        )))
     }
 
     /// Whether the pattern has a field of this unit outside of its optional sections.

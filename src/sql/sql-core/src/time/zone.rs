@@ -46,15 +46,15 @@ impl Zone {
             .unwrap_or(id);
 
         let prefix = &id[..id.len() - rest.len()];
-        let (id, rules) = match if rest.is_empty() && !prefix.is_empty() {
+        let offset = if rest.is_empty() && !prefix.is_empty() {
             Some(0)
         } else {
             parse_offset(rest)
-        } {
-            Some(0) => (
-                if prefix.is_empty() { "Z" } else { prefix }.to_owned(),
-                Rules::Fixed(0),
-            ),
+        };
+
+        let (id, rules) = match offset {
+            Some(0) if prefix.is_empty() => ("Z".to_owned(), Rules::Fixed(0)),
+            Some(0) => (prefix.to_owned(), Rules::Fixed(0)),
             Some(offset) => (
                 format!("{prefix}{}", format_offset(offset)),
                 Rules::Fixed(offset),
@@ -86,12 +86,11 @@ impl Zone {
         let before = self.offset_at(local - DAY);
         let after = self.offset_at(local + DAY);
         let is_valid = |offset: i64| self.offset_at(local - offset) == offset;
-        local
-            - if is_valid(before) || !is_valid(after) {
-                before
-            } else {
-                after
-            }
+        if is_valid(before) || !is_valid(after) {
+            local - before
+        } else {
+            local - after
+        }
     }
 
     /// Such as `CEST`.

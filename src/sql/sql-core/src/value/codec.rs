@@ -111,18 +111,22 @@ impl Value {
             Self::Timestamp(millis) => put(out, TIMESTAMP, *millis),
             Self::Array(elements) => {
                 put(out, ARRAY, elements.len() as i64);
-                elements.iter().for_each(|element| part(element, out));
+                for element in elements.iter() {
+                    part(element, out);
+                }
             }
             Self::Map(entries) => {
                 put(out, MAP, entries.len() as i64);
-                entries
-                    .iter()
-                    .flat_map(|(key, value)| [key, value])
-                    .for_each(|each| part(each, out));
+                for (key, value) in entries.iter() {
+                    part(key, out);
+                    part(value, out);
+                }
             }
             Self::Struct(fields) => {
                 put(out, STRUCT, fields.len() as i64);
-                fields.iter().for_each(|field| part(field, out));
+                for field in fields.iter() {
+                    part(field, out);
+                }
             }
         }
     }
@@ -151,7 +155,9 @@ impl Value {
             BIGINT => Self::BigInt(number(input)?),
             DOUBLE => Self::Double(f64::from_be_bytes(input.split_off(..8)?.try_into().ok()?)),
             DECIMAL => {
-                Decimal::from_be_bytes(bytes(input)?, u32::try_from(number(input)?).ok()?)?.into()
+                let unscaled = bytes(input)?;
+                let scale = u32::try_from(number(input)?).ok()?;
+                Decimal::from_be_bytes(unscaled, scale)?.into()
             }
             STRING => str::from_utf8(bytes(input)?).ok()?.into(),
             BYTES => Bytes::copy_from_slice(bytes(input)?).into(),
@@ -161,12 +167,11 @@ impl Value {
             ARRAY => Self::array(list(input)?),
             STRUCT => Self::structure(list(input)?),
             MAP => {
-                let entries = (0..number(input)?).map(|_| Some((part(input)?, part(input)?)));
-                Self::Map(
-                    entries
-                        .collect::<Option<std::collections::BTreeMap<_, _>>>()?
-                        .into(),
-                )
+                let mut entries = Vec::new();
+                for _ in 0..number(input)? {
+                    entries.push((part(input)?, part(input)?));
+                }
+                Self::map(entries)
             }
             _ => return None,
         })

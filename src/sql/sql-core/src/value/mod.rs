@@ -163,7 +163,8 @@ impl Value {
     /// Its size, unless it is larger than [`MAX_VALUE_BYTES`] or nested too deeply.
     pub(crate) fn checked_size(&self) -> Result<usize, EvalError> {
         let size = self.size_up_to(MAX_VALUE_BYTES, 0);
-        check_size(size).map(|()| size)
+        check_size(size)?;
+        Ok(size)
     }
 
     /// The type that the value shows by itself; the parts of collections are [`SqlType::Any`].

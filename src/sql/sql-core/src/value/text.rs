@@ -93,16 +93,10 @@ fn write_json(out: &mut String, value: &Value, ty: &SqlType) {
         }
         Value::Map(entries) => {
             out.push('{');
+            let (key_type, value_type) = ty.parts();
             for (index, (key, value)) in entries.iter().enumerate() {
-                member(
-                    out,
-                    index,
-                    Some(&key.to_text(ty.parts().0)),
-                    value,
-                    ty.parts().1,
-                );
+                member(out, index, Some(&key.to_text(key_type)), value, value_type);
             }
-
             out.push('}');
         }
         Value::Struct(fields) => {

@@ -1,7 +1,7 @@
 //! An entry of the statements log, in the JSON of ksqlDB's command topic.
 
 use milena_access::Creator;
-use milena_sql_core::ast::{SourceKind, Statement};
+use milena_sql_core::ast::{Name, SourceKind, Statement};
 use serde_json::{Value, json};
 
 use crate::plan::KeyComparison;
@@ -93,18 +93,14 @@ pub fn command_id(statement: &Statement) -> Option<String> {
     let source =
         |kind, name: &str, action| format!("{}/`{name}`/{action}", kind_name(kind).to_lowercase());
 
-    let control = |action, query: &Option<_>| {
-        format!(
-            "{action}/{}/execute",
-            query
-                .as_ref()
-                .map_or("ALL", |it: &milena_sql_core::ast::Name| &it.text)
-        )
+    let control = |action, query: &Option<Name>| {
+        let id = query.as_ref().map_or("ALL", |id| &id.text);
+        format!("{action}/{id}/execute")
     };
 
     Some(match statement {
-        Statement::CreateSource(it) => source(it.kind, &it.name.text, "create"),
-        Statement::CreateAs(it) => source(it.kind, &it.name.text, "create"),
+        Statement::CreateSource(create) => source(create.kind, &create.name.text, "create"),
+        Statement::CreateAs(create) => source(create.kind, &create.name.text, "create"),
         Statement::InsertInto { target, .. } => source(SourceKind::Stream, &target.text, "create"),
         Statement::DropSource { kind, name, .. } => source(*kind, &name.text, "drop"),
         Statement::AlterSource { kind, name, .. } => source(*kind, &name.text, "alter"),
