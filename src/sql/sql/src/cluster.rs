@@ -136,7 +136,8 @@ impl Cluster {
     }
 
     pub fn registry(&self) -> Result<&Registry> {
-        let missing = "This needs a Schema Registry. Set ksql.schema.registry.url in the settings of the server.";
+        let missing = "This needs a Schema Registry. Set ksql.schema.registry.url in the \
+                       settings of the server.";
         self.registry.as_ref().ok_or_else(|| Error::new(missing))
     }
 }

@@ -30,7 +30,12 @@ pub fn listed(source: &Source, row: &ast::Row, env: &Env) -> Result<Vec<(usize, 
         row.columns.clone()
     };
     if row.values.len() != names.len() {
-        refuse!(row.target.at; "Expected a value for each of the {} columns, but got {}.", names.len(), row.values.len());
+        refuse!(
+            row.target.at;
+            "Expected a value for each of the {} columns, but got {}.",
+            names.len(),
+            row.values.len()
+        );
     }
 
     let mut values: Vec<(usize, Value)> = Vec::new();

@@ -106,15 +106,15 @@ pub fn of_statement(
         | Statement::Show(Show::Connectors(_) | Show::ConnectorPlugins) => {
             vec![Need::cluster(Describe)]
         }
-        // these show only what the user may see
+        // These show only what the user may see.
         Statement::Show(_)
         | Statement::DescribeAll { .. }
         | Statement::DescribeFunction(_)
         | Statement::Explain { .. }
         | Statement::ExplainQuery(_) => Vec::new(),
-        // `/ksql` refuses these, and says where to send them
+        // `/ksql` refuses these, and says where to send them.
         Statement::Query(_) | Statement::Print { .. } => Vec::new(),
-        // connectors, types, system properties, all queries at once, and whatever has no rule
+        // Connectors, types, system properties, all queries at once, and whatever has no rule.
         _ => vec![Need::cluster(Alter)],
     })
 }

@@ -74,8 +74,11 @@ async fn with_columns(
             if part.is_key && create.kind == SourceKind::Stream {
                 continue;
             }
-            refuse!(create.name.at; "The registry has no schema for the subject {}. Register one, or list the columns.",
-                subject(&source, &part));
+            refuse!(
+                create.name.at;
+                "The registry has no schema for the subject {}. Register one, or list the columns.",
+                subject(&source, &part)
+            );
         };
 
         let is_bare = part.encoding.format != Format::Protobuf
@@ -112,7 +115,10 @@ async fn with_columns(
     }
 
     if create.columns.is_empty() {
-        refuse!(create.name.at; "The statement does not define any columns, and its format has no schema to give them.");
+        refuse!(
+            create.name.at;
+            "The statement does not define any columns, and its format has no schema to give them."
+        );
     }
 
     Ok(create)
@@ -238,8 +244,8 @@ pub async fn check_inputs(plan: &Arc<Plan>, around: &Surroundings) -> Result<(i3
         };
         if let Some((other, (count, _))) = joined.find(|(_, (count, _))| count != expected) {
             refuse!(
-                "Can't join the topics {first} and {other}, since their numbers of partitions don't match: {expected} and \
-                     {count}. Please repartition either one."
+                "Can't join the topics {first} and {other}, since their numbers of partitions \
+                 don't match: {expected} and {count}. Please repartition either one."
             );
         }
     }
@@ -262,7 +268,8 @@ async fn ensure_topic(
             || options.replicas.is_some_and(|wanted| wanted != replicas)
         {
             refuse!(
-                "The topic {topic} already exists with {partitions} partitions and {replicas} replicas."
+                "The topic {topic} already exists with {partitions} partitions and {replicas} \
+                 replicas."
             );
         }
 
@@ -272,8 +279,8 @@ async fn ensure_topic(
     let (input_partitions, input_replicas) = like.unzip();
     let Some(partitions) = options.partitions.or(input_partitions) else {
         refuse!(
-            "Topic '{topic}' does not exist. If you want to create a new topic for the stream or table, add PARTITIONS \
-                 to the WITH clause."
+            "Topic '{topic}' does not exist. If you want to create a new topic for the stream or \
+             table, add PARTITIONS to the WITH clause."
         );
     };
 

@@ -352,7 +352,8 @@ impl Settings {
             }
             _ if is_security || (key.ends_with("security.protocol") && value != "PLAINTEXT") => {
                 return Err(invalid(
-                    &"this key is not supported; see security.protocol, ssl.*, sasl.* and milena.http.*",
+                    &"this key is not supported; see security.protocol, ssl.*, sasl.* and \
+                      milena.http.*",
                 ));
             }
             _ if check_key(key).is_ok() => {
@@ -431,8 +432,11 @@ fn checked_statements(script: &str) -> Result<Vec<Parsed>> {
             | Statement::AssertSchema { .. } => {}
             statement if session.apply(statement)? => {}
             _ => {
-                refuse!(parsed.at; "A queries file can have only CREATE STREAM, TABLE and TYPE, INSERT INTO with a \
-                query, SET, UNSET, DEFINE, UNDEFINE, and ASSERT TOPIC and SCHEMA.")
+                refuse!(
+                    parsed.at;
+                    "A queries file can have only CREATE STREAM, TABLE and TYPE, INSERT INTO with \
+                     a query, SET, UNSET, DEFINE, UNDEFINE, and ASSERT TOPIC and SCHEMA."
+                )
             }
         }
     }

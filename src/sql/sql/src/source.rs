@@ -223,7 +223,8 @@ impl Source {
         for SourceColumn { name, ty, role } in &self.columns {
             if PSEUDO_COLUMNS.contains(&name.as_str()) {
                 refuse!(
-                    "'{name}' is a reserved column name. Remove the column, or give it another name with AS."
+                    "'{name}' is a reserved column name. Remove the column, or give it another \
+                     name with AS."
                 );
             } else if !names.insert(name) {
                 refuse!("Duplicate column name: {name}. Give one of them another name with AS.");
@@ -268,7 +269,8 @@ impl Source {
         };
         let Some(slot) = self.slot(name) else {
             refuse!(
-                "The TIMESTAMP column set in the WITH clause does not exist in the schema: '{name}'."
+                "The TIMESTAMP column set in the WITH clause does not exist in the schema: \
+                 '{name}'."
             );
         };
 
@@ -279,7 +281,8 @@ impl Source {
                 Err(error) => refuse!("Invalid TIMESTAMP_FORMAT: {error}"),
             },
             _ => refuse!(
-                "The timestamp column {name} must be a BIGINT, a TIMESTAMP, or a STRING with a TIMESTAMP_FORMAT."
+                "The timestamp column {name} must be a BIGINT, a TIMESTAMP, or a STRING with a \
+                 TIMESTAMP_FORMAT."
             ),
         }
     }

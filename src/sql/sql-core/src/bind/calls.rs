@@ -79,7 +79,8 @@ fn resolve(call: &Expr, kind: FunctionKind) -> Result<(&'static FunctionInfo, &[
         }
         FunctionKind::Aggregate => {
             format!(
-                "The aggregate function {name} needs GROUP BY, and cannot be in WHERE or inside another."
+                "The aggregate function {name} needs GROUP BY, and cannot be in WHERE or inside \
+                 another."
             )
         }
     };

@@ -38,7 +38,7 @@ impl Binder<'_> {
 
     pub(super) fn array(&mut self, elements: &[Expr], at: Position) -> Result<Typed> {
         let (elements, ty) = self.parts(elements)?;
-        let build = kernel(|a| Ok(Value::array(a.starting_at(0).cloned())));
+        let build = kernel(|args| Ok(Value::array(args.starting_at(0).cloned())));
         Ok(self.apply(build, elements, false, SqlType::array(ty), at))
     }
 
@@ -48,9 +48,9 @@ impl Binder<'_> {
         parts.extend(values);
 
         // The arguments are all the keys, followed by all the values.
-        let build = kernel(|a| {
-            let keys = a.starting_at(0).cloned();
-            let values = a.starting_at(a.len() / 2).cloned();
+        let build = kernel(|args| {
+            let keys = args.starting_at(0).cloned();
+            let values = args.starting_at(args.len() / 2).cloned();
             Ok(Value::map(keys.zip(values)))
         });
         Ok(self.apply(build, parts, false, SqlType::map(key, value), at))
@@ -69,7 +69,7 @@ impl Binder<'_> {
 
     /// The values as a struct of type `ty`.
     pub(super) fn tuple(&mut self, values: Vec<Typed>, ty: SqlType, at: Position) -> Typed {
-        let build = kernel(|a| Ok(Value::structure(a.starting_at(0).cloned())));
+        let build = kernel(|args| Ok(Value::structure(args.starting_at(0).cloned())));
         self.apply(build, values, false, ty, at)
     }
 
@@ -90,7 +90,7 @@ impl Binder<'_> {
             }
         };
 
-        let read = kernel(|a| Ok(element(a.get(0), a.get(1))));
+        let read = kernel(|args| Ok(element(args.get(0), args.get(1))));
         Ok(self.apply(read, vec![base, index], true, ty, at))
     }
 
@@ -104,7 +104,7 @@ impl Binder<'_> {
                     return Err(unknown("field", field, names.iter().map(|(_, name)| *name)));
                 };
 
-                let read = kernel(move |a| match a.get(0) {
+                let read = kernel(move |args| match args.get(0) {
                     Value::Struct(values) => Ok(values.get(index).cloned().unwrap_or_default()),
                     _ => Ok(Value::Null),
                 });
@@ -113,11 +113,11 @@ impl Binder<'_> {
             SqlType::Any => {
                 let name = Value::from(field.written.as_str());
                 let is_exact = field.quoted;
-                let read = kernel(move |a| {
+                let read = kernel(move |args| {
                     let found = if is_exact {
-                        a.map(0).get(&name)
+                        args.map(0).get(&name)
                     } else {
-                        member(a.map(0), &name)
+                        member(args.map(0), &name)
                     };
                     Ok(found.cloned().unwrap_or_default())
                 });

@@ -13,21 +13,21 @@ use crate::{EvalError, MAX_PRECISION, Position, SqlError, SqlType, Value};
 
 fn arithmetic_kernel(op: Arithmetic, ty: &SqlType) -> Kernel {
     match *ty {
-        SqlType::Int => kernel(move |a| {
+        SqlType::Int => kernel(move |args| {
             Ok(Value::Int(
-                arithmetic::integers(op, a.int(0), a.int(1))? as i32
+                arithmetic::integers(op, args.int(0), args.int(1))? as i32,
             ))
         }),
-        SqlType::BigInt => {
-            kernel(move |a| arithmetic::integers(op, a.int(0), a.int(1)).map(Value::BigInt))
-        }
+        SqlType::BigInt => kernel(move |args| {
+            arithmetic::integers(op, args.int(0), args.int(1)).map(Value::BigInt)
+        }),
         SqlType::Double => {
-            kernel(move |a| Ok(arithmetic::doubles(op, a.double(0), a.double(1)).into()))
+            kernel(move |args| Ok(arithmetic::doubles(op, args.double(0), args.double(1)).into()))
         }
         SqlType::Decimal { precision, scale } => {
-            kernel(move |a| arithmetic::decimals(op, a.get(0), a.get(1), precision, scale))
+            kernel(move |args| arithmetic::decimals(op, args.get(0), args.get(1), precision, scale))
         }
-        _ => kernel(move |a| arithmetic::dynamic(op, a.get(0), a.get(1))),
+        _ => kernel(move |args| arithmetic::dynamic(op, args.get(0), args.get(1))),
     }
 }
 
@@ -39,7 +39,7 @@ impl Binder<'_> {
         }
 
         let at = value.at;
-        let read = kernel(|a| to_number(a.get(0)));
+        let read = kernel(|args| to_number(args.get(0)));
         self.apply(read, vec![value], true, SqlType::Any, at)
             .or_null()
     }
@@ -54,12 +54,13 @@ impl Binder<'_> {
         let operand = self.number(operand);
         if ty == SqlType::Any {
             // Unlike a BIGINT, it does not wrap around.
-            let subtract =
-                kernel(|a| arithmetic::dynamic(Arithmetic::Subtract, &Value::Int(0), a.get(0)));
+            let subtract = kernel(|args| {
+                arithmetic::dynamic(Arithmetic::Subtract, &Value::Int(0), args.get(0))
+            });
             return Ok(self.apply(subtract, vec![operand], true, ty, at));
         }
 
-        let negate = kernel(|a| Ok(arithmetic::negate(a.get(0))));
+        let negate = kernel(|args| Ok(arithmetic::negate(args.get(0))));
         Ok(self.apply(negate, vec![operand], true, ty, at))
     }
 
@@ -109,11 +110,11 @@ impl Binder<'_> {
             }
 
             // In ksqlDB, NULL makes the lambda fail, and so the whole collection NULL.
-            let checked = kernel(move |a| {
-                if a.starting_at(0).any(Value::is_null) {
+            let checked = kernel(move |args| {
+                if args.starting_at(0).any(Value::is_null) {
                     Err(EvalError::new("A lambda computes with NULL; use IFNULL."))
                 } else {
-                    compute(a)
+                    compute(args)
                 }
             });
             Ok(self.apply(checked, sides, false, ty, at))
@@ -124,8 +125,8 @@ impl Binder<'_> {
                 .collect::<Result<_>>()?;
 
             // As in Java and therefore in ksqlDB, NULL joins as the word null.
-            let join = kernel(|a| {
-                let texts = [0, 1].map(|index| a.get(index).as_str().unwrap_or("null"));
+            let join = kernel(|args| {
+                let texts = [0, 1].map(|index| args.get(index).as_str().unwrap_or("null"));
                 Ok(texts.concat().into())
             });
             Ok(self.apply(join, sides, false, SqlType::String, at))
@@ -165,8 +166,8 @@ impl Binder<'_> {
 
         let is_millis = time.is_millis;
         let time = self.coerce(time, &ty)?;
-        let kernel = kernel(move |a| {
-            shift(a.int(0), millis).ok_or_else(|| EvalError::new("The time is out of range."))
+        let kernel = kernel(move |args| {
+            shift(args.int(0), millis).ok_or_else(|| EvalError::new("The time is out of range."))
         });
         Ok(Typed {
             is_millis,
@@ -177,8 +178,8 @@ impl Binder<'_> {
     pub(super) fn at_time_zone(&mut self, value: &Expr, zone: &str, at: Position) -> Result<Typed> {
         let value = self.expect(value, &SqlType::Timestamp)?;
         let zone = Zone::parse(zone).map_err(|error| SqlError::new(at, error.0))?;
-        let local = kernel(move |a| {
-            let utc = a.int(0);
+        let local = kernel(move |args| {
+            let utc = args.int(0);
             Ok(Value::Timestamp(utc.saturating_add(zone.offset_at(utc))))
         });
         Ok(self.apply(local, vec![value], true, SqlType::Timestamp, at))
@@ -234,7 +235,8 @@ impl Binder<'_> {
                 None
             }
             Some(SqlType::Any) if !is_equality && !left.ty.is_number() && !right.ty.is_number() => {
-                let compare = kernel(move |a| Ok(holds_untyped(op, a.get(0), a.get(1)).into()));
+                let compare =
+                    kernel(move |args| Ok(holds_untyped(op, args.get(0), args.get(1)).into()));
                 return Ok(self
                     .apply(compare, vec![left, right], false, SqlType::Boolean, at)
                     .node);
@@ -264,7 +266,7 @@ impl Binder<'_> {
             (SqlType::String | SqlType::Date | SqlType::Timestamp, _) if other.is_millis => {
                 let at = side.at;
                 let time = self.coerce(side, &SqlType::Timestamp)?;
-                let millis = kernel(|a| Ok(a.int(0).into()));
+                let millis = kernel(|args| Ok(args.int(0).into()));
                 Ok(self.apply(millis, vec![time], true, SqlType::BigInt, at))
             }
             (SqlType::String, ty) if ty.is_time() => self.coerce(side, ty),
@@ -354,12 +356,12 @@ impl Binder<'_> {
         ];
 
         let like = Prepared::new(&arguments, 1, move |pattern| Like::new(pattern, escape))?;
-        let matches = kernel(move |a| {
-            like.with(a, |compiled| {
+        let matches = kernel(move |args| {
+            like.with(args, |compiled| {
                 if like.is_compiled_for_each_row() {
-                    a.work.spend(compiled.steps_to_compile())?;
+                    args.work.spend(compiled.steps_to_compile())?;
                 }
-                compiled.matches(a.text(0), a.work).map(Value::from)
+                compiled.matches(args.text(0), args.work).map(Value::from)
             })
         });
         Ok(self.apply(matches, arguments, true, SqlType::Boolean, at))

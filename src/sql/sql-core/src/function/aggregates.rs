@@ -9,32 +9,72 @@ use crate::{SqlError, SqlType, Value};
 const MAX_COUNT: i64 = 10_000;
 
 catalogue! { "AGGREGATE":
-    AVG ["(N) -> DOUBLE"] "The mean of the values; 0 if there are none." Aggregate(|_| Ok(Fold::Average));
-    COLLECT_LIST ["(T) -> ARRAY<T>"] "All values in their order, with NULLs."
+    AVG ["(N) -> DOUBLE"]
+        "The mean of the values; 0 if there are none."
+        Aggregate(|_| Ok(Fold::Average));
+
+    COLLECT_LIST ["(T) -> ARRAY<T>"]
+        "All values in their order, with NULLs."
         Aggregate(|_| Ok(Fold::Collect(Collect::List)));
-    COLLECT_SET ["(T) -> ARRAY<T>"] "The different values in the order of their first rows."
+
+    COLLECT_SET ["(T) -> ARRAY<T>"]
+        "The different values in the order of their first rows."
         Aggregate(|_| Ok(Fold::Collect(Collect::Set)));
-    CORRELATION ["(DOUBLE, DOUBLE) -> DOUBLE"] "Pearson's correlation of the pairs without NULL."
+
+    CORRELATION ["(DOUBLE, DOUBLE) -> DOUBLE"]
+        "Pearson's correlation of the pairs without NULL."
         Aggregate(|_| Ok(Fold::Correlation));
-    COUNT ["(ANY?) -> BIGINT"] "The number of rows, or of values that are not NULL." Aggregate(|_| Ok(Fold::Count));
-    COUNT_DISTINCT ["(ANY) -> BIGINT"] "The number of different values: exact up to 2000, then an estimate."
+
+    COUNT ["(ANY?) -> BIGINT"]
+        "The number of rows, or of values that are not NULL."
+        Aggregate(|_| Ok(Fold::Count));
+
+    COUNT_DISTINCT ["(ANY) -> BIGINT"]
+        "The number of different values: exact up to 2000, then an estimate."
         Aggregate(|_| Ok(Fold::CountDistinct));
+
     EARLIEST_BY_OFFSET ["(T, BOOLEAN?) -> T", "(T, INT, BOOLEAN?) -> ARRAY<T>"]
-        "The first value, or the first n; with false, NULLs count." Aggregate(|call| by_offset(call, false));
-    HISTOGRAM ["(STRING) -> MAP<STRING, BIGINT>"] "How often each of the first 1000 different values occurs."
+        "The first value, or the first n; with false, NULLs count."
+        Aggregate(|call| by_offset(call, false));
+
+    HISTOGRAM ["(STRING) -> MAP<STRING, BIGINT>"]
+        "How often each of the first 1000 different values occurs."
         Aggregate(|_| Ok(Fold::Collect(Collect::Histogram)));
+
     LATEST_BY_OFFSET ["(T, BOOLEAN?) -> T", "(T, INT, BOOLEAN?) -> ARRAY<T>"]
-        "The last value, or the last n; with false, NULLs count." Aggregate(|call| by_offset(call, true));
-    MAX ["(C) -> C"] "The greatest value." Aggregate(|_| Ok(Fold::Max));
-    MIN ["(C) -> C"] "The least value." Aggregate(|_| Ok(Fold::Min));
-    STDDEV_SAMP ["(N) -> DOUBLE"] "The variance of a sample, despite its name." Aggregate(|_| Ok(Fold::Variance));
-    STDDEV_SAMPLE ["(N) -> DOUBLE"] "The standard deviation of a sample." Aggregate(|_| Ok(Fold::Deviation));
-    SUM ["(N) -> N"] "The sum of the values; 0 if there are none." Aggregate(|_| Ok(Fold::Sum));
-    SUM_LIST ["(ARRAY<N>) -> N"] "The sum of the elements of all arrays." Aggregate(|_| Ok(Fold::Sum));
+        "The last value, or the last n; with false, NULLs count."
+        Aggregate(|call| by_offset(call, true));
+
+    MAX ["(C) -> C"]
+        "The greatest value."
+        Aggregate(|_| Ok(Fold::Max));
+
+    MIN ["(C) -> C"]
+        "The least value."
+        Aggregate(|_| Ok(Fold::Min));
+
+    STDDEV_SAMP ["(N) -> DOUBLE"]
+        "The variance of a sample, despite its name."
+        Aggregate(|_| Ok(Fold::Variance));
+
+    STDDEV_SAMPLE ["(N) -> DOUBLE"]
+        "The standard deviation of a sample."
+        Aggregate(|_| Ok(Fold::Deviation));
+
+    SUM ["(N) -> N"]
+        "The sum of the values; 0 if there are none."
+        Aggregate(|_| Ok(Fold::Sum));
+
+    SUM_LIST ["(ARRAY<N>) -> N"]
+        "The sum of the elements of all arrays."
+        Aggregate(|_| Ok(Fold::Sum));
+
     TOPK ["(C, INT) -> ARRAY<C>", "(C, ANY..., INT) -> ARRAY<STRUCT>"]
         "The k greatest values; with further columns, as structs of sort_col, col0 and so on."
         Aggregate(|call| top(call, false));
-    TOPKDISTINCT ["(C, INT) -> ARRAY<C>"] "The k greatest different values."
+
+    TOPKDISTINCT ["(C, INT) -> ARRAY<C>"]
+        "The k greatest different values."
         Aggregate(|call| top(call, true));
 }
 

@@ -8,47 +8,77 @@ use crate::value::{Order, check_size, order_of};
 use crate::{EvalError, Value};
 
 catalogue! { "ARRAY":
-    ARRAY_CONCAT ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"] "The elements of the first array, then those of the second."
+    ARRAY_CONCAT ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"]
+        "The elements of the first array, then those of the second."
         Nullable(concat);
-    ARRAY_CONTAINS ["(ARRAY<T>, T) -> BOOLEAN"] "Whether an element equals the value."
-        Nullable(|a| Ok(a.array(0).contains(a.get(1)).into()));
-    ARRAY_DISTINCT ["(ARRAY<T>) -> ARRAY<T>"] "The array without repeats." Strict(|a| Ok(distinct(a.array(0))));
-    ARRAY_EXCEPT ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"] "The different elements that only the first array has."
-        Strict(|a| Ok(select(a, false)));
-    ARRAY_INTERSECT ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"] "The different elements that both arrays have."
-        Strict(|a| Ok(select(a, true)));
-    ARRAY_JOIN ["(ARRAY<C>, STRING?) -> STRING"] "The elements as text, with a delimiter or commas between them."
+
+    ARRAY_CONTAINS ["(ARRAY<T>, T) -> BOOLEAN"]
+        "Whether an element equals the value."
+        Nullable(|args| Ok(args.array(0).contains(args.get(1)).into()));
+
+    ARRAY_DISTINCT ["(ARRAY<T>) -> ARRAY<T>"]
+        "The array without repeats."
+        Strict(|args| Ok(distinct(args.array(0))));
+
+    ARRAY_EXCEPT ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"]
+        "The different elements that only the first array has."
+        Strict(|args| Ok(select(args, false)));
+
+    ARRAY_INTERSECT ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"]
+        "The different elements that both arrays have."
+        Strict(|args| Ok(select(args, true)));
+
+    ARRAY_JOIN ["(ARRAY<C>, STRING?) -> STRING"]
+        "The elements as text, with a delimiter or commas between them."
         Nullable(join);
-    ARRAY_LENGTH ["(ARRAY<T>) -> INT"] "The number of elements." Strict(|a| Ok(Value::Int(a.array(0).len() as i32)));
-    ARRAY_MAX ["(ARRAY<C>) -> C"] "The greatest element."
+
+    ARRAY_LENGTH ["(ARRAY<T>) -> INT"]
+        "The number of elements."
+        Strict(|args| Ok(Value::Int(args.array(0).len() as i32)));
+
+    ARRAY_MAX ["(ARRAY<C>) -> C"]
+        "The greatest element."
         Prepare(|call| {
             let order = order_of(&call.result);
-            Ok(kernel(move |a| Ok(greatest(a.array(0).iter(), order))))
+            Ok(kernel(move |args| Ok(greatest(args.array(0).iter(), order))))
         });
-    ARRAY_MIN ["(ARRAY<C>) -> C"] "The least element."
+
+    ARRAY_MIN ["(ARRAY<C>) -> C"]
+        "The least element."
         Prepare(|call| {
             let order = order_of(&call.result);
-            Ok(kernel(move |a| Ok(least(a.array(0).iter(), order))))
+            Ok(kernel(move |args| Ok(least(args.array(0).iter(), order))))
         });
-    ARRAY_REMOVE ["(ARRAY<T>, T) -> ARRAY<T>"] "The array without the elements that equal the value."
+
+    ARRAY_REMOVE ["(ARRAY<T>, T) -> ARRAY<T>"]
+        "The array without the elements that equal the value."
         Nullable(remove);
-    ARRAY_SORT ["(ARRAY<C>, STRING?) -> ARRAY<C>"] "The array in ASC or DESC order, with NULLs last."
+
+    ARRAY_SORT ["(ARRAY<C>, STRING?) -> ARRAY<C>"]
+        "The array in ASC or DESC order, with NULLs last."
         Prepare(|call| {
             let order = order_of(call.result.parts().1);
-            Ok(kernel(move |a| sort(a, order)))
+            Ok(kernel(move |args| sort(args, order)))
         });
-    ARRAY_UNION ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"] "The different elements of both arrays."
-        Strict(|a| Ok(distinct(a.array(0).iter().chain(a.array(1)))));
+
+    ARRAY_UNION ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"]
+        "The different elements of both arrays."
+        Strict(|args| Ok(distinct(args.array(0).iter().chain(args.array(1)))));
+
     GENERATE_SERIES ["(BIGINT, BIGINT, INT?) -> ARRAY<BIGINT>", "(INT, INT, INT?) -> ARRAY<INT>"]
-        "The numbers from the first to the last, with a step." Strict(series);
-    SLICE ["(ARRAY<T>, INT, INT) -> ARRAY<T>"] "The elements from one index to another, both included." Nullable(slice);
+        "The numbers from the first to the last, with a step."
+        Strict(series);
+
+    SLICE ["(ARRAY<T>, INT, INT) -> ARRAY<T>"]
+        "The elements from one index to another, both included."
+        Nullable(slice);
 }
 
-fn concat(a: &Args<'_>) -> Outcome {
-    if a.get(0).is_null() && a.get(1).is_null() {
+fn concat(args: &Args<'_>) -> Outcome {
+    if args.get(0).is_null() && args.get(1).is_null() {
         return Ok(Value::Null);
     }
-    Ok(Value::Array([a.array(0), a.array(1)].concat().into()))
+    Ok(Value::Array([args.array(0), args.array(1)].concat().into()))
 }
 
 fn distinct<'a>(elements: impl IntoIterator<Item = &'a Value>) -> Value {
@@ -61,28 +91,31 @@ fn distinct<'a>(elements: impl IntoIterator<Item = &'a Value>) -> Value {
     )
 }
 
-fn select(a: &Args<'_>, is_in_second: bool) -> Value {
-    let second = BTreeSet::from_iter(a.array(1));
+fn select(args: &Args<'_>, is_in_second: bool) -> Value {
+    let second = BTreeSet::from_iter(args.array(1));
     distinct(
-        a.array(0)
+        args.array(0)
             .iter()
             .filter(|element| second.contains(element) == is_in_second),
     )
 }
 
-fn remove(a: &Args<'_>) -> Outcome {
-    if a.get(0).is_null() {
+fn remove(args: &Args<'_>) -> Outcome {
+    if args.get(0).is_null() {
         return Ok(Value::Null);
     }
-    let kept = a.array(0).iter().filter(|element| *element != a.get(1));
+    let kept = args
+        .array(0)
+        .iter()
+        .filter(|element| *element != args.get(1));
     Ok(Value::array(kept.cloned()))
 }
 
-fn join(a: &Args<'_>) -> Outcome {
-    let Some(elements) = a.get(0).as_array() else {
+fn join(args: &Args<'_>) -> Outcome {
+    let Some(elements) = args.get(0).as_array() else {
         return Ok(Value::Null);
     };
-    let delimiter = if a.len() == 1 { "," } else { a.text(1) };
+    let delimiter = if args.len() == 1 { "," } else { args.text(1) };
     let delimiters = elements.len().saturating_sub(1);
     check_size(delimiters.saturating_mul(delimiter.len()))?;
 
@@ -90,9 +123,9 @@ fn join(a: &Args<'_>) -> Outcome {
     Ok(texts.join(delimiter).into())
 }
 
-fn sort(a: &Args<'_>, order: Order) -> Outcome {
-    let mut elements = a.array(0).to_vec();
-    let direction = if a.len() == 1 { "ASC" } else { a.text(1) };
+fn sort(args: &Args<'_>, order: Order) -> Outcome {
+    let mut elements = args.array(0).to_vec();
+    let direction = if args.len() == 1 { "ASC" } else { args.text(1) };
     match direction.to_ascii_uppercase().as_str() {
         "ASC" | "ASCENDING" => elements.sort_by(order),
         "DESC" | "DESCENDING" => elements.sort_by(|left, right| {
@@ -105,11 +138,11 @@ fn sort(a: &Args<'_>, order: Order) -> Outcome {
     Ok(Value::Array(elements.into()))
 }
 
-fn series(a: &Args<'_>) -> Outcome {
-    let first = i128::from(a.int(0));
-    let distance = i128::from(a.int(1)) - i128::from(a.int(0));
-    let step = if a.len() == 3 {
-        i128::from(a.int(2))
+fn series(args: &Args<'_>) -> Outcome {
+    let first = i128::from(args.int(0));
+    let distance = i128::from(args.int(1)) - i128::from(args.int(0));
+    let step = if args.len() == 3 {
+        i128::from(args.int(2))
     } else if distance < 0 {
         -1
     } else {
@@ -122,11 +155,11 @@ fn series(a: &Args<'_>) -> Outcome {
     }
 
     let count = usize::try_from(distance / step).unwrap_or(usize::MAX);
-    a.work
+    args.work
         .check_room(count.saturating_mul(size_of::<Value>()))?;
 
     let numbers = (0..=distance / step).map(|index| first + index * step);
-    let is_int = matches!(a.get(0), Value::Int(_));
+    let is_int = matches!(args.get(0), Value::Int(_));
     Ok(Value::array(numbers.map(|number| {
         if is_int {
             Value::Int(number as i32)
@@ -136,12 +169,12 @@ fn series(a: &Args<'_>) -> Outcome {
     })))
 }
 
-fn slice(a: &Args<'_>) -> Outcome {
-    let Some(elements) = a.get(0).as_array() else {
+fn slice(args: &Args<'_>) -> Outcome {
+    let Some(elements) = args.get(0).as_array() else {
         return Ok(Value::Null);
     };
-    let first = a.get(1).as_i64().unwrap_or(1);
-    let last = a.get(2).as_i64().unwrap_or(elements.len() as i64);
+    let first = args.get(1).as_i64().unwrap_or(1);
+    let last = args.get(2).as_i64().unwrap_or(elements.len() as i64);
 
     let (Ok(start), Ok(end)) = (usize::try_from(first - 1), usize::try_from(last)) else {
         return Ok(Value::Null);

@@ -9,17 +9,29 @@ use crate::eval::{Args, Outcome};
 use crate::{EvalError, Value};
 
 catalogue! { "BYTES":
-    BIGINT_FROM_BYTES ["(BYTES, STRING?) -> BIGINT"] "The number in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
-        Strict(|a| Ok(i64::from_be_bytes(big_endian(a)?).into()));
-    DOUBLE_FROM_BYTES ["(BYTES, STRING?) -> DOUBLE"] "The double in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
-        Strict(|a| Ok(f64::from_be_bytes(big_endian(a)?).into()));
-    ENCODE ["(STRING, STRING, STRING) -> STRING"] "Converts text from one of hex, utf8, ascii and base64 to another."
+    BIGINT_FROM_BYTES ["(BYTES, STRING?) -> BIGINT"]
+        "The number in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|args| Ok(i64::from_be_bytes(big_endian(args)?).into()));
+
+    DOUBLE_FROM_BYTES ["(BYTES, STRING?) -> DOUBLE"]
+        "The double in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|args| Ok(f64::from_be_bytes(big_endian(args)?).into()));
+
+    ENCODE ["(STRING, STRING, STRING) -> STRING"]
+        "Converts text from one of hex, utf8, ascii and base64 to another."
         Strict(encode);
-    FROM_BYTES ["(BYTES, STRING) -> STRING"] "The bytes as text in hex, utf8, ascii or base64." Strict(from_bytes);
-    INT_FROM_BYTES ["(BYTES, STRING?) -> INT"] "The number in 4 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
-        Strict(|a| Ok(i32::from_be_bytes(big_endian(a)?).into()));
-    TO_BYTES ["(STRING, STRING) -> BYTES"] "The bytes of a text in hex, utf8, ascii or base64."
-        Strict(|a| Ok(Value::Bytes(Encoding::named(a.text(1))?.decode(a.text(0))?.into())));
+
+    FROM_BYTES ["(BYTES, STRING) -> STRING"]
+        "The bytes as text in hex, utf8, ascii or base64."
+        Strict(from_bytes);
+
+    INT_FROM_BYTES ["(BYTES, STRING?) -> INT"]
+        "The number in 4 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|args| Ok(i32::from_be_bytes(big_endian(args)?).into()));
+
+    TO_BYTES ["(STRING, STRING) -> BYTES"]
+        "The bytes of a text in hex, utf8, ascii or base64."
+        Strict(to_bytes);
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -109,19 +121,19 @@ impl Encoding {
     }
 }
 
-fn from_bytes(a: &Args<'_>) -> Outcome {
-    let encoding = Encoding::named(a.text(1))?;
-    let text = encoding.encode(a.bytes(0));
+fn from_bytes(args: &Args<'_>) -> Outcome {
+    let encoding = Encoding::named(args.text(1))?;
+    let text = encoding.encode(args.bytes(0));
     if encoding == Encoding::Hex {
         return Ok(text.to_ascii_uppercase().into());
     }
     Ok(text.into())
 }
 
-fn encode(a: &Args<'_>) -> Outcome {
-    let mut text = a.text(0).to_owned();
-    let from = Encoding::named(a.text(1))?;
-    let to = Encoding::named(a.text(2))?;
+fn encode(args: &Args<'_>) -> Outcome {
+    let mut text = args.text(0).to_owned();
+    let from = Encoding::named(args.text(1))?;
+    let to = Encoding::named(args.text(2))?;
     if from == to {
         return Err(EvalError::new("The two encodings must differ."));
     }
@@ -141,22 +153,27 @@ fn encode(a: &Args<'_>) -> Outcome {
     Ok(to.encode(&from.decode(&text)?).into())
 }
 
-fn big_endian<const N: usize>(a: &Args<'_>) -> Result<[u8; N], EvalError> {
+fn big_endian<const N: usize>(args: &Args<'_>) -> Result<[u8; N], EvalError> {
     let wrong_size = |_| {
         EvalError::new(format!(
             "The number needs {N} bytes, but there are {}.",
-            a.bytes(0).len()
+            args.bytes(0).len()
         ))
     };
 
-    let mut bytes: [u8; N] = a.bytes(0).try_into().map_err(wrong_size)?;
-    if a.text(1).eq_ignore_ascii_case("LITTLE_ENDIAN") {
+    let mut bytes: [u8; N] = args.bytes(0).try_into().map_err(wrong_size)?;
+    if args.text(1).eq_ignore_ascii_case("LITTLE_ENDIAN") {
         bytes.reverse();
-    } else if a.len() > 1 && !a.text(1).eq_ignore_ascii_case("BIG_ENDIAN") {
+    } else if args.len() > 1 && !args.text(1).eq_ignore_ascii_case("BIG_ENDIAN") {
         return Err(EvalError::new(
             "The byte order is BIG_ENDIAN or LITTLE_ENDIAN.",
         ));
     }
 
     Ok(bytes)
+}
+
+fn to_bytes(args: &Args<'_>) -> Outcome {
+    let encoding = Encoding::named(args.text(1))?;
+    Ok(Value::Bytes(encoding.decode(args.text(0))?.into()))
 }

@@ -10,19 +10,41 @@ use crate::value::{check_size, to_json};
 use crate::{Decimal, EvalError, MAX_DEPTH, SqlError, Value};
 
 catalogue! { "JSON":
-    EXTRACTJSONFIELD ["(STRING, STRING) -> STRING"] "The value at a path such as $.items[0].name." Prepare(extract);
-    IS_JSON_STRING ["(STRING) -> BOOLEAN"] "Whether the text is JSON."
-        Nullable(|a| Ok(parse(a.text(0)).is_ok().into()));
-    JSON_ARRAY_CONTAINS ["(STRING, ANY) -> BOOLEAN"] "Whether a JSON array has the value." Nullable(contains);
-    JSON_ARRAY_LENGTH ["(STRING) -> INT"] "The number of elements of a JSON array."
-        Strict(|a| elements(a, |all| Ok(Value::Int(all.len() as i32))));
-    JSON_CONCAT ["(STRING, STRING...) -> STRING"] "Merges JSON objects; joins anything else into one array."
+    EXTRACTJSONFIELD ["(STRING, STRING) -> STRING"]
+        "The value at a path such as $.items[0].name."
+        Prepare(extract);
+
+    IS_JSON_STRING ["(STRING) -> BOOLEAN"]
+        "Whether the text is JSON."
+        Nullable(|args| Ok(parse(args.text(0)).is_ok().into()));
+
+    JSON_ARRAY_CONTAINS ["(STRING, ANY) -> BOOLEAN"]
+        "Whether a JSON array has the value."
+        Nullable(contains);
+
+    JSON_ARRAY_LENGTH ["(STRING) -> INT"]
+        "The number of elements of a JSON array."
+        Strict(|args| elements(args, |all| Ok(Value::Int(all.len() as i32))));
+
+    JSON_CONCAT ["(STRING, STRING...) -> STRING"]
+        "Merges JSON objects; joins anything else into one array."
         Strict(concat);
-    JSON_ITEMS ["(STRING) -> ARRAY<STRING>"] "The elements of a JSON array, each as JSON."
-        Strict(|a| elements(a, |all| bounded_array(all.iter().map(|element| element.to_string().into()))));
-    JSON_KEYS ["(STRING) -> ARRAY<STRING>"] "The names in a JSON object." Strict(keys);
-    JSON_RECORDS ["(STRING) -> MAP<STRING, STRING>"] "The members of a JSON object." Strict(records);
-    TO_JSON_STRING ["(ANY) -> STRING"] "The value as JSON." PrepareNullable(to_json_string);
+
+    JSON_ITEMS ["(STRING) -> ARRAY<STRING>"]
+        "The elements of a JSON array, each as JSON."
+        Strict(items);
+
+    JSON_KEYS ["(STRING) -> ARRAY<STRING>"]
+        "The names in a JSON object."
+        Strict(keys);
+
+    JSON_RECORDS ["(STRING) -> MAP<STRING, STRING>"]
+        "The members of a JSON object."
+        Strict(records);
+
+    TO_JSON_STRING ["(ANY) -> STRING"]
+        "The value as JSON."
+        PrepareNullable(to_json_string);
 }
 
 /// Reads the first value of the text; like ksqlDB, it ignores what follows.
@@ -95,29 +117,29 @@ fn parse_path(path: &str) -> Result<Vec<String>, EvalError> {
 
 fn extract(call: &mut Call) -> Result<Kernel, SqlError> {
     let path = Prepared::new(&call.arguments, 1, parse_path)?;
-    Ok(kernel(move |a| {
-        let root = parse(a.text(0))?;
-        path.with(a, |steps| {
+    Ok(kernel(move |args| {
+        let root = parse(args.text(0))?;
+        path.with(args, |steps| {
             let found = steps.iter().try_fold(&root, |json, step| child(json, step));
             Ok(found.map(unquoted).into())
         })
     }))
 }
 
-fn elements(a: &Args<'_>, body: fn(&[Json<'_>]) -> Outcome) -> Outcome {
-    if let Json::Array(elements) = parse(a.text(0))? {
+fn elements(args: &Args<'_>, body: fn(&[Json<'_>]) -> Outcome) -> Outcome {
+    if let Json::Array(elements) = parse(args.text(0))? {
         body(&elements)
     } else {
         Ok(Value::Null)
     }
 }
 
-fn contains(a: &Args<'_>) -> Outcome {
-    let Ok(Json::Array(elements)) = parse(a.text(0)) else {
+fn contains(args: &Args<'_>) -> Outcome {
+    let Ok(Json::Array(elements)) = parse(args.text(0)) else {
         return Ok(false.into());
     };
 
-    let is_equal = |element: &Json<'_>| match (element, a.get(1)) {
+    let is_equal = |element: &Json<'_>| match (element, args.get(1)) {
         (Json::String(text), Value::String(wanted)) => **text == **wanted,
         (Json::Number(digits), Value::Double(wanted)) => {
             digits.contains(['.', 'e', 'E']) && digits.parse() == Ok(*wanted)
@@ -135,10 +157,10 @@ fn contains(a: &Args<'_>) -> Outcome {
     Ok(elements.iter().any(is_equal).into())
 }
 
-fn concat(a: &Args<'_>) -> Outcome {
-    check_size((0..a.len()).map(|index| a.text(index).len()).sum())?;
-    let all = (0..a.len())
-        .map(|index| parse(a.text(index)))
+fn concat(args: &Args<'_>) -> Outcome {
+    check_size((0..args.len()).map(|index| args.text(index).len()).sum())?;
+    let all = (0..args.len())
+        .map(|index| parse(args.text(index)))
         .collect::<Result<Vec<_>, _>>()?;
     if let [only] = &all[..] {
         return Ok(only.to_string().into());
@@ -163,15 +185,15 @@ fn concat(a: &Args<'_>) -> Outcome {
     Ok(joined.to_string().into())
 }
 
-fn keys(a: &Args<'_>) -> Outcome {
-    let Json::Object(members) = parse(a.text(0))? else {
+fn keys(args: &Args<'_>) -> Outcome {
+    let Json::Object(members) = parse(args.text(0))? else {
         return Ok(Value::Null);
     };
     bounded_array(members.iter().map(|(name, _)| Value::string(&**name)))
 }
 
-fn records(a: &Args<'_>) -> Outcome {
-    let Json::Object(members) = parse(a.text(0))? else {
+fn records(args: &Args<'_>) -> Outcome {
+    let Json::Object(members) = parse(args.text(0))? else {
         return Ok(Value::Null);
     };
     Ok(Value::map(members.iter().map(|(name, value)| {
@@ -181,5 +203,11 @@ fn records(a: &Args<'_>) -> Outcome {
 
 fn to_json_string(call: &mut Call) -> Result<Kernel, SqlError> {
     let ty = call.ty(0).clone();
-    Ok(kernel(move |a| Ok(to_json(a.get(0), &ty).into())))
+    Ok(kernel(move |args| Ok(to_json(args.get(0), &ty).into())))
+}
+
+fn items(args: &Args<'_>) -> Outcome {
+    elements(args, |all| {
+        bounded_array(all.iter().map(|element| element.to_string().into()))
+    })
 }

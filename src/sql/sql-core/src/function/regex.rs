@@ -9,14 +9,20 @@ use crate::value::check_size;
 use crate::{EvalError, SqlError, Value};
 
 catalogue! { "REGULAR EXPRESSION":
-    REGEXP_EXTRACT ["(STRING, STRING, INT?) -> STRING"] "The first match of a pattern in a text, or one of its groups."
+    REGEXP_EXTRACT ["(STRING, STRING, INT?) -> STRING"]
+        "The first match of a pattern in a text, or one of its groups."
         Prepare(|call| prepare(call, 0, extract));
+
     REGEXP_EXTRACT_ALL ["(STRING, STRING, INT?) -> ARRAY<STRING>"]
-        "All matches of a pattern in a text, or one group of each." Prepare(|call| prepare(call, 0, extract_all));
+        "All matches of a pattern in a text, or one group of each."
+        Prepare(|call| prepare(call, 0, extract_all));
+
     REGEXP_REPLACE ["(STRING, STRING, STRING) -> STRING"]
         "Replaces in a text all matches of a pattern; $1 and ${name} stand for groups."
         Prepare(|call| prepare(call, 1, replace));
-    REGEXP_SPLIT_TO_ARRAY ["(STRING, STRING) -> ARRAY<STRING>"] "The parts of a text between the matches of a pattern."
+
+    REGEXP_SPLIT_TO_ARRAY ["(STRING, STRING) -> ARRAY<STRING>"]
+        "The parts of a text between the matches of a pattern."
         Prepare(|call| prepare(call, 1, split));
 }
 
@@ -28,36 +34,36 @@ fn prepare(
     let pattern = Prepared::new(&call.arguments, index, |source| {
         compile_pattern(source, source)
     })?;
-    Ok(kernel(move |a| {
-        pattern.with(a, |compiled| {
+    Ok(kernel(move |args| {
+        pattern.with(args, |compiled| {
             if pattern.is_compiled_for_each_row() {
-                a.work.spend(compiled.steps_to_compile())?;
+                args.work.spend(compiled.steps_to_compile())?;
             }
-            body(compiled, a)
+            body(compiled, args)
         })
     }))
 }
 
 /// The group in the third argument, if the pattern has it.
-fn group(pattern: &Pattern, a: &Args<'_>) -> Option<usize> {
-    usize::try_from(a.int(2))
+fn group(pattern: &Pattern, args: &Args<'_>) -> Option<usize> {
+    usize::try_from(args.int(2))
         .ok()
         .filter(|group| *group <= pattern.group_count())
 }
 
-fn extract(pattern: &Pattern, a: &Args<'_>) -> Outcome {
-    let Some(group) = group(pattern, a) else {
+fn extract(pattern: &Pattern, args: &Args<'_>) -> Outcome {
+    let Some(group) = group(pattern, args) else {
         return Ok(Value::Null);
     };
-    let found = Search::new(pattern, a.text(1), a.work).find(group > 0)?;
+    let found = Search::new(pattern, args.text(1), args.work).find(group > 0)?;
     Ok(found.and_then(|found| found.group(group)).into())
 }
 
-fn extract_all(pattern: &Pattern, a: &Args<'_>) -> Outcome {
-    let Some(group) = group(pattern, a) else {
+fn extract_all(pattern: &Pattern, args: &Args<'_>) -> Outcome {
+    let Some(group) = group(pattern, args) else {
         return Ok(Value::Null);
     };
-    let mut search = Search::new(pattern, a.text(1), a.work);
+    let mut search = Search::new(pattern, args.text(1), args.work);
     let mut parts = Vec::new();
     let mut size = 0;
 
@@ -70,13 +76,13 @@ fn extract_all(pattern: &Pattern, a: &Args<'_>) -> Outcome {
     Ok(Value::Array(parts.into()))
 }
 
-fn replace(pattern: &Pattern, a: &Args<'_>) -> Outcome {
-    let text = a.text(0);
-    let replacement = pattern.replacement(a.text(2));
+fn replace(pattern: &Pattern, args: &Args<'_>) -> Outcome {
+    let text = args.text(0);
+    let replacement = pattern.replacement(args.text(2));
     let wants_groups = replacement
         .as_ref()
         .is_ok_and(|replacement| replacement.has_groups());
-    let mut search = Search::new(pattern, text, a.work);
+    let mut search = Search::new(pattern, text, args.work);
     let mut result = String::new();
     let mut copied = 0;
 
@@ -89,7 +95,7 @@ fn replace(pattern: &Pattern, a: &Args<'_>) -> Outcome {
         result.push_str(&text[copied..found.range().start]);
         for piece in replacement.pieces(&found) {
             // Empty groups make nothing, but take time.
-            a.work.spend(1)?;
+            args.work.spend(1)?;
             result.push_str(piece);
             check_size(result.len())?;
         }
@@ -98,9 +104,9 @@ fn replace(pattern: &Pattern, a: &Args<'_>) -> Outcome {
     Ok((result + &text[copied..]).into())
 }
 
-fn split(pattern: &Pattern, a: &Args<'_>) -> Outcome {
-    let text = a.text(0);
-    let mut search = Search::new(pattern, text, a.work);
+fn split(pattern: &Pattern, args: &Args<'_>) -> Outcome {
+    let text = args.text(0);
+    let mut search = Search::new(pattern, text, args.work);
     let mut parts = Vec::new();
     let mut start = 0;
 
@@ -116,7 +122,7 @@ fn split(pattern: &Pattern, a: &Args<'_>) -> Outcome {
 
     // For a pattern that matches the empty text, ksqlDB uses Java's split, which drops empty parts
     // at the end.
-    if !text.is_empty() && Search::new(pattern, "", a.work).matches()? {
+    if !text.is_empty() && Search::new(pattern, "", args.work).matches()? {
         while parts.last() == Some(&"") {
             parts.pop();
         }

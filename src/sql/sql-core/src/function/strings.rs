@@ -12,49 +12,112 @@ use crate::value::check_size;
 use crate::{EvalError, SqlType, Value};
 
 catalogue! { "STRING":
-    CHR ["(INT) -> STRING", "(STRING) -> STRING"] "The character with a code point, or with UTF-16 escapes." Strict(chr);
-    CONCAT ["(STRING...) -> STRING", "(BYTES...) -> BYTES"] "Joins the arguments that are not NULL."
+    CHR ["(INT) -> STRING", "(STRING) -> STRING"]
+        "The character with a code point, or with UTF-16 escapes."
+        Strict(chr);
+
+    CONCAT ["(STRING...) -> STRING", "(BYTES...) -> BYTES"]
+        "Joins the arguments that are not NULL."
         PrepareNullable(|call| Ok(concat(call, 0)));
+
     CONCAT_WS ["(STRING, STRING, STRING...) -> STRING", "(BYTES, BYTES, BYTES...) -> BYTES"]
         "Joins the further arguments that are not NULL, with the first between them."
         PrepareNullable(|call| Ok(concat(call, 1)));
-    ELT ["(INT, STRING...) -> STRING"] "The nth of the further arguments."
-        Nullable(|a| Ok(if a.int(0) < 1 { Value::Null } else { a.get(a.int(0) as usize).clone() }));
-    FIELD ["(STRING, STRING...) -> INT"] "The place of the first argument among the further ones, or 0." Nullable(field);
-    INITCAP ["(STRING) -> STRING"] "Each word with a capital first letter and the rest in lower case." Strict(initcap);
+
+    ELT ["(INT, STRING...) -> STRING"]
+        "The nth of the further arguments."
+        Nullable(elt);
+
+    FIELD ["(STRING, STRING...) -> INT"]
+        "The place of the first argument among the further ones, or 0."
+        Nullable(field);
+
+    INITCAP ["(STRING) -> STRING"]
+        "Each word with a capital first letter and the rest in lower case."
+        Strict(initcap);
+
     INSTR ["(STRING, STRING, INT?, INT?) -> INT"]
-        "The position of the nth occurrence from a start, or 0; a negative start searches backwards." Nullable(instr);
-    LCASE ["(STRING) -> STRING"] "The text in lower case." Strict(|a| Ok(a.text(0).to_lowercase().into()));
-    LEN ["(STRING) -> INT", "(BYTES) -> INT"] "The number of characters or bytes."
-        Strict(|a| Ok(Value::Int(length(a.get(0)) as i32)));
-    LPAD ["(STRING, INT, STRING) -> STRING", "(BYTES, INT, BYTES) -> BYTES"] "Pads on the left, or cuts, to a length."
-        Strict(|a| pad(a, true));
+        "The position of the nth occurrence from a start, or 0; a negative start searches \
+         backwards."
+        Nullable(instr);
+
+    LCASE ["(STRING) -> STRING"]
+        "The text in lower case."
+        Strict(|args| Ok(args.text(0).to_lowercase().into()));
+
+    LEN ["(STRING) -> INT", "(BYTES) -> INT"]
+        "The number of characters or bytes."
+        Strict(|args| Ok(Value::Int(length(args.get(0)) as i32)));
+
+    LPAD ["(STRING, INT, STRING) -> STRING", "(BYTES, INT, BYTES) -> BYTES"]
+        "Pads on the left, or cuts, to a length."
+        Strict(|args| pad(args, true));
+
     MASK ["(STRING) -> STRING", "(STRING, STRING, STRING, STRING, STRING) -> STRING"]
-        "Replaces capitals, small letters, digits and the rest by X, x, n and -, or by the given characters."
-        Nullable(|a| mask(a, 1, |all, _| 0..all));
-    MASK_KEEP_LEFT ["(STRING, INT) -> STRING", "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"]
-        "Masks all but the first n characters." Nullable(|a| mask(a, 2, |all, n| n..all));
-    MASK_KEEP_RIGHT ["(STRING, INT) -> STRING", "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"]
-        "Masks all but the last n characters." Nullable(|a| mask(a, 2, |all, n| 0..all - n));
+        "Replaces capitals, small letters, digits and the rest by X, x, n and -, or by the given \
+         characters."
+        Nullable(|args| mask(args, 1, |all, _| 0..all));
+
+    MASK_KEEP_LEFT [
+        "(STRING, INT) -> STRING",
+        "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"
+    ]
+        "Masks all but the first n characters."
+        Nullable(|args| mask(args, 2, |all, n| n..all));
+
+    MASK_KEEP_RIGHT [
+        "(STRING, INT) -> STRING",
+        "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"
+    ]
+        "Masks all but the last n characters."
+        Nullable(|args| mask(args, 2, |all, n| 0..all - n));
+
     MASK_LEFT ["(STRING, INT) -> STRING", "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"]
-        "Masks the first n characters." Nullable(|a| mask(a, 2, |_, n| 0..n));
-    MASK_RIGHT ["(STRING, INT) -> STRING", "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"]
-        "Masks the last n characters." Nullable(|a| mask(a, 2, |all, n| all - n..all));
-    MD5 ["(STRING) -> STRING"] "The MD5 hash, in hexadecimal." Strict(|a| Ok(hex(&md5::compute(a.bytes(0)).0).into()));
-    REPLACE ["(STRING, STRING, STRING) -> STRING"] "Replaces every occurrence of the second argument by the third."
+        "Masks the first n characters."
+        Nullable(|args| mask(args, 2, |_, n| 0..n));
+
+    MASK_RIGHT [
+        "(STRING, INT) -> STRING",
+        "(STRING, INT, STRING, STRING, STRING, STRING) -> STRING"
+    ]
+        "Masks the last n characters."
+        Nullable(|args| mask(args, 2, |all, n| all - n..all));
+
+    MD5 ["(STRING) -> STRING"]
+        "The MD5 hash, in hexadecimal."
+        Strict(|args| Ok(hex(&md5::compute(args.bytes(0)).0).into()));
+
+    REPLACE ["(STRING, STRING, STRING) -> STRING"]
+        "Replaces every occurrence of the second argument by the third."
         Strict(replace);
-    RPAD ["(STRING, INT, STRING) -> STRING", "(BYTES, INT, BYTES) -> BYTES"] "Pads on the right, or cuts, to a length."
-        Strict(|a| pad(a, false));
+
+    RPAD ["(STRING, INT, STRING) -> STRING", "(BYTES, INT, BYTES) -> BYTES"]
+        "Pads on the right, or cuts, to a length."
+        Strict(|args| pad(args, false));
+
     SPLIT ["(STRING, STRING) -> ARRAY<STRING>", "(BYTES, BYTES) -> ARRAY<BYTES>"]
-        "The parts between the delimiters; an empty delimiter gives each character." Strict(split);
+        "The parts between the delimiters; an empty delimiter gives each character."
+        Strict(split);
+
     SPLIT_TO_MAP ["(STRING, STRING, STRING) -> MAP<STRING, STRING>"]
-        "Splits into entries at the first delimiter, and into key and value at the second." Strict(split_to_map);
+        "Splits into entries at the first delimiter, and into key and value at the second."
+        Strict(split_to_map);
+
     SUBSTRING ["(STRING, INT, INT?) -> STRING", "(BYTES, INT, INT?) -> BYTES"]
-        "The part from a position, with a length; a negative position counts from the end." Strict(substring);
-    TRIM ["(STRING) -> STRING"] "The text without spaces and control characters at its ends."
-        Strict(|a| Ok(a.text(0).trim_matches(|character| character <= ' ').into()));
-    UCASE ["(STRING) -> STRING"] "The text in upper case." Strict(|a| Ok(a.text(0).to_uppercase().into()));
-    UUID ["(BYTES?) -> STRING"] "A random UUID, or the UUID in 16 bytes." Volatile(uuid);
+        "The part from a position, with a length; a negative position counts from the end."
+        Strict(substring);
+
+    TRIM ["(STRING) -> STRING"]
+        "The text without spaces and control characters at its ends."
+        Strict(|args| Ok(args.text(0).trim_matches(|character| character <= ' ').into()));
+
+    UCASE ["(STRING) -> STRING"]
+        "The text in upper case."
+        Strict(|args| Ok(args.text(0).to_uppercase().into()));
+
+    UUID ["(BYTES?) -> STRING"]
+        "A random UUID, or the UUID in 16 bytes."
+        Volatile(uuid);
 }
 
 /// Collects the parts of a split, and stops when they outgrow the limit.
@@ -83,10 +146,10 @@ fn byte_index(text: &str, characters: usize) -> usize {
         .map_or(text.len(), |(index, _)| index)
 }
 
-fn chr(a: &Args<'_>) -> Outcome {
-    let text = match a.get(0) {
+fn chr(args: &Args<'_>) -> Outcome {
+    let text = match args.get(0) {
         Value::String(escapes) => from_escapes(escapes),
-        _ => u32::try_from(a.int(0))
+        _ => u32::try_from(args.int(0))
             .ok()
             .and_then(char::from_u32)
             .map(String::from),
@@ -110,43 +173,43 @@ fn from_escapes(escapes: &str) -> Option<String> {
 fn concat(call: &Call, first: usize) -> Kernel {
     let is_text = call.result == SqlType::String;
     let has_separator = first == 1;
-    kernel(move |a| {
-        if has_separator && a.get(0).is_null() {
+    kernel(move |args| {
+        if has_separator && args.get(0).is_null() {
             return Ok(Value::Null);
         }
 
-        let present = (first..a.len()).filter(|index| !a.get(*index).is_null());
-        let separator = if has_separator { a.bytes(0) } else { &[] };
+        let present = (first..args.len()).filter(|index| !args.get(*index).is_null());
+        let separator = if has_separator { args.bytes(0) } else { &[] };
         let sizes = present
             .clone()
-            .map(|index| a.bytes(index).len() + separator.len());
+            .map(|index| args.bytes(index).len() + separator.len());
         check_size(sizes.sum())?;
 
         if is_text {
-            let parts = Vec::from_iter(present.map(|index| a.text(index)));
-            let separator = if has_separator { a.text(0) } else { "" };
+            let parts = Vec::from_iter(present.map(|index| args.text(index)));
+            let separator = if has_separator { args.text(0) } else { "" };
             Ok(parts.join(separator).into())
         } else {
-            let parts = Vec::from_iter(present.map(|index| a.bytes(index)));
+            let parts = Vec::from_iter(present.map(|index| args.bytes(index)));
             Ok(Value::Bytes(parts.join(separator).into()))
         }
     })
 }
 
-fn field(a: &Args<'_>) -> Outcome {
-    let index = a
+fn field(args: &Args<'_>) -> Outcome {
+    let index = args
         .starting_at(1)
-        .position(|other| other == a.get(0) && !other.is_null());
+        .position(|other| other == args.get(0) && !other.is_null());
     Ok(index.map_or(0, |index| index as i32 + 1).into())
 }
 
-fn initcap(a: &Args<'_>) -> Outcome {
+fn initcap(args: &Args<'_>) -> Outcome {
     let is_space = |character: char| character.is_ascii_whitespace() || character == '\u{b}';
     let mut out = String::new();
     let mut starts_word = true;
 
     // ksqlDB drops the spaces before the first word.
-    let text = a.text(0).trim_start_matches(is_space).to_lowercase();
+    let text = args.text(0).trim_start_matches(is_space).to_lowercase();
     for character in text.chars() {
         if starts_word {
             out.extend(character.to_uppercase())
@@ -159,12 +222,12 @@ fn initcap(a: &Args<'_>) -> Outcome {
     Ok(out.into())
 }
 
-fn instr(a: &Args<'_>) -> Outcome {
-    let start = if a.len() > 2 { a.int(2) } else { 1 };
-    let occurrence = if a.len() > 3 { a.int(3) } else { 1 };
-    let all = length(a.get(0));
+fn instr(args: &Args<'_>) -> Outcome {
+    let start = if args.len() > 2 { args.int(2) } else { 1 };
+    let occurrence = if args.len() > 3 { args.int(3) } else { 1 };
+    let all = length(args.get(0));
     let skipped = (start.unsigned_abs() as usize).saturating_sub(1);
-    if a.starting_at(0).any(Value::is_null) || start == 0 || occurrence < 1 || skipped >= all {
+    if args.starting_at(0).any(Value::is_null) || start == 0 || occurrence < 1 || skipped >= all {
         return Ok(0.into());
     }
 
@@ -175,8 +238,8 @@ fn instr(a: &Args<'_>) -> Outcome {
             text.to_owned()
         }
     };
-    let text = directed(a.text(0));
-    let wanted = directed(a.text(1));
+    let text = directed(args.text(0));
+    let wanted = directed(args.text(1));
     let start_byte = byte_index(&text, skipped);
     let found = nth_occurrence(
         &text.as_bytes()[start_byte..],
@@ -189,7 +252,7 @@ fn instr(a: &Args<'_>) -> Outcome {
     };
     let before = prefix.chars().count();
     let position = if start < 0 {
-        all - before - length(a.get(1))
+        all - before - length(args.get(1))
     } else {
         before
     };
@@ -212,22 +275,27 @@ fn padded<T: Clone>(
     joined
 }
 
-fn pad(a: &Args<'_>, is_left: bool) -> Outcome {
-    let Ok(length) = usize::try_from(a.int(1)) else {
+fn pad(args: &Args<'_>, is_left: bool) -> Outcome {
+    let Ok(length) = usize::try_from(args.int(1)) else {
         return Ok(Value::Null);
     };
-    if a.bytes(2).is_empty() {
+    if args.bytes(2).is_empty() {
         return Ok(Value::Null);
     }
-    a.work.check_room(length)?;
+    args.work.check_room(length)?;
 
-    if let Value::Bytes(bytes) = a.get(0) {
-        let bytes = padded(bytes.to_vec(), a.bytes(2).iter().copied(), length, is_left);
+    if let Value::Bytes(bytes) = args.get(0) {
+        let bytes = padded(
+            bytes.to_vec(),
+            args.bytes(2).iter().copied(),
+            length,
+            is_left,
+        );
         return Ok(Value::Bytes(bytes.into()));
     }
     let characters = padded(
-        a.text(0).chars().collect(),
-        a.text(2).chars(),
+        args.text(0).chars().collect(),
+        args.text(2).chars(),
         length,
         is_left,
     );
@@ -236,26 +304,26 @@ fn pad(a: &Args<'_>, is_left: bool) -> Outcome {
 
 /// The masks start at the argument `first`; `range` gets the length of the text and the count in
 /// the call.
-fn mask(a: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) -> Outcome {
-    if a.starting_at(0).take(first).any(Value::is_null) {
+fn mask(args: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) -> Outcome {
+    if args.starting_at(0).take(first).any(Value::is_null) {
         return Ok(Value::Null);
     }
 
     let mut masks = ['X', 'x', 'n', '-'].map(Some);
-    for (mask, given) in masks.iter_mut().zip(a.starting_at(first)) {
+    for (mask, given) in masks.iter_mut().zip(args.starting_at(first)) {
         let character = given.as_str().map(str::parse).transpose();
         *mask =
             character.map_err(|_| EvalError::new("A mask is one character, or NULL for none."))?;
     }
 
-    let count = usize::try_from(a.int(1))
+    let count = usize::try_from(args.int(1))
         .map_err(|_| EvalError::new("The number of characters is negative."))?;
-    let all = length(a.get(0));
+    let all = length(args.get(0));
     let range = range(all, count.min(all));
 
     let [upper, lower, digit, other] = masks;
     let mut masked = String::with_capacity(all);
-    for (index, character) in a.text(0).chars().enumerate() {
+    for (index, character) in args.text(0).chars().enumerate() {
         let mask = if !range.contains(&index) {
             None
         } else if character.is_uppercase() {
@@ -272,23 +340,23 @@ fn mask(a: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) -> 
     Ok(masked.into())
 }
 
-fn replace(a: &Args<'_>) -> Outcome {
-    let text = a.text(0);
-    let old = a.text(1);
-    let new = a.text(2);
+fn replace(args: &Args<'_>) -> Outcome {
+    let text = args.text(0);
+    let old = args.text(1);
+    let new = args.text(2);
     if new.len() > old.len() {
-        a.work
+        args.work
             .check_room(text.matches(old).count().saturating_mul(new.len()))?;
     }
     Ok(text.replace(old, new).into())
 }
 
-fn split(a: &Args<'_>) -> Outcome {
-    let text = a.text(0);
-    let delimiter = a.bytes(1);
+fn split(args: &Args<'_>) -> Outcome {
+    let text = args.text(0);
+    let delimiter = args.bytes(1);
 
-    match a.get(0) {
-        whole if a.bytes(0).is_empty() => Ok(Value::array([whole.clone()])),
+    match args.get(0) {
+        whole if args.bytes(0).is_empty() => Ok(Value::array([whole.clone()])),
         Value::Bytes(bytes) if delimiter.is_empty() => {
             bounded_array((0..bytes.len()).map(|index| bytes.slice(index..=index).into()))
         }
@@ -304,50 +372,54 @@ fn split(a: &Args<'_>) -> Outcome {
         _ if delimiter.is_empty() => {
             bounded_array(text.chars().map(|character| character.to_string().into()))
         }
-        _ => bounded_array(text.split(a.text(1)).map(Value::from)),
+        _ => bounded_array(text.split(args.text(1)).map(Value::from)),
     }
 }
 
-fn split_to_map(a: &Args<'_>) -> Outcome {
-    let between = a.text(1);
-    let inside = a.text(2);
+fn split_to_map(args: &Args<'_>) -> Outcome {
+    let between = args.text(1);
+    let inside = args.text(2);
     if between.is_empty() || inside.is_empty() || between == inside {
         return Ok(Value::Null);
     }
 
-    let entries = a.text(0).split(between).filter_map(|entry| {
+    let entries = args.text(0).split(between).filter_map(|entry| {
         let mut parts = entry.split(inside);
         Some((parts.next()?.into(), parts.next()?.into()))
     });
     Ok(Value::map(entries))
 }
 
-fn substring(a: &Args<'_>) -> Outcome {
-    let all = length(a.get(0)) as i64;
-    let position = a.int(1);
+fn substring(args: &Args<'_>) -> Outcome {
+    let all = length(args.get(0)) as i64;
+    let position = args.int(1);
     let start = if position < 0 {
         all + position
     } else {
         position - 1
     };
     let start = start.clamp(0, all);
-    let end = if a.len() == 3 { start + a.int(2) } else { all };
+    let end = if args.len() == 3 {
+        start + args.int(2)
+    } else {
+        all
+    };
     let end = end.clamp(start, all) as usize;
     let start = start as usize;
 
-    let text = a.text(0);
-    Ok(match a.get(0) {
+    let text = args.text(0);
+    Ok(match args.get(0) {
         Value::Bytes(bytes) => bytes.slice(start..end).into(),
         _ => text[byte_index(text, start)..byte_index(text, end)].into(),
     })
 }
 
-fn uuid(a: &Args<'_>) -> Outcome {
-    let bits = match (a.len(), a.bytes(0).try_into()) {
+fn uuid(args: &Args<'_>) -> Outcome {
+    let bits = match (args.len(), args.bytes(0).try_into()) {
         (0, _) => {
             // Version 4, variant 1.
-            let high = a.env.random() & !0xf000 | 0x4000;
-            let low = a.env.random() >> 2 | 1 << 63;
+            let high = args.env.random() & !0xf000 | 0x4000;
+            let low = args.env.random() >> 2 | 1 << 63;
             u128::from(high) << 64 | u128::from(low)
         }
         (_, Ok(bytes)) => u128::from_be_bytes(bytes),
@@ -358,4 +430,12 @@ fn uuid(a: &Args<'_>) -> Outcome {
         .map(|range| &digits[range])
         .join("-")
         .into())
+}
+
+fn elt(args: &Args<'_>) -> Outcome {
+    let place = args.int(0);
+    if place < 1 {
+        return Ok(Value::Null);
+    }
+    Ok(args.get(place as usize).clone())
 }

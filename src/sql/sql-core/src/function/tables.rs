@@ -4,15 +4,20 @@ use crate::Value;
 use crate::eval::{Args, Outcome};
 
 catalogue! { "TABLE":
-    CUBE_EXPLODE ["(ARRAY<T>) -> ARRAY<T>"] "One row for each way to replace elements by NULL." Table(cube);
-    EXPLODE ["(ARRAY<T>) -> T"] "One row for each element." Table(|a| Ok(a.get(0).clone()));
+    CUBE_EXPLODE ["(ARRAY<T>) -> ARRAY<T>"]
+        "One row for each way to replace elements by NULL."
+        Table(cube);
+
+    EXPLODE ["(ARRAY<T>) -> T"]
+        "One row for each element."
+        Table(|args| Ok(args.get(0).clone()));
 }
 
-fn cube(a: &Args<'_>) -> Outcome {
-    let elements = a.array(0);
+fn cube(args: &Args<'_>) -> Outcome {
+    let elements = args.array(0);
     let present = elements.iter().filter(|element| !element.is_null()).count();
-    a.work
-        .check_room(a.get(0).size().saturating_mul(1 << present.min(30)))?;
+    args.work
+        .check_room(args.get(0).size().saturating_mul(1 << present.min(30)))?;
 
     // `choice` has a bit for each element that is not NULL, the highest for the first.
     let row = |choice: usize| {

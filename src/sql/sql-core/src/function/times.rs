@@ -6,38 +6,89 @@ use crate::time::{DAY, Unit, Zone};
 use crate::{EvalError, SqlError, TimePattern, Value};
 
 catalogue! { "DATE / TIME":
-    CONVERT_TZ ["(TIMESTAMP, STRING, STRING) -> TIMESTAMP"] "Moves a local time from one zone to another."
+    CONVERT_TZ ["(TIMESTAMP, STRING, STRING) -> TIMESTAMP"]
+        "Moves a local time from one zone to another."
         Prepare(convert_zone);
-    DATEADD ["(UNIT, INT, DATE) -> DATE"] "The date a number of units later." Strict(|a| shift(a, 1));
-    DATESUB ["(UNIT, INT, DATE) -> DATE"] "The date a number of units earlier." Strict(|a| shift(a, -1));
-    DATETOSTRING ["(INT, STRING) -> STRING"] "Days since 1970 as text." Prepare(|call| with_pattern(call, format_date));
-    FORMAT_DATE ["(DATE, STRING) -> STRING"] "The date as text." Prepare(|call| with_pattern(call, format_date));
-    FORMAT_TIME ["(TIME, STRING) -> STRING"] "The time as text."
+
+    DATEADD ["(UNIT, INT, DATE) -> DATE"]
+        "The date a number of units later."
+        Strict(|args| shift(args, 1));
+
+    DATESUB ["(UNIT, INT, DATE) -> DATE"]
+        "The date a number of units earlier."
+        Strict(|args| shift(args, -1));
+
+    DATETOSTRING ["(INT, STRING) -> STRING"]
+        "Days since 1970 as text."
+        Prepare(|call| with_pattern(call, format_date));
+
+    FORMAT_DATE ["(DATE, STRING) -> STRING"]
+        "The date as text."
+        Prepare(|call| with_pattern(call, format_date));
+
+    FORMAT_TIME ["(TIME, STRING) -> STRING"]
+        "The time as text."
         Prepare(|call| with_pattern(call, format_time));
-    FORMAT_TIMESTAMP ["(TIMESTAMP, STRING, STRING?) -> STRING"] "The timestamp as text, in a zone."
+
+    FORMAT_TIMESTAMP ["(TIMESTAMP, STRING, STRING?) -> STRING"]
+        "The timestamp as text, in a zone."
         Prepare(|call| with_pattern(call, format_timestamp));
-    FROM_DAYS ["(INT) -> DATE"] "The date a number of days after 1970-01-01." Strict(|a| date(a.int(0)));
-    FROM_UNIXTIME ["(BIGINT) -> TIMESTAMP"] "The timestamp of milliseconds since 1970."
-        Strict(|a| Ok(Value::Timestamp(a.int(0))));
-    PARSE_DATE ["(STRING, STRING) -> DATE"] "Reads a date." Prepare(|call| with_pattern(call, parse_date));
-    PARSE_TIME ["(STRING, STRING) -> TIME"] "Reads a time." Prepare(|call| with_pattern(call, parse_time));
-    PARSE_TIMESTAMP ["(STRING, STRING, STRING?) -> TIMESTAMP"] "Reads a timestamp, in a zone."
+
+    FROM_DAYS ["(INT) -> DATE"]
+        "The date a number of days after 1970-01-01."
+        Strict(|args| date(args.int(0)));
+
+    FROM_UNIXTIME ["(BIGINT) -> TIMESTAMP"]
+        "The timestamp of milliseconds since 1970."
+        Strict(|args| Ok(Value::Timestamp(args.int(0))));
+
+    PARSE_DATE ["(STRING, STRING) -> DATE"]
+        "Reads a date."
+        Prepare(|call| with_pattern(call, parse_date));
+
+    PARSE_TIME ["(STRING, STRING) -> TIME"]
+        "Reads a time."
+        Prepare(|call| with_pattern(call, parse_time));
+
+    PARSE_TIMESTAMP ["(STRING, STRING, STRING?) -> TIMESTAMP"]
+        "Reads a timestamp, in a zone."
         Prepare(|call| with_pattern(call, parse_timestamp));
-    STRINGTODATE ["(STRING, STRING) -> INT"] "Reads a date as days since 1970."
+
+    STRINGTODATE ["(STRING, STRING) -> INT"]
+        "Reads a date as days since 1970."
         Prepare(|call| with_pattern(call, parse_days));
-    STRINGTOTIMESTAMP ["(STRING, STRING, STRING?) -> BIGINT"] "Reads a timestamp as milliseconds since 1970."
+
+    STRINGTOTIMESTAMP ["(STRING, STRING, STRING?) -> BIGINT"]
+        "Reads a timestamp as milliseconds since 1970."
         Prepare(|call| with_pattern(call, parse_millis));
-    TIMEADD ["(UNIT, INT, TIME) -> TIME"] "The time a number of units later." Strict(|a| shift(a, 1));
-    TIMESTAMPADD ["(UNIT, INT, TIMESTAMP) -> TIMESTAMP"] "The timestamp a number of units later." Strict(|a| shift(a, 1));
-    TIMESTAMPSUB ["(UNIT, INT, TIMESTAMP) -> TIMESTAMP"] "The timestamp a number of units earlier."
-        Strict(|a| shift(a, -1));
-    TIMESTAMPTOSTRING ["(BIGINT, STRING, STRING?) -> STRING"] "Milliseconds since 1970 as text, in a zone."
+
+    TIMEADD ["(UNIT, INT, TIME) -> TIME"]
+        "The time a number of units later."
+        Strict(|args| shift(args, 1));
+
+    TIMESTAMPADD ["(UNIT, INT, TIMESTAMP) -> TIMESTAMP"]
+        "The timestamp a number of units later."
+        Strict(|args| shift(args, 1));
+
+    TIMESTAMPSUB ["(UNIT, INT, TIMESTAMP) -> TIMESTAMP"]
+        "The timestamp a number of units earlier."
+        Strict(|args| shift(args, -1));
+
+    TIMESTAMPTOSTRING ["(BIGINT, STRING, STRING?) -> STRING"]
+        "Milliseconds since 1970 as text, in a zone."
         Prepare(|call| with_pattern(call, format_timestamp));
-    TIMESUB ["(UNIT, INT, TIME) -> TIME"] "The time a number of units earlier." Strict(|a| shift(a, -1));
-    UNIX_DATE ["(DATE?) -> INT"] "The days since 1970 of a date, or of today."
+
+    TIMESUB ["(UNIT, INT, TIME) -> TIME"]
+        "The time a number of units earlier."
+        Strict(|args| shift(args, -1));
+
+    UNIX_DATE ["(DATE?) -> INT"]
+        "The days since 1970 of a date, or of today."
         Volatile(unix_date);
-    UNIX_TIMESTAMP ["(TIMESTAMP?) -> BIGINT"] "The milliseconds since 1970 of a timestamp, or of now."
-        Volatile(|a| Ok(if a.len() == 0 { a.env.now_ms } else { a.int(0) }.into()));
+
+    UNIX_TIMESTAMP ["(TIMESTAMP?) -> BIGINT"]
+        "The milliseconds since 1970 of a timestamp, or of now."
+        Volatile(|args| Ok(if args.len() == 0 { args.env.now_ms } else { args.int(0) }.into()));
 }
 
 fn out_of_range() -> EvalError {
@@ -48,20 +99,20 @@ fn date(days: i64) -> Outcome {
     days.try_into().map(Value::Date).map_err(|_| out_of_range())
 }
 
-fn unix_date(a: &Args<'_>) -> Outcome {
-    let days = if a.len() == 0 {
-        a.env.now_ms.div_euclid(DAY)
+fn unix_date(args: &Args<'_>) -> Outcome {
+    let days = if args.len() == 0 {
+        args.env.now_ms.div_euclid(DAY)
     } else {
-        a.int(0)
+        args.int(0)
     };
     Ok(Value::Int(days as i32))
 }
 
-fn shift(a: &Args<'_>, direction: i64) -> Outcome {
-    let millis = a.int(0).saturating_mul(a.int(1) * direction);
-    let time = a.int(2);
+fn shift(args: &Args<'_>, direction: i64) -> Outcome {
+    let millis = args.int(0).saturating_mul(args.int(1) * direction);
+    let time = args.int(2);
 
-    match a.get(2) {
+    match args.get(2) {
         Value::Date(_) => date((time * DAY).saturating_add(millis) / DAY),
         Value::Time(_) => Ok(Value::Time((time + millis % DAY).rem_euclid(DAY) as i32)),
         _ => time
@@ -79,8 +130,10 @@ fn convert_zone(call: &mut Call) -> Result<Kernel, SqlError> {
             .map(Value::Timestamp)
             .ok_or_else(out_of_range)
     };
-    Ok(kernel(move |a| {
-        from.with(a, |from| to.with(a, |to| convert(a.int(0), from, to)))
+    Ok(kernel(move |args| {
+        from.with(args, |from| {
+            to.with(args, |to| convert(args.int(0), from, to))
+        })
     }))
 }
 
@@ -94,40 +147,44 @@ fn with_pattern(
         3 => Prepared::new(&call.arguments, 2, Zone::parse)?,
         _ => Prepared::Once(Zone::utc()),
     };
-    Ok(kernel(move |a| {
-        pattern.with(a, |pattern| zone.with(a, |zone| body(pattern, zone, a)))
+    Ok(kernel(move |args| {
+        pattern.with(args, |pattern| {
+            zone.with(args, |zone| body(pattern, zone, args))
+        })
     }))
 }
 
-fn format_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    let millis = a.int(0).saturating_mul(DAY);
+fn format_date(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
+    let millis = args.int(0).saturating_mul(DAY);
     Ok(pattern.format(millis, zone, &[Unit::Date])?.into())
 }
 
-fn format_time(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    Ok(pattern.format(a.int(0), zone, &[Unit::Time])?.into())
+fn format_time(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
+    Ok(pattern.format(args.int(0), zone, &[Unit::Time])?.into())
 }
 
-fn format_timestamp(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+fn format_timestamp(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
     let units = [Unit::Date, Unit::Time, Unit::Zone];
-    Ok(pattern.format(a.int(0), zone, &units)?.into())
+    Ok(pattern.format(args.int(0), zone, &units)?.into())
 }
 
-fn parse_timestamp(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    pattern.parse(a.text(0), zone, false).map(Value::Timestamp)
+fn parse_timestamp(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
+    pattern
+        .parse(args.text(0), zone, false)
+        .map(Value::Timestamp)
 }
 
-fn parse_millis(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    pattern.parse(a.text(0), zone, false).map(Value::BigInt)
+fn parse_millis(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
+    pattern.parse(args.text(0), zone, false).map(Value::BigInt)
 }
 
-fn parse_days(pattern: &TimePattern, _: &Zone, a: &Args<'_>) -> Outcome {
-    let millis = pattern.parse_millis(a.text(0))?;
+fn parse_days(pattern: &TimePattern, _: &Zone, args: &Args<'_>) -> Outcome {
+    let millis = pattern.parse_millis(args.text(0))?;
     Ok(Value::Int(millis.div_euclid(DAY) as i32))
 }
 
-fn parse_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
-    let millis = pattern.parse(a.text(0), zone, true)?;
+fn parse_date(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
+    let millis = pattern.parse(args.text(0), zone, true)?;
     if millis % DAY == 0 {
         date(millis / DAY)
     } else {
@@ -135,13 +192,13 @@ fn parse_date(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
     }
 }
 
-fn parse_time(pattern: &TimePattern, zone: &Zone, a: &Args<'_>) -> Outcome {
+fn parse_time(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
     if pattern.needs(Unit::Date) {
         return Err(EvalError::new(
             "The pattern of a time cannot have a field of a date.",
         ));
     }
 
-    let millis = pattern.parse(a.text(0), zone, false)?;
+    let millis = pattern.parse(args.text(0), zone, false)?;
     Ok(Value::Time(millis.rem_euclid(DAY) as i32))
 }

@@ -6,17 +6,41 @@ use crate::eval::{Args, Outcome};
 use crate::{EvalError, Value};
 
 catalogue! { "URL":
-    URL_DECODE_PARAM ["(STRING) -> STRING"] "Decodes the value of a form parameter." Strict(decode_parameter);
-    URL_ENCODE_PARAM ["(STRING) -> STRING"] "Encodes the value of a form parameter."
+    URL_DECODE_PARAM ["(STRING) -> STRING"]
+        "Decodes the value of a form parameter."
+        Strict(decode_parameter);
+
+    URL_ENCODE_PARAM ["(STRING) -> STRING"]
+        "Encodes the value of a form parameter."
         Strict(encode_parameter);
-    URL_EXTRACT_FRAGMENT ["(STRING) -> STRING"] "The part after #." Strict(|a| Ok(url(a)?.fragment.map(decode).into()));
-    URL_EXTRACT_HOST ["(STRING) -> STRING"] "The host." Strict(|a| Ok(url(a)?.server().map(|(host, _)| host).into()));
-    URL_EXTRACT_PARAMETER ["(STRING, STRING) -> STRING"] "The first value of a parameter of the query."
+
+    URL_EXTRACT_FRAGMENT ["(STRING) -> STRING"]
+        "The part after #."
+        Strict(|args| Ok(url(args)?.fragment.map(decode).into()));
+
+    URL_EXTRACT_HOST ["(STRING) -> STRING"]
+        "The host."
+        Strict(|args| Ok(url(args)?.server().map(|(host, _)| host).into()));
+
+    URL_EXTRACT_PARAMETER ["(STRING, STRING) -> STRING"]
+        "The first value of a parameter of the query."
         Strict(parameter);
-    URL_EXTRACT_PATH ["(STRING) -> STRING"] "The path." Strict(|a| Ok(url(a)?.path.map(decode).into()));
-    URL_EXTRACT_PORT ["(STRING) -> INT"] "The port." Strict(|a| Ok(url(a)?.server().and_then(|(_, port)| port).into()));
-    URL_EXTRACT_PROTOCOL ["(STRING) -> STRING"] "The scheme." Strict(|a| Ok(url(a)?.scheme.into()));
-    URL_EXTRACT_QUERY ["(STRING) -> STRING"] "The part after ?." Strict(|a| Ok(url(a)?.query.map(decode).into()));
+
+    URL_EXTRACT_PATH ["(STRING) -> STRING"]
+        "The path."
+        Strict(|args| Ok(url(args)?.path.map(decode).into()));
+
+    URL_EXTRACT_PORT ["(STRING) -> INT"]
+        "The port."
+        Strict(|args| Ok(url(args)?.server().and_then(|(_, port)| port).into()));
+
+    URL_EXTRACT_PROTOCOL ["(STRING) -> STRING"]
+        "The scheme."
+        Strict(|args| Ok(url(args)?.scheme.into()));
+
+    URL_EXTRACT_QUERY ["(STRING) -> STRING"]
+        "The part after ?."
+        Strict(|args| Ok(url(args)?.query.map(decode).into()));
 }
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
@@ -45,18 +69,18 @@ fn decode(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
-fn encode_parameter(a: &Args<'_>) -> Outcome {
-    let encoded = utf8_percent_encode(a.text(0), ESCAPED).to_string();
+fn encode_parameter(args: &Args<'_>) -> Outcome {
+    let encoded = utf8_percent_encode(args.text(0), ESCAPED).to_string();
     Ok(encoded.replace(' ', "+").into())
 }
 
-fn decode_parameter(a: &Args<'_>) -> Outcome {
-    if !has_valid_escapes(a.text(0)) {
+fn decode_parameter(args: &Args<'_>) -> Outcome {
+    if !has_valid_escapes(args.text(0)) {
         return Err(EvalError::new(
             "A % must have two hexadecimal digits after it.",
         ));
     }
-    Ok(decode(&a.text(0).replace('+', " ")).into())
+    Ok(decode(&args.text(0).replace('+', " ")).into())
 }
 
 fn split_off(text: &str, mark: char) -> (&str, Option<&str>) {
@@ -65,8 +89,8 @@ fn split_off(text: &str, mark: char) -> (&str, Option<&str>) {
 }
 
 /// The error does not show the URL, which may hold a password.
-fn url<'a>(a: &Args<'a>) -> Result<Url<'a>, EvalError> {
-    parse(a.text(0)).ok_or_else(|| EvalError::new("The text is not a valid URL."))
+fn url<'a>(args: &Args<'a>) -> Result<Url<'a>, EvalError> {
+    parse(args.text(0)).ok_or_else(|| EvalError::new("The text is not a valid URL."))
 }
 
 fn parse(text: &str) -> Option<Url<'_>> {
@@ -157,14 +181,14 @@ impl<'a> Url<'a> {
     }
 }
 
-fn parameter(a: &Args<'_>) -> Outcome {
-    let Some(query) = url(a)?.query.map(decode) else {
+fn parameter(args: &Args<'_>) -> Outcome {
+    let Some(query) = url(args)?.query.map(decode) else {
         return Ok(Value::Null);
     };
 
     let found = query
         .split('&')
         .map(|parameter| split_off(parameter, '='))
-        .find(|(name, _)| *name == a.text(1));
+        .find(|(name, _)| *name == args.text(1));
     Ok(found.map(|(_, value)| value.unwrap_or_default()).into())
 }

@@ -84,8 +84,8 @@ impl<'a> With<'a> {
             (Some(name), None, _) | (None, Some(name), _) => Encoding::new(Format::parse(&name)?),
             (None, None, Some(inherited)) => inherited,
             (None, None, None) => refuse!(
-                "Statement is missing the '{side}_FORMAT' property from the WITH clause. Either provide one or set a \
-                 default via '{DEFAULT_VALUE_FORMAT}'."
+                "Statement is missing the '{side}_FORMAT' property from the WITH clause. Either \
+                 provide one or set a default via '{DEFAULT_VALUE_FORMAT}'."
             ),
         };
 
@@ -272,7 +272,11 @@ pub fn derived(
 
     if plan.kind != create.kind {
         let kind = kind_name(plan.kind);
-        refuse!(create.name.at; "Invalid result type. Your SELECT query produces a {kind}. Please use CREATE {kind} AS SELECT.");
+        refuse!(
+            create.name.at;
+            "Invalid result type. Your SELECT query produces a {kind}. Please use CREATE {kind} \
+             AS SELECT."
+        );
     } else if with.window()?.is_some() {
         refuse!("WINDOW_TYPE and WINDOW_SIZE follow from the query.");
     }

@@ -120,7 +120,13 @@ impl Catalogue {
     fn source_of_kind(&self, name: &Name, kind: SourceKind) -> Result<Arc<Source>> {
         let source = self.source(name)?;
         if source.kind != kind {
-            refuse!(name.at; "{} is a {}, not a {}.", name.text, kind_name(source.kind), kind_name(kind));
+            refuse!(
+                name.at;
+                "{} is a {}, not a {}.",
+                name.text,
+                kind_name(source.kind),
+                kind_name(kind)
+            );
         }
         Ok(source)
     }
@@ -411,7 +417,8 @@ impl Catalogue {
 
         let id = match replaced {
             Some(old) if old.plan.state != plan.state => refuse!(
-                "Cannot replace the query {}: its sources, joins, window, GROUP BY and aggregates must stay the same.",
+                "Cannot replace the query {}: its sources, joins, window, GROUP BY and aggregates \
+                 must stay the same.",
                 old.id
             ),
             Some(old) => {
@@ -482,8 +489,8 @@ impl Catalogue {
         if !is_compatible {
             refuse!(
                 target.at;
-                "Incompatible schema between results and sink. Result schema is {}. \
-                 Sink schema is {}.",
+                "Incompatible schema between results and sink. Result schema is {}. Sink schema \
+                 is {}.",
                 schema_text(&given),
                 schema_text(&wanted)
             );
@@ -505,7 +512,8 @@ impl Catalogue {
             .any(|prefix| id.starts_with(prefix));
         if !is_valid || is_reserved || self.queries.contains_key(&id) {
             refuse!(
-                "Query ID '{id}' exists already, is reserved, or is not made of up to 120 letters, digits and '_'."
+                "Query ID '{id}' exists already, is reserved, or is not made of up to 120 \
+                 letters, digits and '_'."
             );
         }
 
@@ -551,7 +559,12 @@ impl Catalogue {
             .any(|column| matches!(column.role, ColumnRole::Headers | ColumnRole::Header(_)));
 
         if source.is_read_only {
-            refuse!(name.at; "Cannot insert into the read-only {} {}.", title(source.kind).to_lowercase(), name.text);
+            refuse!(
+                name.at;
+                "Cannot insert into the read-only {} {}.",
+                title(source.kind).to_lowercase(),
+                name.text
+            );
         } else if crate::settings::is_internal(source.topic.as_str()) {
             refuse!(name.at; "Cannot insert into the read-only topic {}.", source.topic);
         } else if has_headers {
@@ -591,7 +604,12 @@ impl Catalogue {
         {
             refuse!(name.at; "Cannot delete the topic of the read-only source {}.", name.text);
         } else if delete_topic && let Some(other) = sharing {
-            refuse!(name.at; "Refusing to delete the topic {}, since {} uses it too.", source.topic, other.name);
+            refuse!(
+                name.at;
+                "Refusing to delete the topic {}, since {} uses it too.",
+                source.topic,
+                other.name
+            );
         }
 
         self.queries.retain(|_, query| query.sink.name != name.text);
@@ -610,7 +628,10 @@ impl Catalogue {
     ) -> Result<Applied> {
         let mut source = Source::clone(&*self.source_of_kind(name, kind)?);
         if self.writers(&name.text).any(|query| !query.is_insert) {
-            refuse!(name.at; "ALTER is not supported for what a query fills. Use CREATE OR REPLACE.");
+            refuse!(
+                name.at;
+                "ALTER is not supported for what a query fills. Use CREATE OR REPLACE."
+            );
         }
 
         for column in columns {
@@ -670,7 +691,8 @@ mod tests {
 
     fn create(name: &str, topic: &str) -> String {
         format!(
-            "CREATE STREAM {name} (n INT) WITH (kafka_topic='{topic}', key_format='KAFKA', value_format='JSON');"
+            "CREATE STREAM {name} (n INT) WITH (kafka_topic='{topic}', key_format='KAFKA', \
+             value_format='JSON');"
         )
     }
 

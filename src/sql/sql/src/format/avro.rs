@@ -15,7 +15,12 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
     };
     let logical = |physical, logical, class| {
         let class = format!("org.apache.kafka.connect.data.{class}");
-        json!({ "type": physical, "logicalType": logical, "connect.version": 1, "connect.name": class })
+        json!({
+            "type": physical,
+            "logicalType": logical,
+            "connect.version": 1,
+            "connect.name": class,
+        })
     };
 
     match ty {
@@ -32,7 +37,10 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
             let mut schema = logical("bytes", "decimal", "Decimal");
             schema["precision"] = json!(precision);
             schema["scale"] = json!(scale);
-            schema["connect.parameters"] = json!({ "scale": scale.to_string(), "connect.decimal.precision": precision.to_string() });
+            schema["connect.parameters"] = json!({
+                "scale": scale.to_string(),
+                "connect.decimal.precision": precision.to_string(),
+            });
             schema
         }
         SqlType::Array(element) => {
@@ -40,7 +48,12 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
         }
         SqlType::Map(key, value) => {
             let fields = [field("key", key), field("value", value)];
-            let entry = json!({ "type": "record", "name": name, "fields": fields, "connect.internal.type": "MapEntry" });
+            let entry = json!({
+                "type": "record",
+                "name": name,
+                "fields": fields,
+                "connect.internal.type": "MapEntry",
+            });
             json!({ "type": "array", "items": entry })
         }
         SqlType::Struct(fields) => {
@@ -63,7 +76,7 @@ fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Pa
     Ok(match (&of.kind, of.logical_type()) {
         (Kind::Union(branches), _) => match avro.only_branch(branches) {
             Some(only) => infer(avro, only, inference, depth)?,
-            // the text of whichever branch a record has
+            // The text of whichever branch a record has.
             None => SqlType::String,
         },
         (Kind::Bytes | Kind::Fixed(_), Some("decimal")) => {
@@ -107,7 +120,7 @@ fn is_map_entry(of: &Type) -> bool {
 /// Appends what follows the schema id.
 pub fn encode(avro: &Avro, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Parsed<()> {
     match (&avro[avro.root()].kind, value) {
-        // Confluent's serialisers write top-level bytes without their length
+        // Confluent's serialisers write top-level bytes without their length.
         (Kind::Bytes, Value::Bytes(bytes)) => out.extend_from_slice(bytes),
         (Kind::Bytes, Value::Decimal(number)) => out.extend(number.to_be_bytes()),
         _ => put(avro, avro.root(), value, ty, out)?,

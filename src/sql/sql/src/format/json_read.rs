@@ -136,7 +136,7 @@ impl<'a> Parser<'a> {
         match ty {
             SqlType::Any => self.elements(ty).map(Value::array),
             SqlType::Array(element) => self.elements(element).map(Value::array),
-            // Connect writes most maps as arrays of entries
+            // Connect writes most maps as arrays of entries.
             SqlType::Map(key, value) => {
                 let entry =
                     SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
@@ -313,7 +313,7 @@ fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
         (_, SqlType::Any) => Value::parse_number(text),
         (_, SqlType::Double) => text.parse().ok().map(Value::Double),
         (_, SqlType::Decimal { .. }) => decimal(&Decimal::parse(text)?, ty),
-        // as in ksqlDB, a fraction is cut off
+        // As in ksqlDB, a fraction is cut off.
         _ => {
             let number: f64 = text.parse().ok()?;
             if number.abs() < 9e15 {

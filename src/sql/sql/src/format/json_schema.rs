@@ -29,12 +29,19 @@ pub fn schema_of(ty: &SqlType) -> Json {
         SqlType::Timestamp => logical("integer", "int64", "Timestamp"),
         SqlType::Decimal { precision, scale } => {
             let mut schema = logical("number", "bytes", "Decimal");
-            schema["connect.parameters"] = json!({ "scale": scale.to_string(), "connect.decimal.precision": precision.to_string() });
+            schema["connect.parameters"] = json!({
+                "scale": scale.to_string(),
+                "connect.decimal.precision": precision.to_string(),
+            });
             schema
         }
         SqlType::Array(element) => json!({ "type": "array", "items": nullable(element) }),
         SqlType::Map(_, value) => {
-            json!({ "type": "object", "connect.type": "map", "additionalProperties": nullable(value) })
+            json!({
+                "type": "object",
+                "connect.type": "map",
+                "additionalProperties": nullable(value),
+            })
         }
         SqlType::Struct(fields) => {
             let properties = fields.iter().enumerate().map(|(index, field)| {

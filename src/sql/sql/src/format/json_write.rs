@@ -46,7 +46,7 @@ pub fn write(value: &Value, ty: &SqlType, times: Times, out: &mut String) {
             _ = write!(out, "{number}")
         }
         Value::Timestamp(number) if times == Times::Numbers => _ = write!(out, "{number}"),
-        // the text of a cast has no milliseconds
+        // The text of a cast has no milliseconds.
         Value::Time(ms) if ms % 1000 != 0 => {
             _ = write!(
                 out,

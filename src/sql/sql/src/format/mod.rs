@@ -173,7 +173,8 @@ impl Part {
             refuse!("The 'NONE' format can only be used when no {part} columns are defined.");
         } else if format == Format::Kafka && self.fields.len() > 1 {
             refuse!(
-                "The 'KAFKA' format only supports a single {part} column. Choose another format, such as JSON."
+                "The 'KAFKA' format only supports a single {part} column. Choose another format, \
+                 such as JSON."
             );
         }
 
@@ -192,7 +193,8 @@ impl Part {
 
             if ty.contains(&|inner| matches!(inner, SqlType::Null | SqlType::Any)) {
                 refuse!(
-                    "The type of the column {column} is unknown. Give it one with CAST(NULL AS type)."
+                    "The type of the column {column} is unknown. Give it one with CAST(NULL AS \
+                     type)."
                 );
             } else if self.is_key && ty.contains(&|inner| matches!(inner, SqlType::Map(..))) {
                 refuse!(
@@ -200,7 +202,8 @@ impl Part {
                 );
             } else if !is_supported {
                 refuse!(
-                    "The '{name}' format does not support the type {ty} of the {part} column {column}."
+                    "The '{name}' format does not support the type {ty} of the {part} column \
+                     {column}."
                 );
             }
         }

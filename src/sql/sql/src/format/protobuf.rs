@@ -75,9 +75,9 @@ impl File {
 
             if let SqlType::Decimal { precision, scale } = element {
                 self.imports.insert("confluent/meta");
-                let params = format!(
-                    r#"{{key: "precision", value: "{precision}"}}, {{key: "scale", value: "{scale}"}}"#
-                );
+                let precision = format!(r#"{{key: "precision", value: "{precision}"}}"#);
+                let scale = format!(r#"{{key: "scale", value: "{scale}"}}"#);
+                let params = format!("{precision}, {scale}");
                 _ = write!(body, " [(confluent.field_meta) = {{params: [{params}]}}]");
             }
 
@@ -188,7 +188,7 @@ fn element_type(
                 decimal(parameter(field, "precision"), parameter(field, "scale"))?
             }
             (_, Some(inner)) if is_wrapper(&message) => element_type(&inner, inference, depth)?,
-            // durations, `Any` and so on have a JSON form of their own
+            // Durations, `Any` and so on have a JSON form of their own.
             _ if message.package_name() == "google.protobuf" => SqlType::String,
             _ => sql_type(&message, inference, depth)?,
         },

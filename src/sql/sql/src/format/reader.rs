@@ -127,7 +127,7 @@ impl Reader {
     ) -> Result<bool, Unread> {
         match self.part.encoding.format {
             _ if self.wanted.is_empty() => Ok(true),
-            // as in ksqlDB, both formats read JSON with and without a schema id
+            // As in ksqlDB, both formats read JSON with and without a schema id.
             Format::Json | Format::JsonSr => {
                 let json = SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload);
                 self.read_json(json, false, row)
@@ -153,7 +153,7 @@ impl Reader {
             Format::Kafka => {
                 row[self.wanted[0].slot] = plain::read_kafka(bytes, &self.wanted[0].ty)?
             }
-            // only a topic that is queried without a definition has a column of no format
+            // Only a topic that is queried without a definition has a column of no format.
             Format::None => row[self.wanted[0].slot] = untyped(bytes, known)?,
             Format::Delimited => {
                 let fields = plain::split(

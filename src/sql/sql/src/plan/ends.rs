@@ -196,7 +196,7 @@ impl Finish {
                 blank[slot] = value;
             }
 
-            // each part of the new key that needs only the old key is known
+            // Each part of the new key that needs only the old key is known.
             keys = Row::new();
             for expr in exprs {
                 let is_known = expr.columns().iter().all(|slot| slots.contains(slot));
@@ -306,7 +306,7 @@ impl Processor<Bytes, Row> for Finish {
         record: StreamRecord<Bytes, Row>,
         context: &mut ProcessorContext<'_, Bytes, Bytes>,
     ) -> Result<(), BoxError> {
-        // neither a group nor a record without a value has the columns that name a record
+        // Neither a group nor a record without a value has the columns that name a record.
         let is_unnamed = self.plan.grouping.is_some() || record.value.is_none();
         let of_record = if is_unnamed { context.origin() } else { None };
         let of_record = of_record.map(|origin| self.around.problems.of_record(origin));

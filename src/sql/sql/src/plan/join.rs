@@ -134,10 +134,18 @@ fn sides<'a>(join: &'a Join, scope: &Scope, offset: usize) -> Result<[(&'a Expr,
         .first()
         .is_some_and(|&first| first >= offset);
     if !left_is_earlier || !right_is_new {
-        refuse!(join.on.at; "One side of the join condition must use only {}, and the other only earlier sources.",
-            alias(&join.right));
+        refuse!(
+            join.on.at;
+            "One side of the join condition must use only {}, and the other only earlier sources.",
+            alias(&join.right)
+        );
     } else if left.ty() != right.ty() {
-        refuse!(join.on.at; "Invalid join condition: types don't match: {} and {}. Use CAST.", left.ty(), right.ty());
+        refuse!(
+            join.on.at;
+            "Invalid join condition: types don't match: {} and {}. Use CAST.",
+            left.ty(),
+            right.ty()
+        );
     }
 
     Ok(sides)
@@ -161,7 +169,8 @@ fn check(
 
     let problem = match (plan.kind, source.kind) {
         _ if is_self_join => {
-            "A query cannot join two sources with the same topic or alias: self-joins are not supported"
+            "A query cannot join two sources with the same topic or alias: self-joins are not \
+             supported"
         }
         (Table, Stream) => {
             "Invalid join order: table-stream joins are not supported; only stream-table joins"
@@ -180,7 +189,8 @@ fn check(
             "Foreign-key joins must be INNER or LEFT joins"
         }
         _ if is_session(plan.window) != is_session(source.window) => {
-            "Sources can only be joined if neither has a window, or both have the same kind of window"
+            "Sources can only be joined if neither has a window, or both have the same kind of \
+             window"
         }
         _ if plan.window.is_some() && !(left_is_key && right_is_key) => {
             "Windowed sources must be joined on their keys"
@@ -233,7 +243,11 @@ fn add(
     let left_stays = left_is_key && plan.codec.is_same(&codec);
     let right_stays = right_is_key && right_codec.is_same(&codec);
     if plan.window.is_some() && !(left_stays && right_stays) {
-        refuse!(join.at; "Windowed sources can only be joined if their keys have the same format, without a registry.");
+        refuse!(
+            join.at;
+            "Windowed sources can only be joined if their keys have the same format, without a \
+             registry."
+        );
     } else if !right_stays {
         right.rekey = Some(rekey(Scope::new(own_columns).bind(right_expr)?));
     }
@@ -258,7 +272,7 @@ fn add(
         keys.sort_by_key(|key| !is_column(key));
 
         if !is_column(&keys[0]) || join.kind == JoinKind::Full {
-            // the key of an earlier join can no longer be named
+            // The key of an earlier join can no longer be named.
             for column in columns.iter_mut() {
                 if column.qualifier.is_none() {
                     column.name.push('\0');

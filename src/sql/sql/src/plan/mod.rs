@@ -271,7 +271,10 @@ impl Plan {
         } else if purpose == Purpose::Persistent && query.group_by.is_empty() {
             refuse!(calls[0].at; "Use of the aggregate {} requires a GROUP BY clause.", calls[0]);
         } else if purpose != Purpose::Scan && calls.is_empty() {
-            refuse!(query.at; "GROUP BY requires aggregate functions in either the SELECT or HAVING clause.");
+            refuse!(
+                query.at;
+                "GROUP BY requires aggregate functions in either the SELECT or HAVING clause."
+            );
         } else if self.kind == SourceKind::Table
             && let Some(window) = query.window
         {
@@ -290,7 +293,11 @@ impl Plan {
         for call in &calls {
             let aggregate = scope.bind_aggregate(call)?;
             if self.kind == SourceKind::Table && !aggregate.can_undo() {
-                refuse!(call.at; "The aggregation function {call} cannot be applied to a table source, only to a stream.");
+                refuse!(
+                    call.at;
+                    "The aggregation function {call} cannot be applied to a table source, only to \
+                     a stream."
+                );
             }
             columns.push(((*call).clone(), aggregate.ty().clone()));
             aggregates.push(aggregate);
@@ -422,7 +429,8 @@ impl Plan {
                     Vec::from_iter(key.iter().map(Expr::to_string)).join(" or ")
                 ),
                 _ => refuse!(
-                    "The projection contains the key column {} more than once. Use AS_VALUE to copy it into the value.",
+                    "The projection contains the key column {} more than once. Use AS_VALUE to \
+                     copy it into the value.",
                     key[0]
                 ),
             }

@@ -47,7 +47,7 @@ impl TimeReader {
         let may_have_id_in_header = self.uses_registry && value.and_then(SchemaId::split).is_none();
         match self.reader.read(raw, &self.known, &mut row) {
             Ok(_) => row[0].as_i64().unwrap_or(timestamp),
-            // it will be skipped, and must not hold back the records behind it
+            // It will be skipped, and must not hold back the records behind it.
             Err(Unread::Invalid(_)) if !may_have_id_in_header => 0,
             Err(_) => timestamp,
         }
@@ -104,7 +104,7 @@ impl InputOrder {
             _ => record.timestamp.get(),
         };
 
-        // a record that will be skipped must not hold back those behind it
+        // A record that will be skipped must not hold back those behind it.
         if time > self.limits.nearest_timestamp(time, now_ms) {
             time = i64::MIN;
         }

@@ -145,7 +145,8 @@ impl RowReader {
                 && let Some(problems) = &self.problems
             {
                 problems.report(format_args!(
-                    "{}-{} offset {} does not parse, so its fields are NULL (ROWVAL shows it): {why}",
+                    "{}-{} offset {} does not parse, so its fields are NULL (ROWVAL shows it): \
+                     {why}",
                     topic.name, record.partition, record.offset
                 ));
             }

@@ -122,7 +122,7 @@ fn name_of(expr: &Expr, plan: &Plan, scope: &Scope, names: &mut ColumnNames) -> 
                     _ => column.name.clone(),
                 }
             }
-            // the bounds of the query's own window, or a mistake that binding reports
+            // The bounds of the query's own window, or a mistake that binding reports.
             Err(_) => name.text.clone(),
         },
         ExprKind::Field { field, .. } if is_topic => field.written.clone(),
@@ -189,7 +189,10 @@ pub fn resolve_aliases(
     let mut repeat = |item: &Expr| {
         repeated += item.to_string().len();
         if repeated > REPEATED_BYTES_MAX {
-            refuse!(item.at; "The query repeats more than {REPEATED_BYTES_MAX} bytes of its select list.");
+            refuse!(
+                item.at;
+                "The query repeats more than {REPEATED_BYTES_MAX} bytes of its select list."
+            );
         }
         Ok::<_, crate::Error>(item.clone())
     };
@@ -280,7 +283,10 @@ pub fn bind(items: &[(String, Expr)], keys: &[Vec<Expr>], scope: &Scope) -> Resu
         let bound = scope.bind(expr)?;
         constants += bound.as_constant().map_or(0, Value::size);
         if constants > CONSTANT_BYTES_MAX {
-            refuse!(expr.at; "The constants of the select list have more than {CONSTANT_BYTES_MAX} bytes.");
+            refuse!(
+                expr.at;
+                "The constants of the select list have more than {CONSTANT_BYTES_MAX} bytes."
+            );
         }
 
         let key = chosen

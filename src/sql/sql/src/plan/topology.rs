@@ -85,7 +85,7 @@ pub fn topology(
     let flow = parts.filter(flow);
     let results = match (&plan.grouping, flow) {
         (Some(grouping), flow) => parts.group(flow, grouping)?,
-        // for a client, a record without a value would be a deleted row
+        // For a client, a record without a value would be a deleted row.
         (None, Flow::Stream(stream)) if matches!(target, Target::Client) => {
             stream.filter_values(|_| true)
         }
@@ -111,7 +111,7 @@ pub fn topology(
 /// The record that has led to a row of a repartition topic. For a joined row, it is that of the
 /// first input.
 fn trace(plan: &Plan, topic: &str, row: &Row) -> Option<Origin> {
-    // the repartition topic of one input has only the columns of that
+    // The repartition topic of one input has only the columns of that.
     let own_topic = topic
         .strip_suffix("-repartition")
         .and_then(|name| name.rsplit_once("-Source-"));
@@ -161,7 +161,7 @@ impl Parts {
 
         let mut records = builder.stream(source.topic.as_str(), Serde::bytes(), Serde::bytes());
         if let Some(time) = TimeReader::new(&self.plan, source, known)? {
-            // a task takes the records of its inputs in the order of this time
+            // A task takes the records of its inputs in the order of this time.
             records = records.timestamps(move |key, value, timestamp| {
                 time.read(
                     key.map(|key| &key[..]),
@@ -171,8 +171,8 @@ impl Parts {
             });
         }
 
-        // windowed keys cannot be repartitioned, and a table that is not joined stays in its
-        // partitions
+        // Windowed keys cannot be repartitioned, and a table that is not joined stays in its
+        // partitions.
         let is_stored =
             rekey.is_none() && (source.kind == SourceKind::Table || source.window.is_some());
         if is_stored
@@ -334,7 +334,7 @@ impl Parts {
                 return state;
             };
 
-            // the order of rows for EARLIEST_BY_OFFSET and LATEST_BY_OFFSET, when sessions merge
+            // The order of rows for EARLIEST_BY_OFFSET and LATEST_BY_OFFSET, when sessions merge.
             env.offset = row.get(2).and_then(Value::as_i64).unwrap_or(0);
             if state.is_empty() {
                 state = grouping.start(around.problems.eval_all(&grouping.keys, row, &env));

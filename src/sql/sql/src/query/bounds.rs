@@ -104,7 +104,7 @@ impl Bounds {
         }
 
         if source.kind == SourceKind::Table {
-            // a later record replaces a row, also if it does not match itself
+            // A later record replaces a row, also if it does not match itself.
             for slot in [TIME, OFFSET] {
                 let [_, high] = &mut ranges[slot];
                 *high = i64::MAX;

@@ -126,7 +126,7 @@ impl Run<'_> {
 
         limits.timestamp_after_max_ms = 0;
         for input in &plan.inputs {
-            // a user who may not read the settings gets the default
+            // A user who may not read the settings gets the default.
             let settings = self
                 .cluster
                 .client

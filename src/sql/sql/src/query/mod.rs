@@ -125,7 +125,8 @@ pub async fn plan(
         return Ok((catalogue.plan(query, purpose)?, Vec::new()));
     }
 
-    // the error for an unknown name suggests others
+    // The error for an unknown name suggests others, so it may know only those that the user may
+    // see.
     let catalogue = &permissions::visible(&cluster.caller, catalogue).await?;
     if !query.joins.is_empty() {
         topic::require_declared(query, cluster.topics().await?.keys(), catalogue)?;

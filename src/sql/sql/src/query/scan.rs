@@ -134,7 +134,7 @@ impl Run<'_> {
             &env,
         );
 
-        // other writers may partition and spell keys differently
+        // Other writers may partition and spell keys differently.
         if source.kind == SourceKind::Stream
             || self.catalogue.writers(&source.name).next().is_none()
         {
@@ -157,7 +157,8 @@ impl Run<'_> {
             .sum();
         self.send_columns(&plan).await;
 
-        // in a copy, keys are equal only if their bytes are, and it starts where the partition does
+        // In a copy, keys are equal only if their bytes are, and it starts where the partition
+        // does.
         let is_whole = *bounds.time.start() <= 0 && *bounds.offset.start() <= 0;
         let is_copied = source.kind == SourceKind::Table
             && source.key.format.in_registry().is_none()

@@ -304,7 +304,7 @@ impl Scanner {
         self.held.unsorted += size(&entry);
         self.unsorted.push(entry);
 
-        // with a limit, only the best rows so far are kept
+        // With a limit, only the best rows so far are kept.
         if let Some(limit) = self.plan.limit
             && self.unsorted.len() as u64 / 2 >= limit.max(256)
         {

@@ -166,8 +166,8 @@ impl Tasks {
                 })
             })
         };
-        // a processor fails only if the registry does not answer, and that is no fault of the
-        // record
+        // A processor fails only if the registry does not answer, and that is no fault of the
+        // record.
         let on_error = ErrorPolicy {
             processing: OnError::Fail,
             ..ErrorPolicy::always(OnError::Continue)

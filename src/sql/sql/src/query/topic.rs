@@ -43,7 +43,11 @@ pub fn find<'a>(
             Err(error.suggest(&name.written, names).into())
         }
         [first, second, ..] => {
-            refuse!(name.at; "{} could be the topic {first} or {second}. Write it exactly.", name.written)
+            refuse!(
+                name.at;
+                "{} could be the topic {first} or {second}. Write it exactly.",
+                name.written
+            )
         }
     }
 }
@@ -56,8 +60,13 @@ pub fn require_declared<'a>(
 ) -> Result<()> {
     for name in inputs(query).filter(|name| !catalogue.sources.contains_key(&name.text)) {
         if let Ok(topic) = find(name, topics.clone(), catalogue) {
-            refuse!(name.at; "{topic} is a topic, but joins and persistent queries read only streams and tables. \
-                Declare its columns first: CREATE STREAM {} (...) WITH (kafka_topic='{topic}', value_format=...).", name);
+            refuse!(
+                name.at;
+                "{topic} is a topic, but joins and persistent queries read only streams and \
+                 tables. Declare its columns first: CREATE STREAM {} (...) WITH \
+                 (kafka_topic='{topic}', value_format=...).",
+                name
+            );
         }
     }
     Ok(())
@@ -137,7 +146,12 @@ pub async fn define(
         if !name.quoted
             && let Some(meant) = closest(&name.written, sampled)
         {
-            refuse!(name.at; "No sampled record of {topic} has the field {0}. Did you mean {meant}? If not, write `{0}`.", name.written);
+            refuse!(
+                name.at;
+                "No sampled record of {topic} has the field {0}. Did you mean {meant}? If not, \
+                 write `{0}`.",
+                name.written
+            );
         }
 
         unsampled.push(first + fields.len());

@@ -138,7 +138,7 @@ impl Sandbox {
             headers: Vec::new(),
         };
         self.send(&source.topic, record)?;
-        // as on a server, the next row gets a later time
+        // As on a server, the next row gets a later time.
         self.memory.tick();
         Ok(())
     }
@@ -161,7 +161,7 @@ impl Sandbox {
     fn change(&mut self, parsed: &Parsed) -> Result<()> {
         let properties = self.properties();
         if let Statement::CreateSource(create) = &parsed.statement {
-            // without PARTITIONS, the statement expects a topic that something else has created
+            // Without PARTITIONS, the statement expects a topic that something else has created.
             let source = define::declared(create, "", &properties)?;
             if source.options.partitions.is_none() {
                 let topic = NewTopic::new(
@@ -174,7 +174,7 @@ impl Sandbox {
         }
 
         let prepared = now(prepare(&self.around, &self.catalogue, parsed, &properties))?;
-        // a server does not log such a statement, and the ids of queries count those in the log
+        // A server does not log such a statement, and the ids of queries count those in the log.
         if prepared.expected.is_skipped {
             return Ok(());
         }

@@ -127,7 +127,7 @@ impl Sandbox {
         };
         *running.positions.entry(partition.clone()).or_default() += 1;
 
-        // a server keeps its stores on the disk, so they have no limit
+        // A server keeps its stores on the disk, so they have no limit.
         let mut limits = Limits::new(&query.command.properties, None);
         limits.memory = usize::MAX;
         let mut outputs = Vec::new();

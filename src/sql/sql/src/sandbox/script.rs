@@ -22,8 +22,8 @@ impl Sandbox {
     /// `depth` counts the scripts that have led to this one.
     pub(super) fn run_script(&mut self, script: &str, depth: usize) -> Result<Vec<Vec<String>>> {
         let mut rows = Vec::new();
-        // each statement is parsed in its turn, since another script may define its variables and
-        // types
+        // Each statement is parsed in its turn, since another script may define its variables and
+        // types.
         for (line, text) in statements(script)? {
             let outcome = self.run_statement(text, depth);
             rows.extend(outcome.map_err(|error| placed(error, script, line, text))?);
@@ -113,7 +113,10 @@ impl Sandbox {
             | Statement::DropConnector { .. }
             | Statement::Print { .. } => {}
             _ => {
-                refuse!(parsed.at; "This statement needs a cluster, so it cannot stand in a test file.")
+                refuse!(
+                    parsed.at;
+                    "This statement needs a cluster, so it cannot stand in a test file."
+                )
             }
         }
 
@@ -121,7 +124,7 @@ impl Sandbox {
     }
 
     fn check_query(&self, query: &Query) -> Result<()> {
-        // any other name may be a topic of the cluster
+        // Any other name may be a topic of the cluster.
         if crate::catalogue::inputs(query)
             .all(|name| self.catalogue.sources.contains_key(&name.text))
         {
@@ -144,7 +147,7 @@ impl Sandbox {
         let services = &*self.around.services;
 
         let problem = match now(services.topic(&topic_name(topic)?))? {
-            // no connector runs here, so the script is taken at its word
+            // No connector runs here, so the script is taken at its word.
             None if exists && self.has_source_connector => {
                 let new = NewTopic::new(topic, partitions.unwrap_or(1), replicas.unwrap_or(1));
                 return now(services.create_topic(new));

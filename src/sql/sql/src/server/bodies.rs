@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use crate::error::{Error, Result};
 
 pub fn json_of(body: &[u8]) -> Result<Json> {
-    // `curl --data-binary @FILE` sends a file as its editor has saved it
+    // `curl --data-binary @FILE` sends a file as its editor has saved it.
     let text = milena_text::encoding::decode(body)
         .map_err(|error| Error::new(format!("The request is not valid JSON: {error}.")))?;
     serde_json::from_str(&text)

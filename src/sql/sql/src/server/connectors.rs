@@ -138,7 +138,12 @@ impl Server {
                 .as_str()
                 .unwrap_or("UNASSIGNED");
             let state = format!("{state} ({running}/{} tasks RUNNING)", tasks.len());
-            connectors.push(json!({ "name": name, "type": info["type"], "className": info["config"]["connector.class"], "state": state }));
+            connectors.push(json!({
+                "name": name,
+                "type": info["type"],
+                "className": info["config"]["connector.class"],
+                "state": state,
+            }));
         }
         Ok(json!({ "@type": "connector_list", "connectors": connectors }))
     }
@@ -151,7 +156,11 @@ impl Server {
 
         let mut plugins = Vec::new();
         for plugin in all.as_array().into_iter().flatten() {
-            plugins.push(json!({ "className": plugin["class"], "type": plugin["type"], "version": plugin["version"] }));
+            plugins.push(json!({
+                "className": plugin["class"],
+                "type": plugin["type"],
+                "version": plugin["version"],
+            }));
         }
         Ok(json!({ "@type": "connector_plugins_list", "connectorsPlugins": plugins }))
     }
@@ -184,8 +193,12 @@ impl Server {
         }
 
         let class = &info["config"]["connector.class"];
-        Ok(
-            json!({ "@type": "connector_description", "connectorClass": class, "status": status, "sources": sources, "topics": topics }),
-        )
+        Ok(json!({
+            "@type": "connector_description",
+            "connectorClass": class,
+            "status": status,
+            "sources": sources,
+            "topics": topics,
+        }))
     }
 }

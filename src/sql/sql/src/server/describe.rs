@@ -78,21 +78,40 @@ pub fn function(name: &Name) -> Result<Json> {
     for (types, result) in info.variants() {
         let mut arguments = Vec::new();
         for ty in types {
-            arguments.push(json!({ "name": "", "type": ty, "description": "", "isVariadic": ty.ends_with("...") }));
+            arguments.push(json!({
+                "name": "",
+                "type": ty,
+                "description": "",
+                "isVariadic": ty.ends_with("..."),
+            }));
         }
         variants.push(json!({ "arguments": arguments, "returnType": result, "description": "" }));
     }
 
-    Ok(
-        json!({ "@type": "describe_function", "name": info.name, "description": info.description, "author": "Milena", "version": "", "path": "internal", "type": function_kind(info), "functions": variants }),
-    )
+    Ok(json!({
+        "@type": "describe_function",
+        "name": info.name,
+        "description": info.description,
+        "author": "Milena",
+        "version": "",
+        "path": "internal",
+        "type": function_kind(info),
+        "functions": variants,
+    }))
 }
 
 fn list_sources(kind: SourceKind, catalogue: &Catalogue) -> Json {
     let mut sources = Vec::new();
     for source in catalogue.sources.values() {
         if source.kind == kind {
-            sources.push(json!({ "type": kind_name(kind), "name": source.name, "topic": source.topic.as_str(), "keyFormat": source.key.format.name(), "valueFormat": source.value.format.name(), "isWindowed": source.window.is_some() }));
+            sources.push(json!({
+                "type": kind_name(kind),
+                "name": source.name,
+                "topic": source.topic.as_str(),
+                "keyFormat": source.key.format.name(),
+                "valueFormat": source.value.format.name(),
+                "isWindowed": source.window.is_some(),
+            }));
         }
     }
 
@@ -107,7 +126,7 @@ fn list_sources(kind: SourceKind, catalogue: &Catalogue) -> Json {
 async fn list_topics(cluster: &Cluster, all: bool, extended: bool) -> Result<Json> {
     let client = &cluster.client;
 
-    // for each topic, the groups that have offsets in it
+    // For each topic, the groups that have offsets in it.
     let mut groups = BTreeMap::<_, BTreeSet<String>>::new();
     if extended {
         let listed = client.list_groups(&GroupFilter::default()).await?;
@@ -189,7 +208,11 @@ impl Server {
             Show::Functions => {
                 let mut all = Vec::new();
                 for info in functions() {
-                    all.push(json!({ "name": info.name, "type": function_kind(info), "category": info.category }));
+                    all.push(json!({
+                        "name": info.name,
+                        "type": function_kind(info),
+                        "category": info.category,
+                    }));
                 }
                 json!({ "@type": "function_names", "functions": all })
             }
@@ -237,10 +260,20 @@ impl Server {
 
         let mut properties = Vec::new();
         for (key, value) in &all {
-            properties.push(json!({ "name": full(key), "scope": "KSQL", "value": value, "editable": crate::settings::check_key(key).is_ok() }));
+            properties.push(json!({
+                "name": full(key),
+                "scope": "KSQL",
+                "value": value,
+                "editable": crate::settings::check_key(key).is_ok(),
+            }));
         }
         let overwritten = Vec::from_iter(session.properties.keys().map(|key| full(key)));
-        json!({ "@type": "properties", "properties": properties, "defaultProperties": [], "overwrittenProperties": overwritten })
+        json!({
+            "@type": "properties",
+            "properties": properties,
+            "defaultProperties": [],
+            "overwrittenProperties": overwritten,
+        })
     }
 
     fn running(&self, query: &Persistent) -> Option<Arc<Running>> {
@@ -263,8 +296,13 @@ impl Server {
     fn running_query(&self, query: &Persistent) -> Json {
         let (state, _) = self.state(query);
         json!({
-            "id": query.id, "queryString": query.command.statement, "sinks": [query.sink.name], "queryType": "PERSISTENT",
-            "sinkKafkaTopics": [query.sink.topic.as_str()], "statusCount": { state: 1 }, "state": state,
+            "id": query.id,
+            "queryString": query.command.statement,
+            "sinks": [query.sink.name],
+            "queryType": "PERSISTENT",
+            "sinkKafkaTopics": [query.sink.topic.as_str()],
+            "statusCount": { state: 1 },
+            "state": state,
         })
     }
 
@@ -295,7 +333,8 @@ impl Server {
 
             if let Some((count, first)) = running.problems.summary() {
                 errors += &format!(
-                    "{}: {count} records or expressions failed on this server; the first: {first}\n",
+                    "{}: {count} records or expressions failed on this server; the first: \
+                     {first}\n",
                     query.id
                 );
                 for (number, problem) in running.problems.latest_after(1) {
@@ -311,14 +350,26 @@ impl Server {
         let constraints = Json::from_iter(readers().map(|query| query.sink.name.as_str()));
 
         Ok(json!({
-            "name": source.name, "type": kind_name(source.kind), "topic": source.topic.as_str(), "statement": source.statement,
-            "windowType": source.window.map(|window| window.name()), "fields": Json::from_iter(source.columns.iter().map(field_info)),
-        "readQueries": read_queries, "writeQueries": write_queries,
-            "timestamp": source.timestamp.as_ref().map_or("", |column| &column.name), "extended": extended,
-            "keyFormat": source.key.format.name(), "valueFormat": source.value.format.name(), "partitions": partitions,
-            "replication": replicas, "statistics": statistics, "errorStats": errors, "queryOffsetSummaries": [],
-        "sourceConstraints": constraints,
-            "clusterStatistics": [], "clusterErrorStats": [],
+            "name": source.name,
+            "type": kind_name(source.kind),
+            "topic": source.topic.as_str(),
+            "statement": source.statement,
+            "windowType": source.window.map(|window| window.name()),
+            "fields": Json::from_iter(source.columns.iter().map(field_info)),
+            "readQueries": read_queries,
+            "writeQueries": write_queries,
+            "timestamp": source.timestamp.as_ref().map_or("", |column| &column.name),
+            "extended": extended,
+            "keyFormat": source.key.format.name(),
+            "valueFormat": source.value.format.name(),
+            "partitions": partitions,
+            "replication": replicas,
+            "statistics": statistics,
+            "errorStats": errors,
+            "queryOffsetSummaries": [],
+            "sourceConstraints": constraints,
+            "clusterStatistics": [],
+            "clusterErrorStats": [],
         }))
     }
 
@@ -380,9 +431,20 @@ impl Server {
         let steps = String::from_iter(plan.steps.iter().flat_map(|step| [" > ", step, "\n"]));
 
         Ok(json!({
-            "id": "", "statementText": text, "windowType": plan.window.map(|window| window.name()), "sinks": [],
-        "fields": fields, "topology": topology, "queryType": "PUSH", "sources": sources, "queryErrors": [], "executionPlan": steps,
-            "overriddenProperties": {}, "ksqlHostQueryStatus": {}, "tasksMetadata": [], "consumerGroupId": "",
+            "id": "",
+            "statementText": text,
+            "windowType": plan.window.map(|window| window.name()),
+            "sinks": [],
+            "fields": fields,
+            "topology": topology,
+            "queryType": "PUSH",
+            "sources": sources,
+            "queryErrors": [],
+            "executionPlan": steps,
+            "overriddenProperties": {},
+            "ksqlHostQueryStatus": {},
+            "tasksMetadata": [],
+            "consumerGroupId": "",
         }))
     }
 

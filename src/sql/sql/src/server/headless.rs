@@ -176,7 +176,11 @@ impl Server {
             return Ok(None);
         }
         if create.read_only {
-            refuse!(create.name.at; "{} exists with another definition, and a SOURCE cannot be replaced.", old.name);
+            refuse!(
+                create.name.at;
+                "{} exists with another definition, and a SOURCE cannot be replaced.",
+                old.name
+            );
         }
 
         let replacement = CreateSource {

@@ -86,7 +86,7 @@ impl Inserts {
 
             let rows = select! { () = body.closed() => return, rows = more.read() => rows };
 
-            // a permission can be revoked while the request lasts
+            // A permission can be revoked while the request lasts.
             let allowed = self
                 .caller
                 .require(&[Need::topic(Operation::Write, &self.source.topic)])
@@ -148,7 +148,12 @@ impl Inserts {
             Err(error) => {
                 let (_, entity) = error_entity(&error);
                 let code = &entity["error_code"];
-                json!({ "status": "error", "seq": sequence, "error_code": code, "message": error.to_string() })
+                json!({
+                    "status": "error",
+                    "seq": sequence,
+                    "error_code": code,
+                    "message": error.to_string(),
+                })
             }
         };
         format!("{ack}\n")

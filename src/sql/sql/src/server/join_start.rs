@@ -29,7 +29,7 @@ const LONG_WAIT: Duration = Duration::from_secs(10);
 fn depends_on_order(query: &Persistent, config: &StreamsConfig) -> bool {
     let joins_stream =
         query.plan.inputs.len() > 1 && query.plan.inputs[0].source.kind == SourceKind::Stream;
-    // with max.task.idle.ms=-1, the user has asked not to wait
+    // With max.task.idle.ms=-1, the user has asked not to wait.
     joins_stream && config.max_task_idle.is_some()
 }
 

@@ -196,7 +196,8 @@ impl Server {
     ) -> Result<()> {
         if query.command.foreign_query_id.is_some() && query.plan.has_state() {
             refuse!(
-                "ksqlDB started this query, and its state cannot be taken over. Drop its sink and create it again."
+                "ksqlDB started this query, and its state cannot be taken over. Drop its sink and \
+                 create it again."
             );
         }
 

@@ -162,13 +162,19 @@ impl Server {
     fn statuses(&self) -> Map<String, Json> {
         let mut statuses = Map::new();
         self.log.outcomes.with_now(|outcomes| {
-        for (id, outcome) in outcomes.values() {
-        let status = match outcome {
-        Ok(applied) => json!({ "status": "SUCCESS", "message": applied.message, "queryId": applied.query_id }),
-        Err(error) => json!({ "status": "ERROR", "message": error.to_string(), "queryId": null }),
-        };
-        statuses.insert(id.clone(), status);
-        }
+            for (id, outcome) in outcomes.values() {
+                let status = match outcome {
+                    Ok(applied) => json!({
+                        "status": "SUCCESS",
+                        "message": applied.message,
+                        "queryId": applied.query_id,
+                    }),
+                    Err(error) => {
+                        json!({ "status": "ERROR", "message": error.to_string(), "queryId": null })
+                    }
+                };
+                statuses.insert(id.clone(), status);
+            }
         });
         statuses
     }
@@ -199,7 +205,12 @@ impl Server {
 
         Ok(match path {
             [] | ["info"] => {
-                let info = json!({ "version": VERSION, "kafkaClusterId": cluster, "ksqlServiceId": service, "serverStatus": "RUNNING" });
+                let info = json!({
+                    "version": VERSION,
+                    "kafkaClusterId": cluster,
+                    "ksqlServiceId": service,
+                    "serverStatus": "RUNNING",
+                });
                 Some(json!({ "KsqlServerInfo": info }))
             }
             ["v1", "metadata"] => Some(json!({ "version": VERSION, "clusterId": id })),
@@ -236,7 +247,7 @@ impl Server {
 
         let caller = Caller::of(request);
         if target.segments().first() == Some(&"status") {
-            // the outcomes of all users' statements
+            // The outcomes of all users' statements.
             caller
                 .require(&[Need::cluster(Operation::Describe)])
                 .await?;
@@ -245,26 +256,27 @@ impl Server {
         match (request.method().as_str(), &target.segments()[..]) {
             ("GET", ["healthcheck"]) => Ok(self.health().await),
             ("GET", ["chc", "live"]) => Ok(reply(StatusCode::OK, &json!({}))),
-            _ if !self.is_ready() => {
-                Err(Error::Unavailable("The server is starting or stopping.".to_owned()))
-            }
+            _ if !self.is_ready() => Err(Error::Unavailable(
+                "The server is starting or stopping.".to_owned(),
+            )),
             ("GET", path) => match self.about(path).await? {
-            Some(body) => Ok(reply(StatusCode::OK, &body)),
-            None => Ok(not_found()),
+                Some(body) => Ok(reply(StatusCode::OK, &body)),
+                None => Ok(not_found()),
             },
             _ if self.settings.queries_file.is_some() => Ok(self.refusal(
                 StatusCode::FORBIDDEN,
-                "This server runs the statements of ksql.queries.file, and takes none from clients.",
+                "This server runs the statements of ksql.queries.file, and takes none from \
+                 clients.",
             )),
             ("POST", ["ksql"]) => self.ksql(request.body(), caller).await,
             ("POST", ["query"]) => self.query(request.body(), caller, Shape::Entities).await,
             ("POST", ["query-stream"]) => {
                 let shape = if accepted.starts_with("application/json") {
-                Shape::Array
+                    Shape::Array
                 } else if accepted.starts_with("application/vnd.ksql.v1+json") {
-                Shape::Entities
+                    Shape::Entities
                 } else {
-                Shape::Delimited
+                    Shape::Delimited
                 };
                 self.query(request.body(), caller, shape).await
             }

@@ -145,11 +145,19 @@ impl Server {
 
         let mut queries = Vec::new();
         self.transient.with_now(|all| {
-        for (id, query) in all.iter() {
-        if sees_all || query.caller.principal() == caller.principal() {
-        queries.push(json!({ "id": id, "queryString": query.text, "sinks": [], "sinkKafkaTopics": [], "queryType": "PUSH", "statusCount": { "RUNNING": 1 }, "state": "RUNNING" }));
-        }
-        }
+            for (id, query) in all.iter() {
+                if sees_all || query.caller.principal() == caller.principal() {
+                    queries.push(json!({
+                        "id": id,
+                        "queryString": query.text,
+                        "sinks": [],
+                        "sinkKafkaTopics": [],
+                        "queryType": "PUSH",
+                        "statusCount": { "RUNNING": 1 },
+                        "state": "RUNNING",
+                    }));
+                }
+            }
         });
         Ok(queries)
     }

@@ -116,7 +116,10 @@ impl Server {
             }
             Statement::DescribeFunction(name) => super::describe::function(name)?,
             Statement::Query(_) | Statement::Print { .. } => {
-                refuse!(parsed.at; "SELECT and PRINT must be sent to the endpoint /query or /query-stream.")
+                refuse!(
+                    parsed.at;
+                    "SELECT and PRINT must be sent to the endpoint /query or /query-stream."
+                )
             }
             Statement::RunScript(_) => {
                 refuse!(parsed.at; "RUN SCRIPT reads a file of the client. Use `milena sql`.")
@@ -157,7 +160,10 @@ impl Server {
                 self.explain(&inner, &cluster, catalogue, session).await
             }
             _ => {
-                refuse!(parsed.at; "This statement is only for test files. Run them with `milena sql --test`.")
+                refuse!(
+                    parsed.at;
+                    "This statement is only for test files. Run them with `milena sql --test`."
+                )
             }
         }
     }
@@ -213,7 +219,12 @@ impl Server {
         let mut prepared = prepared?;
         let status = |message: &str, query: Option<&str>, sequence: i64| {
             let status = json!({ "status": "SUCCESS", "message": message, "queryId": query });
-            json!({ "@type": "currentStatus", "commandId": id, "commandStatus": status, "commandSequenceNumber": sequence })
+            json!({
+                "@type": "currentStatus",
+                "commandId": id,
+                "commandStatus": status,
+                "commandSequenceNumber": sequence,
+            })
         };
 
         if prepared.expected.is_skipped {

@@ -121,7 +121,11 @@ fn type_text(schema: &Json) -> String {
 
 fn fields(of: &Json) -> Vec<Event> {
     let rows = items(&of["fields"]).map(|field| {
-    json!({ "field": field["name"], "type": type_text(&field["schema"]), "part": text(&field["type"]) })
+        json!({
+            "field": field["name"],
+            "type": type_text(&field["schema"]),
+            "part": text(&field["type"]),
+        })
     });
     table(&["field", "type", "part"], rows)
 }

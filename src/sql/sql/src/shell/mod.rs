@@ -114,7 +114,7 @@ impl Shell {
             ..Context::default()
         };
 
-        // this fails for the names of types, which only the catalogue has
+        // This fails for the names of types, which only the catalogue has.
         let statement =
             parse(text, &context).map(|mut all| all.pop().map(|parsed| parsed.statement));
         let wait = match &statement {

@@ -16,14 +16,19 @@ const MEDIA_TYPE: &str = "application/vnd.ksql.v1+json";
 const LINE_BYTES_MAX: usize = 256 << 20;
 
 fn body(text: &str, session: &Session) -> Option<(&'static str, Bytes)> {
-    let request = json!({ "ksql": text, "streamsProperties": session.properties, "sessionVariables": session.variables });
+    let request = json!({
+        "ksql": text,
+        "streamsProperties": session.properties,
+        "sessionVariables": session.variables,
+    });
     Some((MEDIA_TYPE, request.to_string().into()))
 }
 
 fn unreachable(error: HttpError) -> Error {
     Error::Unavailable(match error {
         HttpError::Unsent(..) => format!(
-            "{error}. This statement needs a server: start `milena sql-server`, or name one with --server."
+            "{error}. This statement needs a server: start `milena sql-server`, or name one with \
+             --server."
         ),
         _ => error.to_string(),
     })

@@ -61,7 +61,7 @@ fn line(line: &str) -> Outcome<Line<'_>> {
                 let value = parser
                     .value(&SqlType::String)?
                     .as_str()
-                    .map(|it| Bytes::from(it.to_owned()));
+                    .map(|text| Bytes::from(text.to_owned()));
                 it.headers.push(Header {
                     key: Bytes::copy_from_slice(key),
                     value,
@@ -130,8 +130,8 @@ impl Case {
             .catalogue
             .sources
             .values()
-            .find(|it| it.topic.as_str() == topic)
-            .map(|it| Source::clone(it))
+            .find(|source| source.topic.as_str() == topic)
+            .map(|source| Source::clone(source))
     }
 
     fn send(&mut self, it: Line) -> Outcome {
@@ -185,7 +185,7 @@ impl Case {
         let key = source
             .window
             .and_then(|window| window.split(record.key.as_ref()?))
-            .map(|it| it.0)
+            .map(|entry| entry.0)
             .or(record.key.as_deref());
 
         let parts = [
@@ -222,7 +222,7 @@ impl Case {
                     || part
                         .fields
                         .iter()
-                        .any(|it| it.name.as_bytes().eq_ignore_ascii_case(name));
+                        .any(|field| field.name.as_bytes().eq_ignore_ascii_case(name));
                 parser.skip()
             });
 
@@ -373,7 +373,7 @@ fn table(counts: &[(String, usize)]) -> String {
     format!(
         "| topic | passing cases |\n| --- | --- |\n{rows}| **{} topics** | **{}** |\n",
         counts.len(),
-        counts.iter().map(|it| it.1).sum::<usize>()
+        counts.iter().map(|entry| entry.1).sum::<usize>()
     )
 }
 
@@ -393,7 +393,7 @@ fn the_cases_pass_and_the_docs_count_them() {
     let mut failed = String::new();
     for file in files
         .iter()
-        .filter(|file| file.extension().is_none_or(|it| it != "md"))
+        .filter(|file| file.extension().is_none_or(|extension| extension != "md"))
     {
         let topic = file.file_stem().unwrap().to_string_lossy().into_owned();
         let mut passed = 0;
@@ -406,7 +406,10 @@ fn the_cases_pass_and_the_docs_count_them() {
         counts.push((topic, passed));
     }
 
-    println!("{} cases pass", counts.iter().map(|it| it.1).sum::<usize>());
+    println!(
+        "{} cases pass",
+        counts.iter().map(|entry| entry.1).sum::<usize>()
+    );
     assert!(failed.is_empty(), "\n{failed}");
 
     if chosen.is_none() {
@@ -414,7 +417,7 @@ fn the_cases_pass_and_the_docs_count_them() {
         let page = std::fs::read_to_string(&path).unwrap();
         let updated = page[..page.find("| topic | passing").unwrap()].to_owned() + &table(&counts);
 
-        if std::env::var("SQL_COVERAGE").is_ok_and(|it| it == "write") {
+        if std::env::var("SQL_COVERAGE").is_ok_and(|mode| mode == "write") {
             std::fs::write(&path, updated).unwrap();
         } else {
             assert!(
