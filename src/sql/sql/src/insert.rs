@@ -7,12 +7,12 @@ use milena_sql_core::{Env, SqlError, SqlType, Value, constant};
 use crate::error::{Error, Result, refuse};
 use crate::format::json_read::Parser;
 use crate::plan::{Row, RowWriter};
-use crate::source::Source;
+use crate::source::{Source, slot};
 
 /// The slot and the type of `ROWTIME` or of a column.
 fn slot_type<'a>(source: &'a Source, name: &str) -> Option<(usize, &'a SqlType)> {
     if name == "ROWTIME" {
-        return Some((0, &SqlType::BigInt));
+        return Some((slot::ROWTIME, &SqlType::BigInt));
     }
     let slot = source.slot(name)?;
     Some((slot, &source.columns[slot - source.first_slot()].ty))
@@ -41,8 +41,8 @@ pub fn listed(source: &Source, row: &ast::Row, env: &Env) -> Result<Vec<(usize, 
     let mut values: Vec<(usize, Value)> = Vec::new();
     for (name, expr) in names.iter().zip(&row.values) {
         let found = match name.text.as_str() {
-            "WINDOWSTART" if source.window.is_some() => Some((3, &SqlType::BigInt)),
-            "WINDOWEND" if source.window.is_some() => Some((4, &SqlType::BigInt)),
+            "WINDOWSTART" if source.window.is_some() => Some((slot::WINDOWSTART, &SqlType::BigInt)),
+            "WINDOWEND" if source.window.is_some() => Some((slot::WINDOWEND, &SqlType::BigInt)),
             other => slot_type(source, other),
         };
         let Some((slot, ty)) = found else {
@@ -102,7 +102,7 @@ pub fn record(
             "A value for the primary key of {} is required.",
             source.name
         );
-    } else if row[0].as_i64().is_some_and(|time| time < 0) {
+    } else if row[slot::ROWTIME].as_i64().is_some_and(|time| time < 0) {
         refuse!("ROWTIME cannot be negative.");
     }
 
@@ -114,5 +114,5 @@ pub fn record(
     let parts = writer
         .write(&columns)
         .map_err(|why| Error::new(format!("Failed to insert values: {why}.")))?;
-    Ok((parts, row[0].as_i64()))
+    Ok((parts, row[slot::ROWTIME].as_i64()))
 }

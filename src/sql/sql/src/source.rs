@@ -18,6 +18,18 @@ pub const PSEUDO_COLUMNS: [&str; 5] = [
     "WINDOWEND",
 ];
 
+/// The places of the [`PSEUDO_COLUMNS`] in a row.
+pub mod slot {
+    pub const ROWTIME: usize = 0;
+    pub const ROWPARTITION: usize = 1;
+    pub const ROWOFFSET: usize = 2;
+    pub const WINDOWSTART: usize = 3;
+    pub const WINDOWEND: usize = 4;
+
+    /// How many pseudo columns a row has even without a window.
+    pub const OF_EVERY_ROW: usize = 3;
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceColumn {
     pub name: String,
@@ -125,7 +137,11 @@ pub fn topic_name(text: &str) -> Result<TopicName> {
 impl Source {
     /// The place in a row of the first declared column. The pseudo columns come before it.
     pub fn first_slot(&self) -> usize {
-        if self.window.is_some() { 5 } else { 3 }
+        if self.window.is_some() {
+            PSEUDO_COLUMNS.len()
+        } else {
+            slot::OF_EVERY_ROW
+        }
     }
 
     pub fn width(&self) -> usize {

@@ -182,47 +182,47 @@ impl Scope {
     /// # Errors
     /// If no column or several columns have the name.
     pub fn resolve(&self, qualifier: Option<&Name>, name: &Name) -> Result<usize, SqlError> {
-        match (self.candidates(qualifier, name).as_slice(), qualifier) {
-            ([index], _) => Ok(*index),
-            ([], Some(qualifier))
-                if !self
-                    .columns
-                    .iter()
-                    .any(|column| self.is_of(column, qualifier)) =>
-            {
-                let sources = self
-                    .columns
-                    .iter()
-                    .filter_map(|column| column.qualifier.as_deref());
-                let mut error = unknown("source", qualifier, sources);
-                if !self.candidates(None, qualifier).is_empty() {
-                    error.suggestion = Some(format!("{qualifier}->{name}"));
+        let candidates = self.candidates(qualifier, name);
+        match candidates[..] {
+            [index] => Ok(index),
+            [] => Err(self.not_found(qualifier, name)),
+            _ => {
+                let mut error = SqlError::new(name.at, format!("The column {name} is ambiguous."));
+                for index in candidates {
+                    let column = &self.columns[index];
+                    let spelling = Expr::column(column.qualifier.as_deref(), &column.name);
+                    error.expected.push(spelling.to_string());
                 }
                 Err(error)
             }
-            ([], _) => {
-                let columns = self
-                    .columns
-                    .iter()
-                    .filter(|each| qualifier.is_none_or(|name| self.is_of(each, name)));
-                Err(unknown(
-                    "column",
-                    name,
-                    columns.map(|column| column.name.as_str()),
-                ))
-            }
-            (several, _) => {
-                let names = several.iter().map(|index| &self.columns[*index]);
-                let names = names.map(|column| {
-                    Expr::column(column.qualifier.as_deref(), &column.name).to_string()
-                });
-                let error = SqlError::new(name.at, format!("The column {name} is ambiguous."));
-                Err(SqlError {
-                    expected: names.collect(),
-                    ..error
-                })
-            }
         }
+    }
+
+    /// The error for a name that no column has.
+    fn not_found(&self, qualifier: Option<&Name>, name: &Name) -> SqlError {
+        if let Some(qualifier) = qualifier
+            && !self
+                .columns
+                .iter()
+                .any(|column| self.is_of(column, qualifier))
+        {
+            let sources = self
+                .columns
+                .iter()
+                .filter_map(|column| column.qualifier.as_deref());
+            let mut error = unknown("source", qualifier, sources);
+            // If `a` is a column, `a.b` probably means its field.
+            if !self.candidates(None, qualifier).is_empty() {
+                error.suggestion = Some(format!("{qualifier}->{name}"));
+            }
+            return error;
+        }
+
+        let columns = self
+            .columns
+            .iter()
+            .filter(|column| qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)));
+        unknown("column", name, columns.map(|column| column.name.as_str()))
     }
 
     /// Gives every reference to a column one spelling. Unknown columns stay, to fail when they are

@@ -250,7 +250,8 @@ proptest! {
     ) {
         let mut words = Vec::from_iter(line.1.split(" => ").next().unwrap().split(' '));
         for (from, to) in &edits[..count] {
-            let (word, place) = (*from.get(&words), to.index(words.len()));
+            let word = *from.get(&words);
+            let place = to.index(words.len());
             words[place] = word;
         }
         for parsed in parse(&words.join(" "), &Context::default()).unwrap_or_default() {

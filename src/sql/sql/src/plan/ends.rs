@@ -15,7 +15,7 @@ use super::{Plan, Problems, Raw, Row, RowReader, RowWriter};
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread};
 use crate::services::{Services, learn_schema};
-use crate::source::Source;
+use crate::source::{Source, slot};
 
 /// What the functions of a running query use.
 #[derive(Clone)]
@@ -95,7 +95,7 @@ impl Processor<Bytes, Bytes> for Parse {
             None => record.key,
         };
 
-        let timestamp = row[0].as_i64().unwrap_or(record.timestamp);
+        let timestamp = row[slot::ROWTIME].as_i64().unwrap_or(record.timestamp);
         context.forward(StreamRecord {
             key,
             value: has_value.then_some(row),

@@ -9,7 +9,7 @@ use milena_streams::TopicLimits;
 use super::{Plan, Raw, Row, RowReader};
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread};
-use crate::source::Source;
+use crate::source::{Source, slot};
 
 /// Reads the time of a record from the timestamp column of its source.
 pub(super) struct TimeReader {
@@ -46,7 +46,7 @@ impl TimeReader {
         let mut row = Row::new();
         let may_have_id_in_header = self.uses_registry && value.and_then(SchemaId::split).is_none();
         match self.reader.read(raw, &self.known, &mut row) {
-            Ok(_) => row[0].as_i64().unwrap_or(timestamp),
+            Ok(_) => row[slot::ROWTIME].as_i64().unwrap_or(timestamp),
             // It will be skipped, and must not hold back the records behind it.
             Err(Unread::Invalid(_)) if !may_have_id_in_header => 0,
             Err(_) => timestamp,

@@ -10,7 +10,7 @@ use milena_sql_core::{TimePattern, Value};
 use super::{Problems, Row};
 use crate::error::Result;
 use crate::format::{KnownSchemas, Reader, TopicReader, Unread, Writer};
-use crate::source::{KeyWindow, Source};
+use crate::source::{KeyWindow, Source, slot};
 
 /// A record that is not parsed yet.
 #[derive(Clone, Copy)]
@@ -104,7 +104,9 @@ impl RowReader {
             window: source.window,
             headers,
             width: source.width(),
-            wanted: (3..source.width()).filter(is_wanted).collect(),
+            wanted: (slot::OF_EVERY_ROW..source.width())
+                .filter(is_wanted)
+                .collect(),
             timestamp,
         })
     }
@@ -132,9 +134,9 @@ impl RowReader {
         for &slot in &self.wanted {
             row[slot] = Value::Null;
         }
-        row[0] = Value::BigInt(record.timestamp);
-        row[1] = Value::Int(record.partition);
-        row[2] = Value::BigInt(record.offset);
+        row[slot::ROWTIME] = Value::BigInt(record.timestamp);
+        row[slot::ROWPARTITION] = Value::Int(record.partition);
+        row[slot::ROWOFFSET] = Value::BigInt(record.offset);
 
         if let Some(topic) = &self.topic {
             let Some(value) = record.value else {
@@ -160,8 +162,8 @@ impl RowReader {
                     .split(key)
                     .ok_or(Unread::Invalid("its key has no window".into()))?;
                 key = inner;
-                row[3] = Value::BigInt(bounds[0]);
-                row[4] = Value::BigInt(bounds[1]);
+                row[slot::WINDOWSTART] = Value::BigInt(bounds[0]);
+                row[slot::WINDOWEND] = Value::BigInt(bounds[1]);
             }
 
             self.key
@@ -182,7 +184,7 @@ impl RowReader {
 
         let has_value = self.value.read(value, record.headers, known, row)?;
         if has_value && let Some(timestamp) = &self.timestamp {
-            row[0] = Value::BigInt(time_of(row, timestamp)?);
+            row[slot::ROWTIME] = Value::BigInt(time_of(row, timestamp)?);
         }
 
         Ok(has_value)

@@ -5,7 +5,7 @@ use milena_sql_core::{ColumnNames, Position, Scope, SqlError, SqlType, Value};
 
 use super::{Input, Plan, Purpose, Selected};
 use crate::error::{Result, refuse};
-use crate::source::PSEUDO_COLUMNS;
+use crate::source::{PSEUDO_COLUMNS, slot};
 
 const COLUMNS_MAX: usize = 5000;
 /// For the text of all entries of the select list that other clauses repeat by their name or
@@ -58,7 +58,8 @@ pub fn expand(
                 for expr in &query.partition_by {
                     match &expr.kind {
                         ExprKind::Column { name, .. }
-                            if PSEUDO_COLUMNS[..3].contains(&name.text.as_str()) =>
+                            if PSEUDO_COLUMNS[..slot::OF_EVERY_ROW]
+                                .contains(&name.text.as_str()) =>
                         {
                             items.push((names.next_generated(), expr.clone()))
                         }
@@ -261,7 +262,7 @@ pub fn unqualify_bounds(query: &Query) -> Query {
 
     while let Some(expr) = open.pop() {
         if let ExprKind::Column { qualifier, name } = &mut expr.kind
-            && PSEUDO_COLUMNS[3..].contains(&name.text.as_str())
+            && PSEUDO_COLUMNS[slot::OF_EVERY_ROW..].contains(&name.text.as_str())
         {
             *qualifier = None;
         }

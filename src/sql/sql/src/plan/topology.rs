@@ -18,7 +18,7 @@ use super::problems::origin_of;
 use super::{Grouping, Input, JoinStep, Plan, Rekey, Row, RowReader, Surroundings, Target};
 use crate::error::{Error, Result};
 use crate::format::KnownSchemas;
-use crate::source::KeyWindow;
+use crate::source::{KeyWindow, slot};
 
 /// Without `GRACE PERIOD`, a window accepts records until a day after its start.
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
@@ -335,7 +335,10 @@ impl Parts {
             };
 
             // The order of rows for EARLIEST_BY_OFFSET and LATEST_BY_OFFSET, when sessions merge.
-            env.offset = row.get(2).and_then(Value::as_i64).unwrap_or(0);
+            env.offset = row
+                .get(slot::ROWOFFSET)
+                .and_then(Value::as_i64)
+                .unwrap_or(0);
             if state.is_empty() {
                 state = grouping.start(around.problems.eval_all(&grouping.keys, row, &env));
             }

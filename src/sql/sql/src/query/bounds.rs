@@ -7,11 +7,7 @@ use milena_sql_core::ast::{ColumnRole, Comparison, Expr, ExprKind, SourceKind};
 use milena_sql_core::{Env, Scope, Value, constant, time_literal};
 
 use crate::format::Writer;
-use crate::source::Source;
-
-// The slots of `ROWTIME` and `ROWOFFSET`, with that of `ROWPARTITION` between them.
-const TIME: usize = 0;
-const OFFSET: usize = 2;
+use crate::source::{Source, slot};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounds {
@@ -56,7 +52,7 @@ fn comparisons(filter: &Expr) -> Vec<(&Expr, Comparison, &Expr)> {
 impl Bounds {
     /// `scope` has the columns of `source`.
     pub fn new(filter: Option<&Expr>, source: &Source, scope: &Scope, env: &Env) -> Bounds {
-        let mut ranges = [[i64::MIN, i64::MAX]; 3];
+        let mut ranges = [[i64::MIN, i64::MAX]; slot::OF_EVERY_ROW];
         let mut row = vec![Value::Null; source.width()];
         for (column, op, other) in filter.map(comparisons).unwrap_or_default() {
             let Some(slot) = scope
@@ -80,7 +76,7 @@ impl Bounds {
             }
 
             let number = match bound.eval(&[], env) {
-                Ok(Value::String(text)) if slot == TIME => time_literal(&text),
+                Ok(Value::String(text)) if slot == slot::ROWTIME => time_literal(&text),
                 other => other.ok().and_then(|value| value.as_i64()),
             };
             let Some(([low, high], number)) = ranges.get_mut(slot).zip(number) else {
@@ -100,12 +96,12 @@ impl Bounds {
         }
 
         if source.timestamp.is_some() {
-            ranges[TIME] = [i64::MIN, i64::MAX];
+            ranges[slot::ROWTIME] = [i64::MIN, i64::MAX];
         }
 
         if source.kind == SourceKind::Table {
             // A later record replaces a row, also if it does not match itself.
-            for slot in [TIME, OFFSET] {
+            for slot in [slot::ROWTIME, slot::ROWOFFSET] {
                 let [_, high] = &mut ranges[slot];
                 *high = i64::MAX;
             }

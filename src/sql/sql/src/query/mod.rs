@@ -159,7 +159,9 @@ impl Run<'_> {
             } => {
                 let topics = self.cluster.topics().await?;
                 let topic = topic::find(&Name::exact(topic), topics.keys(), &Catalogue::default())?;
+                // The list need not stay in memory while the topic is followed.
                 drop(topics);
+
                 let needs = [Need::topic(Operation::Read, &topic)];
                 self.cluster.caller.require(&needs).await?;
 

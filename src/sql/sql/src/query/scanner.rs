@@ -17,6 +17,7 @@ use crate::error::{Result, refuse};
 use crate::format::{KnownSchemas, Unread};
 use crate::plan::{Grouping, Plan, Problems, Raw, Row, RowReader, Sort};
 use crate::settings::Limits;
+use crate::source::slot;
 
 /// What an entry of a map or list needs besides its values.
 const ENTRY_BYTES: usize = 128;
@@ -76,7 +77,7 @@ impl Scanner {
         let source = &plan.inputs[0].source;
         let mut table_key = None;
         if source.kind == SourceKind::Table {
-            let window_bounds = 3..source.first_slot();
+            let window_bounds = slot::OF_EVERY_ROW..source.first_slot();
             table_key = Some(Vec::from_iter(
                 window_bounds.chain(source.slots(ColumnRole::Key)),
             ));
@@ -246,7 +247,7 @@ impl Scanner {
         }
 
         let length = self.key.len();
-        for window in windows(grouping, row[0].as_i64().unwrap_or(0)) {
+        for window in windows(grouping, row[slot::ROWTIME].as_i64().unwrap_or(0)) {
             if let Some([start, _]) = window {
                 self.key.truncate(length);
                 self.key.extend(start.to_be_bytes());

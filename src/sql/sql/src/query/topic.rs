@@ -9,7 +9,7 @@ use crate::catalogue::{Catalogue, inputs};
 use crate::error::{Result, refuse};
 use crate::format::{Encoding, Format};
 use crate::services::Services;
-use crate::source::{PSEUDO_COLUMNS, Source, SourceColumn};
+use crate::source::{PSEUDO_COLUMNS, Source, SourceColumn, slot};
 
 const WHOLE_VALUE: &str = "ROWVAL";
 
@@ -107,7 +107,7 @@ pub async fn define(
 ) -> Result<(Source, Vec<usize>)> {
     let Sampled { format, mut fields } = sampled_fields(services, sample).await?;
     let is_pseudo = |name: &str| {
-        PSEUDO_COLUMNS[..3]
+        PSEUDO_COLUMNS[..slot::OF_EVERY_ROW]
             .iter()
             .chain(&["ROWKEY"])
             .any(|pseudo| pseudo.eq_ignore_ascii_case(name))
@@ -117,7 +117,7 @@ pub async fn define(
     let names = names_in(query);
     let has_key = sample.iter().any(|record| record.key.is_some())
         || names.iter().any(|name| name.text == "ROWKEY");
-    let first = 3 + usize::from(has_key);
+    let first = slot::OF_EVERY_ROW + usize::from(has_key);
     let mut unsampled = Vec::new();
 
     // A field that is really called ROWVAL keeps its name.

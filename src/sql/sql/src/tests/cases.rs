@@ -243,7 +243,7 @@ impl Case {
             .window
             .and_then(|_| Some([row[3].as_i64()?, row[4].as_i64()?]));
         if it.time.is_some_and(|time| time != record.timestamp.get())
-            || it.window.is_some_and(|it| Some(it) != window)
+            || it.window.is_some_and(|bounds| Some(bounds) != window)
         {
             return Err(format!(
                 "the time is {} and the window {window:?}",

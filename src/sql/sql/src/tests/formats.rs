@@ -66,8 +66,10 @@ proptest! {
 
     #[test]
     fn delimited_fields_survive(one in "[a,\"\n ]{1,6}", other in "[a,\"\n ]{1,6}") {
-        let (part, values) = (part(Format::Delimited, &[("A", SqlType::String), ("B", SqlType::String)]), [one, other].map(Value::string));
-        let (bytes, mut row) = (Writer::new(&part, None).unwrap().write(&values).unwrap().unwrap(), [Value::Null, Value::Null]);
+        let part = part(Format::Delimited, &[("A", SqlType::String), ("B", SqlType::String)]);
+        let values = [one, other].map(Value::string);
+        let bytes = Writer::new(&part, None).unwrap().write(&values).unwrap().unwrap();
+        let mut row = [Value::Null, Value::Null];
         Reader::new(&part, (0..).map(Some)).unwrap().read(&bytes, &[], &Default::default(), &mut row).unwrap();
         prop_assert_eq!(row, values);
     }
