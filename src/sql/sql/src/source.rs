@@ -18,6 +18,18 @@ pub const PSEUDO_COLUMNS: [&str; 5] = [
     "WINDOWEND",
 ];
 
+/// The places of the [`PSEUDO_COLUMNS`] in a row.
+pub mod slot {
+    pub const ROWTIME: usize = 0;
+    pub const ROWPARTITION: usize = 1;
+    pub const ROWOFFSET: usize = 2;
+    pub const WINDOWSTART: usize = 3;
+    pub const WINDOWEND: usize = 4;
+
+    /// How many pseudo columns a row has even without a window.
+    pub const OF_EVERY_ROW: usize = 3;
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceColumn {
     pub name: String,
@@ -53,29 +65,23 @@ impl KeyWindow {
 
     /// The key without its window, and the start and end of that.
     pub fn split(self, key: &[u8]) -> Option<(&[u8], [i64; 2])> {
-        let (key, start) = key
-            .split_last_chunk()
-            .map(|(key, start)| (key, i64::from_be_bytes(*start)))?;
-        match self.size() {
-            Some(size) => Some((key, [start, start.saturating_add(size)])),
-            None => key
-                .split_last_chunk()
-                .map(|(key, end)| (key, [start, i64::from_be_bytes(*end)])),
+        let (key, start) = key.split_last_chunk()?;
+        let start = i64::from_be_bytes(*start);
+        if let Some(size) = self.size() {
+            return Some((key, [start, start.saturating_add(size)]));
         }
+
+        // The key of a session also has its end, before the start.
+        let (key, end) = key.split_last_chunk()?;
+        Some((key, [start, i64::from_be_bytes(*end)]))
     }
 
     pub fn join(self, key: &[u8], [start, end]: [i64; 2]) -> Vec<u8> {
-        let end = end.to_be_bytes();
-        [
-            key,
-            if self == KeyWindow::Session {
-                &end
-            } else {
-                &[]
-            },
-            &start.to_be_bytes(),
-        ]
-        .concat()
+        if self == KeyWindow::Session {
+            [key, &end.to_be_bytes(), &start.to_be_bytes()].concat()
+        } else {
+            [key, &start.to_be_bytes()].concat()
+        }
     }
 }
 
@@ -129,8 +135,13 @@ pub fn topic_name(text: &str) -> Result<TopicName> {
 }
 
 impl Source {
+    /// The place in a row of the first declared column. The pseudo columns come before it.
     pub fn first_slot(&self) -> usize {
-        if self.window.is_some() { 5 } else { 3 }
+        if self.window.is_some() {
+            PSEUDO_COLUMNS.len()
+        } else {
+            slot::OF_EVERY_ROW
+        }
     }
 
     pub fn width(&self) -> usize {
@@ -152,14 +163,14 @@ impl Source {
         self.columns
             .iter()
             .position(|column| column.name == name)
-            .map(|at| self.first_slot() + at)
+            .map(|index| self.first_slot() + index)
     }
 
     fn part(&self, role: ColumnRole, encoding: &Encoding) -> Part {
         let is_key = role == ColumnRole::Key;
-        let fields = self.with_role(role).map(|(_, it)| Field {
-            name: it.name.clone(),
-            ty: it.ty.clone(),
+        let fields = self.with_role(role).map(|(_, column)| Field {
+            name: column.name.clone(),
+            ty: column.ty.clone(),
         });
         Part {
             is_key,
@@ -204,38 +215,32 @@ impl Source {
 
     /// All columns of a row, for a query that calls the source `alias`.
     pub fn scope_columns(&self, alias: &str) -> Vec<Column> {
-        let pseudo = PSEUDO_COLUMNS[..self.first_slot()].iter().map(|name| {
-            Column::new(
-                *name,
-                if *name == "ROWPARTITION" {
-                    SqlType::Int
-                } else {
-                    SqlType::BigInt
-                },
-            )
-            .pseudo()
-        });
-
-        let declared = self
-            .columns
-            .iter()
-            .map(|column| Column::new(&column.name, column.ty.clone()));
-        pseudo
-            .chain(declared)
-            .map(|column| column.of(alias))
-            .collect()
+        let mut columns = Vec::new();
+        for &name in &PSEUDO_COLUMNS[..self.first_slot()] {
+            let ty = if name == "ROWPARTITION" {
+                SqlType::Int
+            } else {
+                SqlType::BigInt
+            };
+            columns.push(Column::new(name, ty).pseudo().of(alias));
+        }
+        for column in &self.columns {
+            columns.push(Column::new(&column.name, column.ty.clone()).of(alias));
+        }
+        columns
     }
 
     /// Fails unless the columns fit the formats and each other.
     pub fn check(&self) -> Result<()> {
         let mut names = std::collections::BTreeSet::new();
-        let mut headers = Vec::new();
+        let mut headers: Vec<&ColumnRole> = Vec::new();
         let entry = SqlType::structure([("KEY", SqlType::String), ("VALUE", SqlType::Bytes)]);
 
         for SourceColumn { name, ty, role } in &self.columns {
             if PSEUDO_COLUMNS.contains(&name.as_str()) {
                 refuse!(
-                    "'{name}' is a reserved column name. Remove the column, or give it another name with AS."
+                    "'{name}' is a reserved column name. Remove the column, or give it another \
+                     name with AS."
                 );
             } else if !names.insert(name) {
                 refuse!("Duplicate column name: {name}. Give one of them another name with AS.");
@@ -246,14 +251,13 @@ impl Source {
                 ColumnRole::Header(_) => SqlType::Bytes,
                 _ => continue,
             };
-            let all = ColumnRole::Headers;
+            let overlaps = headers.iter().any(|&other| {
+                other == role || *other == ColumnRole::Headers || *role == ColumnRole::Headers
+            });
 
             if *ty != expected {
                 refuse!("Invalid type for the header column {name}: expected {expected}.");
-            } else if headers
-                .iter()
-                .any(|other| *other == role || *other == &all || *role == all)
-            {
+            } else if overlaps {
                 refuse!("The column {name} repeats headers that another column has.");
             }
 
@@ -281,7 +285,8 @@ impl Source {
         };
         let Some(slot) = self.slot(name) else {
             refuse!(
-                "The TIMESTAMP column set in the WITH clause does not exist in the schema: '{name}'."
+                "The TIMESTAMP column set in the WITH clause does not exist in the schema: \
+                 '{name}'."
             );
         };
 
@@ -292,7 +297,8 @@ impl Source {
                 Err(error) => refuse!("Invalid TIMESTAMP_FORMAT: {error}"),
             },
             _ => refuse!(
-                "The timestamp column {name} must be a BIGINT, a TIMESTAMP, or a STRING with a TIMESTAMP_FORMAT."
+                "The timestamp column {name} must be a BIGINT, a TIMESTAMP, or a STRING with a \
+                 TIMESTAMP_FORMAT."
             ),
         }
     }

@@ -13,40 +13,35 @@ use crate::{EvalError, MAX_PRECISION, Position, SqlError, SqlType, Value};
 
 fn arithmetic_kernel(op: Arithmetic, ty: &SqlType) -> Kernel {
     match *ty {
-        SqlType::Int => kernel(move |a| {
+        SqlType::Int => kernel(move |args| {
             Ok(Value::Int(
-                arithmetic::integers(op, a.int(0), a.int(1))? as i32
+                arithmetic::integers(op, args.int(0), args.int(1))? as i32,
             ))
         }),
-        SqlType::BigInt => {
-            kernel(move |a| arithmetic::integers(op, a.int(0), a.int(1)).map(Value::BigInt))
-        }
+        SqlType::BigInt => kernel(move |args| {
+            arithmetic::integers(op, args.int(0), args.int(1)).map(Value::BigInt)
+        }),
         SqlType::Double => {
-            kernel(move |a| Ok(arithmetic::doubles(op, a.double(0), a.double(1)).into()))
+            kernel(move |args| Ok(arithmetic::doubles(op, args.double(0), args.double(1)).into()))
         }
         SqlType::Decimal { precision, scale } => {
-            kernel(move |a| arithmetic::decimals(op, a.get(0), a.get(1), precision, scale))
+            kernel(move |args| arithmetic::decimals(op, args.get(0), args.get(1), precision, scale))
         }
-        _ => kernel(move |a| arithmetic::dynamic(op, a.get(0), a.get(1))),
+        _ => kernel(move |args| arithmetic::dynamic(op, args.get(0), args.get(1))),
     }
 }
 
 impl Binder<'_> {
     /// Reads a value without a schema as a number; NULL if it holds none.
     pub(super) fn number(&mut self, value: Typed) -> Typed {
-        let at = value.at;
-        match value.ty {
-            SqlType::Any => self
-                .apply(
-                    kernel(|a| to_number(a.get(0))),
-                    vec![value],
-                    true,
-                    SqlType::Any,
-                    at,
-                )
-                .or_null(),
-            _ => value,
+        if value.ty != SqlType::Any {
+            return value;
         }
+
+        let at = value.at;
+        let read = kernel(|args| to_number(args.get(0)));
+        self.apply(read, vec![value], true, SqlType::Any, at)
+            .or_null()
     }
 
     pub(super) fn negate(&mut self, operand: &Expr, at: Position) -> Result<Typed> {
@@ -59,18 +54,14 @@ impl Binder<'_> {
         let operand = self.number(operand);
         if ty == SqlType::Any {
             // Unlike a BIGINT, it does not wrap around.
-            let subtract =
-                kernel(|a| arithmetic::dynamic(Arithmetic::Subtract, &Value::Int(0), a.get(0)));
+            let subtract = kernel(|args| {
+                arithmetic::dynamic(Arithmetic::Subtract, &Value::Int(0), args.get(0))
+            });
             return Ok(self.apply(subtract, vec![operand], true, ty, at));
         }
 
-        Ok(self.apply(
-            kernel(|a| Ok(arithmetic::negate(a.get(0)))),
-            vec![operand],
-            true,
-            ty,
-            at,
-        ))
+        let negate = kernel(|args| Ok(arithmetic::negate(args.get(0))));
+        Ok(self.apply(negate, vec![operand], true, ty, at))
     }
 
     pub(super) fn arithmetic(
@@ -107,24 +98,23 @@ impl Binder<'_> {
         };
 
         if both(SqlType::is_number) {
-            let too_long = || {
-                SqlError::new(
-                    at,
-                    format!("The result would have more than {MAX_PRECISION} digits."),
-                )
+            let Some(ty) = arithmetic_type(op, left, right) else {
+                let message = format!("The result would have more than {MAX_PRECISION} digits.");
+                return Err(SqlError::new(at, message));
             };
-            let ty = arithmetic_type(op, left, right).ok_or_else(too_long)?;
+
             let compute = arithmetic_kernel(op, &ty);
-            if ty == SqlType::Any || self.locals.iter().all(|(name, _)| name.is_empty()) {
+            let is_in_lambda = self.locals.iter().any(|(name, _)| !name.is_empty());
+            if ty == SqlType::Any || !is_in_lambda {
                 return Ok(self.apply(compute, sides, true, ty, at));
             }
 
             // In ksqlDB, NULL makes the lambda fail, and so the whole collection NULL.
-            let checked = kernel(move |a| {
-                if a.starting_at(0).any(Value::is_null) {
+            let checked = kernel(move |args| {
+                if args.starting_at(0).any(Value::is_null) {
                     Err(EvalError::new("A lambda computes with NULL; use IFNULL."))
                 } else {
-                    compute(a)
+                    compute(args)
                 }
             });
             Ok(self.apply(checked, sides, false, ty, at))
@@ -135,11 +125,9 @@ impl Binder<'_> {
                 .collect::<Result<_>>()?;
 
             // As in Java and therefore in ksqlDB, NULL joins as the word null.
-            let join = kernel(|a| {
-                Ok([0, 1]
-                    .map(|index| a.get(index).as_str().unwrap_or("null"))
-                    .concat()
-                    .into())
+            let join = kernel(|args| {
+                let texts = [0, 1].map(|index| args.get(index).as_str().unwrap_or("null"));
+                Ok(texts.concat().into())
             });
             Ok(self.apply(join, sides, false, SqlType::String, at))
         } else {
@@ -178,8 +166,8 @@ impl Binder<'_> {
 
         let is_millis = time.is_millis;
         let time = self.coerce(time, &ty)?;
-        let kernel = kernel(move |a| {
-            shift(a.int(0), millis).ok_or_else(|| EvalError::new("The time is out of range."))
+        let kernel = kernel(move |args| {
+            shift(args.int(0), millis).ok_or_else(|| EvalError::new("The time is out of range."))
         });
         Ok(Typed {
             is_millis,
@@ -190,10 +178,9 @@ impl Binder<'_> {
     pub(super) fn at_time_zone(&mut self, value: &Expr, zone: &str, at: Position) -> Result<Typed> {
         let value = self.expect(value, &SqlType::Timestamp)?;
         let zone = Zone::parse(zone).map_err(|error| SqlError::new(at, error.0))?;
-        let local = kernel(move |a| {
-            Ok(Value::Timestamp(
-                a.int(0).saturating_add(zone.offset_at(a.int(0))),
-            ))
+        let local = kernel(move |args| {
+            let utc = args.int(0);
+            Ok(Value::Timestamp(utc.saturating_add(zone.offset_at(utc))))
         });
         Ok(self.apply(local, vec![value], true, SqlType::Timestamp, at))
     }
@@ -235,9 +222,11 @@ impl Binder<'_> {
             });
         }
 
-        let written = (left.ty.clone(), right.ty.clone());
+        let left_type = left.ty.clone();
+        let right_type = right.ty.clone();
         let right = self.adapt(right, &left)?;
         let left = self.adapt(left, &right)?;
+
         let is_equality = knows_null || matches!(op, Comparison::Equal | Comparison::NotEqual);
         let sides = match common_type(&left.ty, &right.ty) {
             Some(SqlType::Boolean | SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_))
@@ -246,7 +235,8 @@ impl Binder<'_> {
                 None
             }
             Some(SqlType::Any) if !is_equality && !left.ty.is_number() && !right.ty.is_number() => {
-                let compare = kernel(move |a| Ok(holds_untyped(op, a.get(0), a.get(1)).into()));
+                let compare =
+                    kernel(move |args| Ok(holds_untyped(op, args.get(0), args.get(1)).into()));
                 return Ok(self
                     .apply(compare, vec![left, right], false, SqlType::Boolean, at)
                     .node);
@@ -257,12 +247,10 @@ impl Binder<'_> {
             None => None,
         };
 
-        let sides = sides.ok_or_else(|| {
-            SqlError::new(
-                at,
-                format!("Cannot compare {:#} {op} {:#}.", written.0, written.1),
-            )
-        })?;
+        let Some(sides) = sides else {
+            let message = format!("Cannot compare {left_type:#} {op} {right_type:#}.");
+            return Err(SqlError::new(at, message));
+        };
         Ok(Node::Compare(op, sides.map(|side| side.node).into()))
     }
 
@@ -278,13 +266,8 @@ impl Binder<'_> {
             (SqlType::String | SqlType::Date | SqlType::Timestamp, _) if other.is_millis => {
                 let at = side.at;
                 let time = self.coerce(side, &SqlType::Timestamp)?;
-                Ok(self.apply(
-                    kernel(|a| Ok(a.int(0).into())),
-                    vec![time],
-                    true,
-                    SqlType::BigInt,
-                    at,
-                ))
+                let millis = kernel(|args| Ok(args.int(0).into()));
+                Ok(self.apply(millis, vec![time], true, SqlType::BigInt, at))
             }
             (SqlType::String, ty) if ty.is_time() => self.coerce(side, ty),
             (SqlType::Date, SqlType::Timestamp) => self.coerce(side, &SqlType::Timestamp),
@@ -328,18 +311,18 @@ impl Binder<'_> {
         );
 
         self.sharing(value, |binder, value| {
-            let items = binder
-                .all(list)?
-                .into_iter()
-                .map(|item| binder.adapt(item, value));
-            let mut items = items.collect::<Result<Vec<_>>>()?;
-            items.insert(0, value.clone());
+            let mut items = vec![value.clone()];
+            for item in binder.all(list)? {
+                items.push(binder.adapt(item, value)?);
+            }
             let (mut items, ty) = binder.unify(items, true)?;
             let value = items.remove(0);
 
             let constants: Option<Vec<_>> =
                 items.iter().map(|item| item.constant().cloned()).collect();
-            if let Some(constants) = constants.filter(|_| ty != SqlType::Any) {
+            if let Some(constants) = constants
+                && ty != SqlType::Any
+            {
                 let set = constants
                     .into_iter()
                     .filter(|constant| !constant.is_null())
@@ -347,16 +330,16 @@ impl Binder<'_> {
                 return Ok(boolean(Node::In(value.node.into(), set), at));
             }
 
-            let equal = |item: Typed| {
-                Node::Compare(Comparison::Equal, [value.node.clone(), item.node].into())
+            let mut parts = Vec::new();
+            for item in items {
+                let sides = [value.node.clone(), item.node];
+                parts.push(Node::Compare(Comparison::Equal, sides.into()));
+            }
+            let any_is_equal = Node::Logic {
+                deciding: true,
+                parts,
             };
-            Ok(boolean(
-                Node::Logic {
-                    deciding: true,
-                    parts: items.into_iter().map(equal).collect(),
-                },
-                at,
-            ))
+            Ok(boolean(any_is_equal, at))
         })
     }
 
@@ -373,12 +356,12 @@ impl Binder<'_> {
         ];
 
         let like = Prepared::new(&arguments, 1, move |pattern| Like::new(pattern, escape))?;
-        let matches = kernel(move |a| {
-            like.with(a, |compiled| {
+        let matches = kernel(move |args| {
+            like.with(args, |compiled| {
                 if like.is_compiled_for_each_row() {
-                    a.work.spend(compiled.steps_to_compile())?;
+                    args.work.spend(compiled.steps_to_compile())?;
                 }
-                compiled.matches(a.text(0), a.work).map(Value::from)
+                compiled.matches(args.text(0), args.work).map(Value::from)
             })
         });
         Ok(self.apply(matches, arguments, true, SqlType::Boolean, at))

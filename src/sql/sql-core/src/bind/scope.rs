@@ -132,37 +132,42 @@ impl Scope {
 
     /// The items that have this name.
     pub(super) fn named<T: Copy>(&self, name: &Name, items: &[(T, &str)]) -> Vec<T> {
+        // From the best match to the worst.
         let tests: [&dyn Fn(&str) -> bool; 3] = [
             &|each| self.ignores_case && each == name.written,
             &|each| each == name.text,
             &|each| self.ignores_case && !name.quoted && each.eq_ignore_ascii_case(&name.text),
         ];
-        let found = tests.map(|test| {
-            Vec::from_iter(items.iter().filter(|each| test(each.1)).map(|each| each.0))
-        });
-        found
-            .into_iter()
-            .find(|found| !found.is_empty())
-            .unwrap_or_default()
+
+        for test in tests {
+            let matching = items.iter().filter(|(_, item_name)| test(item_name));
+            let found: Vec<T> = matching.map(|(item, _)| *item).collect();
+            if !found.is_empty() {
+                return found;
+            }
+        }
+        Vec::new()
     }
 
     fn candidates(&self, qualifier: Option<&Name>, name: &Name) -> Vec<usize> {
-        if let Some(index) = self.aliases.get(&name.text).filter(|_| qualifier.is_none()) {
+        if qualifier.is_none()
+            && let Some(index) = self.aliases.get(&name.text)
+        {
             return vec![*index];
         }
 
-        let indexes = self
-            .by_name
-            .get(&name.text.to_ascii_uppercase())
-            .into_iter()
-            .flatten();
-        let columns = indexes.map(|index| (*index, &self.columns[*index]));
-        let columns = columns
-            .filter(|(_, column)| qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)));
-        self.named(
-            name,
-            &Vec::from_iter(columns.map(|(index, column)| (index, column.name.as_str()))),
-        )
+        let Some(indexes) = self.by_name.get(&name.text.to_ascii_uppercase()) else {
+            return Vec::new();
+        };
+
+        let mut columns = Vec::new();
+        for &index in indexes {
+            let column = &self.columns[index];
+            if qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)) {
+                columns.push((index, column.name.as_str()));
+            }
+        }
+        self.named(name, &columns)
     }
 
     fn is_of(&self, column: &Column, qualifier: &Name) -> bool {
@@ -177,47 +182,47 @@ impl Scope {
     /// # Errors
     /// If no column or several columns have the name.
     pub fn resolve(&self, qualifier: Option<&Name>, name: &Name) -> Result<usize, SqlError> {
-        match (self.candidates(qualifier, name).as_slice(), qualifier) {
-            ([index], _) => Ok(*index),
-            ([], Some(qualifier))
-                if !self
-                    .columns
-                    .iter()
-                    .any(|column| self.is_of(column, qualifier)) =>
-            {
-                let sources = self
-                    .columns
-                    .iter()
-                    .filter_map(|column| column.qualifier.as_deref());
-                let mut error = unknown("source", qualifier, sources);
-                if !self.candidates(None, qualifier).is_empty() {
-                    error.suggestion = Some(format!("{qualifier}->{name}"));
+        let candidates = self.candidates(qualifier, name);
+        match candidates[..] {
+            [index] => Ok(index),
+            [] => Err(self.not_found(qualifier, name)),
+            _ => {
+                let mut error = SqlError::new(name.at, format!("The column {name} is ambiguous."));
+                for index in candidates {
+                    let column = &self.columns[index];
+                    let spelling = Expr::column(column.qualifier.as_deref(), &column.name);
+                    error.expected.push(spelling.to_string());
                 }
                 Err(error)
             }
-            ([], _) => {
-                let columns = self
-                    .columns
-                    .iter()
-                    .filter(|each| qualifier.is_none_or(|name| self.is_of(each, name)));
-                Err(unknown(
-                    "column",
-                    name,
-                    columns.map(|column| column.name.as_str()),
-                ))
-            }
-            (several, _) => {
-                let names = several.iter().map(|index| &self.columns[*index]);
-                let names = names.map(|column| {
-                    Expr::column(column.qualifier.as_deref(), &column.name).to_string()
-                });
-                let error = SqlError::new(name.at, format!("The column {name} is ambiguous."));
-                Err(SqlError {
-                    expected: names.collect(),
-                    ..error
-                })
-            }
         }
+    }
+
+    /// The error for a name that no column has.
+    fn not_found(&self, qualifier: Option<&Name>, name: &Name) -> SqlError {
+        if let Some(qualifier) = qualifier
+            && !self
+                .columns
+                .iter()
+                .any(|column| self.is_of(column, qualifier))
+        {
+            let sources = self
+                .columns
+                .iter()
+                .filter_map(|column| column.qualifier.as_deref());
+            let mut error = unknown("source", qualifier, sources);
+            // If `a` is a column, `a.b` probably means its field.
+            if !self.candidates(None, qualifier).is_empty() {
+                error.suggestion = Some(format!("{qualifier}->{name}"));
+            }
+            return error;
+        }
+
+        let columns = self
+            .columns
+            .iter()
+            .filter(|column| qualifier.is_none_or(|qualifier| self.is_of(column, qualifier)));
+        unknown("column", name, columns.map(|column| column.name.as_str()))
     }
 
     /// Gives every reference to a column one spelling. Unknown columns stay, to fail when they are
@@ -256,12 +261,12 @@ impl Scope {
             self.columns.len()
         };
 
-        match (
-            &expr.kind,
-            self.computed
-                .iter()
-                .position(|(computed, _)| computed == expr),
-        ) {
+        let computed = self
+            .computed
+            .iter()
+            .position(|(computed, _)| computed == expr);
+
+        match (&expr.kind, computed) {
             (ExprKind::Literal(_), _) => Ok(None),
             (_, Some(index)) => Ok(Some((first + index, &self.computed[index].1))),
             (ExprKind::Column { qualifier, name }, None) => {

@@ -9,17 +9,29 @@ use crate::eval::{Args, Outcome};
 use crate::{EvalError, Value};
 
 catalogue! { "BYTES":
-    BIGINT_FROM_BYTES ["(BYTES, STRING?) -> BIGINT"] "The number in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
-        Strict(|a| Ok(i64::from_be_bytes(big_endian(a)?).into()));
-    DOUBLE_FROM_BYTES ["(BYTES, STRING?) -> DOUBLE"] "The double in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
-        Strict(|a| Ok(f64::from_be_bytes(big_endian(a)?).into()));
-    ENCODE ["(STRING, STRING, STRING) -> STRING"] "Converts text from one of hex, utf8, ascii and base64 to another."
+    BIGINT_FROM_BYTES ["(BYTES, STRING?) -> BIGINT"]
+        "The number in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|args| Ok(i64::from_be_bytes(big_endian(args)?).into()));
+
+    DOUBLE_FROM_BYTES ["(BYTES, STRING?) -> DOUBLE"]
+        "The double in 8 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|args| Ok(f64::from_be_bytes(big_endian(args)?).into()));
+
+    ENCODE ["(STRING, STRING, STRING) -> STRING"]
+        "Converts text from one of hex, utf8, ascii and base64 to another."
         Strict(encode);
-    FROM_BYTES ["(BYTES, STRING) -> STRING"] "The bytes as text in hex, utf8, ascii or base64." Strict(from_bytes);
-    INT_FROM_BYTES ["(BYTES, STRING?) -> INT"] "The number in 4 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
-        Strict(|a| Ok(i32::from_be_bytes(big_endian(a)?).into()));
-    TO_BYTES ["(STRING, STRING) -> BYTES"] "The bytes of a text in hex, utf8, ascii or base64."
-        Strict(|a| Ok(Value::Bytes(Encoding::named(a.text(1))?.decode(a.text(0))?.into())));
+
+    FROM_BYTES ["(BYTES, STRING) -> STRING"]
+        "The bytes as text in hex, utf8, ascii or base64."
+        Strict(from_bytes);
+
+    INT_FROM_BYTES ["(BYTES, STRING?) -> INT"]
+        "The number in 4 bytes, BIG_ENDIAN or LITTLE_ENDIAN."
+        Strict(|args| Ok(i32::from_be_bytes(big_endian(args)?).into()));
+
+    TO_BYTES ["(STRING, STRING) -> BYTES"]
+        "The bytes of a text in hex, utf8, ascii or base64."
+        Strict(to_bytes);
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,6 +51,16 @@ pub(super) fn hex(bytes: &[u8]) -> String {
         .collect()
 }
 
+fn decode_hex(text: &str) -> Option<Vec<u8>> {
+    let mut bytes = Vec::new();
+    for pair in text.as_bytes().chunks(2) {
+        let &[high, low] = pair else { return None };
+        let byte = char::from(high).to_digit(16)? * 16 + char::from(low).to_digit(16)?;
+        bytes.push(byte as u8);
+    }
+    Some(bytes)
+}
+
 impl Encoding {
     fn named(name: &str) -> Result<Self, EvalError> {
         let all = [
@@ -47,34 +69,32 @@ impl Encoding {
             ("ascii", Self::Ascii),
             ("base64", Self::Base64),
         ];
-        let found = all
-            .into_iter()
-            .find(|(own, _)| own.eq_ignore_ascii_case(name))
-            .map(|(_, encoding)| encoding);
-        found.ok_or_else(|| {
-            EvalError::new(format!(
-                "The encoding {} is not hex, utf8, ascii or base64.",
-                excerpt(name)
-            ))
-        })
+        for (known, encoding) in all {
+            if known.eq_ignore_ascii_case(name) {
+                return Ok(encoding);
+            }
+        }
+
+        Err(EvalError::new(format!(
+            "The encoding {} is not hex, utf8, ascii or base64.",
+            excerpt(name)
+        )))
     }
 
     fn decode(self, text: &str) -> Result<Vec<u8>, EvalError> {
-        let byte = |pair: &[u8]| {
-            Some(char::from(pair[0]).to_digit(16)? * 16 + char::from(*pair.get(1)?).to_digit(16)?)
-        };
         let bytes = match self {
-            Self::Hex => text
-                .as_bytes()
-                .chunks(2)
-                .map(|pair| byte(pair).map(|byte| byte as u8))
-                .collect(),
+            Self::Hex => decode_hex(text),
             Self::Utf8 => Some(text.into()),
-            Self::Ascii => Some(
-                text.chars()
-                    .map(|each| if each.is_ascii() { each as u8 } else { b'?' })
-                    .collect(),
-            ),
+            Self::Ascii => {
+                let ascii = text.chars().map(|character| {
+                    if character.is_ascii() {
+                        character as u8
+                    } else {
+                        b'?'
+                    }
+                });
+                Some(ascii.collect())
+            }
             Self::Base64 => decode_base64(text),
         };
 
@@ -101,21 +121,19 @@ impl Encoding {
     }
 }
 
-fn from_bytes(a: &Args<'_>) -> Outcome {
-    let encoding = Encoding::named(a.text(1))?;
-    let text = encoding.encode(a.bytes(0));
-    Ok(if encoding == Encoding::Hex {
-        text.to_ascii_uppercase()
-    } else {
-        text
+fn from_bytes(args: &Args<'_>) -> Outcome {
+    let encoding = Encoding::named(args.text(1))?;
+    let text = encoding.encode(args.bytes(0));
+    if encoding == Encoding::Hex {
+        return Ok(text.to_ascii_uppercase().into());
     }
-    .into())
+    Ok(text.into())
 }
 
-fn encode(a: &Args<'_>) -> Outcome {
-    let mut text = a.text(0).to_owned();
-    let from = Encoding::named(a.text(1))?;
-    let to = Encoding::named(a.text(2))?;
+fn encode(args: &Args<'_>) -> Outcome {
+    let mut text = args.text(0).to_owned();
+    let from = Encoding::named(args.text(1))?;
+    let to = Encoding::named(args.text(2))?;
     if from == to {
         return Err(EvalError::new("The two encodings must differ."));
     }
@@ -135,22 +153,27 @@ fn encode(a: &Args<'_>) -> Outcome {
     Ok(to.encode(&from.decode(&text)?).into())
 }
 
-fn big_endian<const N: usize>(a: &Args<'_>) -> Result<[u8; N], EvalError> {
+fn big_endian<const N: usize>(args: &Args<'_>) -> Result<[u8; N], EvalError> {
     let wrong_size = |_| {
         EvalError::new(format!(
             "The number needs {N} bytes, but there are {}.",
-            a.bytes(0).len()
+            args.bytes(0).len()
         ))
     };
 
-    let mut bytes: [u8; N] = a.bytes(0).try_into().map_err(wrong_size)?;
-    if a.text(1).eq_ignore_ascii_case("LITTLE_ENDIAN") {
+    let mut bytes: [u8; N] = args.bytes(0).try_into().map_err(wrong_size)?;
+    if args.text(1).eq_ignore_ascii_case("LITTLE_ENDIAN") {
         bytes.reverse();
-    } else if a.len() > 1 && !a.text(1).eq_ignore_ascii_case("BIG_ENDIAN") {
+    } else if args.len() > 1 && !args.text(1).eq_ignore_ascii_case("BIG_ENDIAN") {
         return Err(EvalError::new(
             "The byte order is BIG_ENDIAN or LITTLE_ENDIAN.",
         ));
     }
 
     Ok(bytes)
+}
+
+fn to_bytes(args: &Args<'_>) -> Outcome {
+    let encoding = Encoding::named(args.text(1))?;
+    Ok(Value::Bytes(encoding.decode(args.text(0))?.into()))
 }

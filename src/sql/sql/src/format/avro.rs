@@ -9,10 +9,18 @@ use super::json_read::{Parsed, Parser};
 
 /// The schema that ksqlDB gives a type. `name` is the full name of the outermost record.
 pub fn schema_of(ty: &SqlType, name: &str) -> Json {
-    let field = |field: &str, ty| json!({ "name": field, "type": ["null", schema_of(ty, &format!("{name}_{field}"))], "default": null });
+    let field = |field: &str, ty| {
+        let schema = schema_of(ty, &format!("{name}_{field}"));
+        json!({ "name": field, "type": ["null", schema], "default": null })
+    };
     let logical = |physical, logical, class| {
         let class = format!("org.apache.kafka.connect.data.{class}");
-        json!({ "type": physical, "logicalType": logical, "connect.version": 1, "connect.name": class })
+        json!({
+            "type": physical,
+            "logicalType": logical,
+            "connect.version": 1,
+            "connect.name": class,
+        })
     };
 
     match ty {
@@ -29,7 +37,10 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
             let mut schema = logical("bytes", "decimal", "Decimal");
             schema["precision"] = json!(precision);
             schema["scale"] = json!(scale);
-            schema["connect.parameters"] = json!({ "scale": scale.to_string(), "connect.decimal.precision": precision.to_string() });
+            schema["connect.parameters"] = json!({
+                "scale": scale.to_string(),
+                "connect.decimal.precision": precision.to_string(),
+            });
             schema
         }
         SqlType::Array(element) => {
@@ -37,11 +48,17 @@ pub fn schema_of(ty: &SqlType, name: &str) -> Json {
         }
         SqlType::Map(key, value) => {
             let fields = [field("key", key), field("value", value)];
-            let entry = json!({ "type": "record", "name": name, "fields": fields, "connect.internal.type": "MapEntry" });
+            let entry = json!({
+                "type": "record",
+                "name": name,
+                "fields": fields,
+                "connect.internal.type": "MapEntry",
+            });
             json!({ "type": "array", "items": entry })
         }
         SqlType::Struct(fields) => {
-            let fields = Vec::from_iter(fields.iter().map(|it| field(&it.name, &it.ty)));
+            let fields =
+                Vec::from_iter(fields.iter().map(|member| field(&member.name, &member.ty)));
             json!({ "type": "record", "name": name, "fields": fields })
         }
     }
@@ -59,7 +76,7 @@ fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Pa
     Ok(match (&of.kind, of.logical_type()) {
         (Kind::Union(branches), _) => match avro.only_branch(branches) {
             Some(only) => infer(avro, only, inference, depth)?,
-            // the text of whichever branch a record has
+            // The text of whichever branch a record has.
             None => SqlType::String,
         },
         (Kind::Bytes | Kind::Fixed(_), Some("decimal")) => {
@@ -103,7 +120,7 @@ fn is_map_entry(of: &Type) -> bool {
 /// Appends what follows the schema id.
 pub fn encode(avro: &Avro, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Parsed<()> {
     match (&avro[avro.root()].kind, value) {
-        // Confluent's serialisers write top-level bytes without their length
+        // Confluent's serialisers write top-level bytes without their length.
         (Kind::Bytes, Value::Bytes(bytes)) => out.extend_from_slice(bytes),
         (Kind::Bytes, Value::Decimal(number)) => out.extend(number.to_be_bytes()),
         _ => put(avro, avro.root(), value, ty, out)?,
@@ -124,13 +141,8 @@ fn put(avro: &Avro, id: TypeId, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
             let entry =
                 SqlType::structure([("key", (**key).clone()), ("value", (**value).clone())]);
             put_block(entries.iter(), out, |(key, value), out| {
-                put(
-                    avro,
-                    *items,
-                    &Value::structure([key.clone(), value.clone()]),
-                    &entry,
-                    out,
-                )
+                let pair = Value::structure([key.clone(), value.clone()]);
+                put(avro, *items, &pair, &entry, out)
             })
         }
         (Kind::Map(values), Value::Map(entries), SqlType::Map(_, value_type)) => {
@@ -182,10 +194,10 @@ fn put_record(
     out: &mut Vec<u8>,
 ) -> Parsed<()> {
     for (index, field) in fields.iter().enumerate() {
-        let position = if columns
+        let is_in_place = columns
             .get(index)
-            .is_some_and(|column| column.name == field.name)
-        {
+            .is_some_and(|column| column.name == field.name);
+        let position = if is_in_place {
             Some(index)
         } else {
             columns
@@ -234,10 +246,8 @@ fn put_simple(of: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
         (Kind::Double, _) => out.extend(value.as_f64()?.to_le_bytes()),
         (Kind::String, Value::String(text)) => put_bytes(text.as_bytes(), out),
         (Kind::Enum { symbols, .. }, Value::String(text)) => {
-            put_long(
-                symbols.iter().position(|symbol| **symbol == **text)? as i64,
-                out,
-            );
+            let index = symbols.iter().position(|symbol| **symbol == **text)?;
+            put_long(index as i64, out);
         }
         (Kind::Bytes, Value::Bytes(bytes)) => put_bytes(bytes, out),
         (Kind::Fixed(size), Value::Bytes(bytes)) if *size == bytes.len() => {

@@ -9,7 +9,7 @@ use milena_streams::TopicLimits;
 use super::{Plan, Raw, Row, RowReader};
 use crate::error::Result;
 use crate::format::{KnownSchemas, Unread};
-use crate::source::Source;
+use crate::source::{Source, slot};
 
 /// Reads the time of a record from the timestamp column of its source.
 pub(super) struct TimeReader {
@@ -46,8 +46,8 @@ impl TimeReader {
         let mut row = Row::new();
         let may_have_id_in_header = self.uses_registry && value.and_then(SchemaId::split).is_none();
         match self.reader.read(raw, &self.known, &mut row) {
-            Ok(_) => row[0].as_i64().unwrap_or(timestamp),
-            // it will be skipped, and must not hold back the records behind it
+            Ok(_) => row[slot::ROWTIME].as_i64().unwrap_or(timestamp),
+            // It will be skipped, and must not hold back the records behind it.
             Err(Unread::Invalid(_)) if !may_have_id_in_header => 0,
             Err(_) => timestamp,
         }
@@ -77,10 +77,8 @@ impl InputOrder {
     pub fn new(plan: &Plan, known: &KnownSchemas, limits: TopicLimits) -> Result<InputOrder> {
         let mut inputs = Vec::new();
         for input in &plan.inputs {
-            inputs.push((
-                input.source.topic.clone(),
-                TimeReader::new(plan, &input.source, known)?,
-            ));
+            let reader = TimeReader::new(plan, &input.source, known)?;
+            inputs.push((input.source.topic.clone(), reader));
         }
 
         Ok(InputOrder {
@@ -106,7 +104,7 @@ impl InputOrder {
             _ => record.timestamp.get(),
         };
 
-        // a record that will be skipped must not hold back those behind it
+        // A record that will be skipped must not hold back those behind it.
         if time > self.limits.nearest_timestamp(time, now_ms) {
             time = i64::MIN;
         }

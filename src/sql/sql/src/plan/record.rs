@@ -10,7 +10,7 @@ use milena_sql_core::{TimePattern, Value};
 use super::{Problems, Row};
 use crate::error::Result;
 use crate::format::{KnownSchemas, Reader, TopicReader, Unread, Writer};
-use crate::source::{KeyWindow, Source};
+use crate::source::{KeyWindow, Source, slot};
 
 /// A record that is not parsed yet.
 #[derive(Clone, Copy)]
@@ -26,16 +26,12 @@ pub struct Raw<'a> {
 impl Raw<'_> {
     #[inline]
     pub fn of(partition: i32, record: &Record) -> Raw<'_> {
-        let key = record.key.as_deref();
-        let value = record.value.as_deref();
-        let offset = record.offset.get();
-        let timestamp = record.timestamp.get();
         Raw {
             partition,
-            offset,
-            timestamp,
-            key,
-            value,
+            offset: record.offset.get(),
+            timestamp: record.timestamp.get(),
+            key: record.key.as_deref(),
+            value: record.value.as_deref(),
             headers: &record.headers,
         }
     }
@@ -87,14 +83,16 @@ impl RowReader {
                 .map(|slot| Some(slot).filter(is_wanted))
         };
 
-        let headers =
-            (source.first_slot()..)
-                .zip(&source.columns)
-                .filter_map(|(slot, it)| match &it.role {
-                    ColumnRole::Headers if is_wanted(&slot) => Some((slot, None)),
-                    ColumnRole::Header(key) if is_wanted(&slot) => Some((slot, Some(key.clone()))),
-                    _ => None,
-                });
+        let mut headers = Vec::new();
+        for (slot, column) in (source.first_slot()..).zip(&source.columns) {
+            match &column.role {
+                ColumnRole::Headers if is_wanted(&slot) => headers.push((slot, None)),
+                ColumnRole::Header(key) if is_wanted(&slot) => {
+                    headers.push((slot, Some(key.clone())))
+                }
+                _ => {}
+            }
+        }
 
         Ok(RowReader {
             key: Reader::new(&source.key_part(), slots(ColumnRole::Key))?,
@@ -104,9 +102,11 @@ impl RowReader {
                 .then(|| source.topic_reader(|slot| is_wanted(&slot))),
             problems: None,
             window: source.window,
-            headers: headers.collect(),
+            headers,
             width: source.width(),
-            wanted: (3..source.width()).filter(is_wanted).collect(),
+            wanted: (slot::OF_EVERY_ROW..source.width())
+                .filter(is_wanted)
+                .collect(),
             timestamp,
         })
     }
@@ -131,10 +131,12 @@ impl RowReader {
             row.resize(self.width, Value::Null);
         }
 
-        self.wanted.iter().for_each(|slot| row[*slot] = Value::Null);
-        row[0] = Value::BigInt(record.timestamp);
-        row[1] = Value::Int(record.partition);
-        row[2] = Value::BigInt(record.offset);
+        for &slot in &self.wanted {
+            row[slot] = Value::Null;
+        }
+        row[slot::ROWTIME] = Value::BigInt(record.timestamp);
+        row[slot::ROWPARTITION] = Value::Int(record.partition);
+        row[slot::ROWOFFSET] = Value::BigInt(record.offset);
 
         if let Some(topic) = &self.topic {
             let Some(value) = record.value else {
@@ -145,7 +147,8 @@ impl RowReader {
                 && let Some(problems) = &self.problems
             {
                 problems.report(format_args!(
-                    "{}-{} offset {} does not parse, so its fields are NULL (ROWVAL shows it): {why}",
+                    "{}-{} offset {} does not parse, so its fields are NULL (ROWVAL shows it): \
+                     {why}",
                     topic.name, record.partition, record.offset
                 ));
             }
@@ -159,8 +162,8 @@ impl RowReader {
                     .split(key)
                     .ok_or(Unread::Invalid("its key has no window".into()))?;
                 key = inner;
-                row[3] = Value::BigInt(bounds[0]);
-                row[4] = Value::BigInt(bounds[1]);
+                row[slot::WINDOWSTART] = Value::BigInt(bounds[0]);
+                row[slot::WINDOWEND] = Value::BigInt(bounds[1]);
             }
 
             self.key
@@ -180,8 +183,8 @@ impl RowReader {
         };
 
         let has_value = self.value.read(value, record.headers, known, row)?;
-        if let Some(timestamp) = self.timestamp.as_ref().filter(|_| has_value) {
-            row[0] = Value::BigInt(time_of(row, timestamp)?);
+        if has_value && let Some(timestamp) = &self.timestamp {
+            row[slot::ROWTIME] = Value::BigInt(time_of(row, timestamp)?);
         }
 
         Ok(has_value)
@@ -220,11 +223,17 @@ impl RowWriter {
     pub fn new(source: &Source, [key, value]: [Writer; 2]) -> Result<RowWriter> {
         let keys = source.slots(ColumnRole::Key);
         let order = [keys.clone(), source.slots(ColumnRole::Value)].concat();
-        let position = |(slot, pattern)| Some((order.iter().position(|it| *it == slot)?, pattern));
+        let mut timestamp = None;
+        if let Some((time_slot, pattern)) = source.timestamp_slot()?
+            && let Some(position) = order.iter().position(|&slot| slot == time_slot)
+        {
+            timestamp = Some((position, pattern));
+        }
+
         Ok(RowWriter {
             key,
             value,
-            timestamp: source.timestamp_slot()?.and_then(position),
+            timestamp,
             key_width: keys.len(),
         })
     }
