@@ -89,7 +89,6 @@ impl From<Problem> for Error {
 impl Key {
     /// A key that may be missing.
     pub const fn optional(name: &'static str, kind: KeyType, doc: &'static str) -> Key {
-        let importance = Importance::Medium;
         Key {
             name,
             kind,
@@ -97,7 +96,7 @@ impl Key {
             default: None,
             choices: &[],
             min: None,
-            importance,
+            importance: Importance::Medium,
             doc,
         }
     }
@@ -146,6 +145,7 @@ impl Key {
             .map(|reason| Problem::invalid(name, value, reason))
     }
 
+    /// Why `value` is not valid for this key, if it is not.
     fn refusal(&self, value: &str) -> Option<String> {
         let is_one_of = |choices: &[&str]| {
             choices
@@ -153,29 +153,30 @@ impl Key {
                 .any(|choice| choice.eq_ignore_ascii_case(value))
         };
 
-        let number =
-            |parses: bool, name: &str| (!parses).then(|| format!("Not a number of type {name}"));
-        let wrong_type = match self.kind {
+        let not_a_number = |type_name: &str| Some(format!("Not a number of type {type_name}"));
+        match self.kind {
             KeyType::Boolean if !is_one_of(&["true", "false"]) => {
-                Some("Expected value to be either true or false".to_owned())
+                return Some("Expected value to be either true or false".to_owned());
             }
-            KeyType::Short => number(value.parse::<i16>().is_ok(), "SHORT"),
-            KeyType::Int => number(value.parse::<i32>().is_ok(), "INT"),
-            KeyType::Long => number(value.parse::<i64>().is_ok(), "LONG"),
-            KeyType::Double => number(value.parse::<f64>().is_ok(), "DOUBLE"),
-            _ => None,
-        };
+            KeyType::Short if value.parse::<i16>().is_err() => return not_a_number("SHORT"),
+            KeyType::Int if value.parse::<i32>().is_err() => return not_a_number("INT"),
+            KeyType::Long if value.parse::<i64>().is_err() => return not_a_number("LONG"),
+            KeyType::Double if value.parse::<f64>().is_err() => return not_a_number("DOUBLE"),
+            _ => {}
+        }
 
-        wrong_type.or_else(|| match (self.min, value.parse::<i64>()) {
-            (Some(min), Ok(number)) if number < min => {
-                Some(format!("Value must be at least {min}"))
-            }
-            _ if self.choices.is_empty() || is_one_of(self.choices) => None,
-            _ => Some(format!(
-                "String must be one of: {}",
-                self.choices.join(", ")
-            )),
-        })
+        if let Some(min) = self.min
+            && value.parse::<i64>().is_ok_and(|number| number < min)
+        {
+            return Some(format!("Value must be at least {min}"));
+        }
+
+        if !self.choices.is_empty() && !is_one_of(self.choices) {
+            let choices = self.choices.join(", ");
+            return Some(format!("String must be one of: {choices}"));
+        }
+
+        None
     }
 }
 
@@ -255,11 +256,12 @@ impl Config {
 
     /// The problems of `keys`, whose names here start with `prefix`.
     pub fn problems(&self, prefix: &str, keys: &[Key]) -> Vec<Problem> {
-        let check = |key: &Key| {
+        let mut problems = Vec::new();
+        for key in keys {
             let name = format!("{prefix}{}", key.name);
-            key.check(&name, self.get(&name))
-        };
-        keys.iter().filter_map(check).collect()
+            problems.extend(key.check(&name, self.get(&name)));
+        }
+        problems
     }
 }
 

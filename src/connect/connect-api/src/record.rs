@@ -26,14 +26,13 @@ pub struct Record {
 impl Record {
     /// A record without partition, timestamp and headers.
     pub fn new(topic: impl Into<Arc<str>>, key: Data, value: Data) -> Record {
-        let headers = Headers::default();
         Record {
             topic: topic.into(),
             partition: None,
             timestamp: None,
             key,
             value,
-            headers,
+            headers: Headers::default(),
         }
     }
 }

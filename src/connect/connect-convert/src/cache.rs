@@ -12,6 +12,7 @@ pub const CACHE_BYTES_MAX: usize = 16 << 20;
 /// no effect.
 pub struct SchemaCache<T> {
     entries: BTreeMap<usize, (Arc<Schema>, T)>,
+    /// The address of the schema that was added last.
     newest: usize,
     bytes: usize,
 }
@@ -36,11 +37,8 @@ impl<T> SchemaCache<T> {
         let mut address = Arc::as_ptr(schema).addr();
         if !self.entries.contains_key(&address) {
             // some sources build an equal schema for each record
-            if self
-                .entries
-                .get(&self.newest)
-                .is_some_and(|(newest, _)| newest == schema)
-            {
+            let newest = self.entries.get(&self.newest);
+            if newest.is_some_and(|(newest, _)| newest == schema) {
                 address = self.newest;
             } else {
                 let derived = derive()?;
@@ -55,11 +53,11 @@ impl<T> SchemaCache<T> {
             }
         }
 
-        Ok(&mut self
+        let (_, derived) = self
             .entries
             .get_mut(&address)
-            .expect("found or inserted above")
-            .1)
+            .expect("found or inserted above");
+        Ok(derived)
     }
 }
 
@@ -79,20 +77,17 @@ pub fn weight(schema: &Schema) -> usize {
 
 /// The same without the nested schemas.
 pub fn own_weight(schema: &Schema) -> usize {
-    let names = schema.fields().iter().map(|field| &field.name);
-    let parameters = schema
-        .parameters
-        .iter()
-        .flat_map(|(name, value)| [name, value]);
-    let texts = schema
-        .name
-        .iter()
-        .chain(&schema.doc)
-        .chain(names)
-        .chain(parameters);
-    size_of::<Schema>()
-        + schema.default.as_ref().map_or(0, value_weight)
-        + texts.map(String::len).sum::<usize>()
+    let mut bytes = size_of::<Schema>();
+    bytes += schema.name.as_ref().map_or(0, String::len);
+    bytes += schema.doc.as_ref().map_or(0, String::len);
+    bytes += schema.default.as_ref().map_or(0, value_weight);
+    for field in schema.fields() {
+        bytes += field.name.len();
+    }
+    for (name, value) in &schema.parameters {
+        bytes += name.len() + value.len();
+    }
+    bytes
 }
 
 /// About the bytes that a value takes.

@@ -72,12 +72,8 @@ fn of_converter(config: &Config, role: Role, class_key: &str, name: &str) -> Eff
         }
 
         if let Some(rest) = below(name, DELEGATE.name) {
-            return of_converter(
-                config,
-                role,
-                &format!("{class_key}.{}", DELEGATE.name),
-                rest,
-            );
+            let delegate_key = format!("{class_key}.{}", DELEGATE.name);
+            return of_converter(config, role, &delegate_key, rest);
         }
     }
 
@@ -85,10 +81,10 @@ fn of_converter(config: &Config, role: Role, class_key: &str, name: &str) -> Eff
     let is_read = match name {
         "basic.auth.user.info" | "schema.registry.basic.auth.user.info" if has_registry => {
             let source = format!("{class_key}.basic.auth.credentials.source");
-            if !config
+            let uses_user_info = config
                 .get(&source)
-                .is_some_and(|value| value.eq_ignore_ascii_case("USER_INFO"))
-            {
+                .is_some_and(|value| value.eq_ignore_ascii_case("USER_INFO"));
+            if !uses_user_info {
                 return Effect::Ignored(format!("it counts only with `{source}=USER_INFO`"));
             }
             true

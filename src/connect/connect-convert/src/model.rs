@@ -26,11 +26,10 @@ pub enum Logical {
 impl Logical {
     pub fn of(schema: &Schema) -> Option<Logical> {
         match (&schema.kind, schema.name.as_deref()?) {
-            (Type::Bytes, DECIMAL) => schema
-                .parameter("scale")?
-                .parse()
-                .ok()
-                .map(Logical::Decimal),
+            (Type::Bytes, DECIMAL) => {
+                let scale = schema.parameter("scale")?.parse().ok()?;
+                Some(Logical::Decimal(scale))
+            }
             (Type::Int32, DATE) => Some(Logical::Date),
             (Type::Int32, TIME) => Some(Logical::Time),
             (Type::Int64, TIMESTAMP) => Some(Logical::Timestamp),
@@ -176,14 +175,13 @@ pub fn entry_schemas(schema: Option<&Schema>) -> (Option<&Schema>, Option<&Schem
 /// A struct type. Fails if two fields have the same name.
 pub fn structure(fields: Vec<milena_connect_api::Field>) -> Result<Type> {
     let mut names = std::collections::BTreeSet::new();
-    if let Some(field) = fields
-        .iter()
-        .find(|field| !names.insert(field.name.as_str()))
-    {
-        refuse!(
-            "the struct would have two fields with the name `{}`",
-            field.name
-        );
+    for field in &fields {
+        if !names.insert(field.name.as_str()) {
+            refuse!(
+                "the struct would have two fields with the name `{}`",
+                field.name
+            );
+        }
     }
 
     Ok(Type::Struct(fields))

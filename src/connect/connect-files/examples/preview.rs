@@ -47,12 +47,9 @@ async fn preview(runtime: Runtime, config: Config) -> Result<()> {
     let plugin = plugins
         .find(|plugin| plugin.class.ends_with("DirectorySourceConnector"))
         .expect("it is built in");
-    if let Some(problem) = config
-        .problems("", &plugin.keys)
-        .into_iter()
-        .chain((plugin.check)(&config))
-        .next()
-    {
+    let mut problems = config.problems("", &plugin.keys);
+    problems.extend((plugin.check)(&config));
+    if let Some(problem) = problems.into_iter().next() {
         return Err(problem.into());
     }
 

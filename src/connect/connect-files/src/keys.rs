@@ -145,12 +145,8 @@ pub enum Format {
 }
 
 pub fn format(config: &Config) -> Format {
-    match config
-        .get("format")
-        .unwrap_or("")
-        .to_ascii_lowercase()
-        .as_str()
-    {
+    let name = config.get("format").unwrap_or("");
+    match name.to_ascii_lowercase().as_str() {
         "csv" => Format::Csv,
         "jsonl" => Format::JsonLines,
         _ => Format::Lines,
@@ -166,7 +162,7 @@ pub fn separator(config: &Config) -> Result<Option<u8>, Problem> {
     match given.trim_matches(' ').to_ascii_lowercase().as_bytes() {
         b"auto" => Ok(None),
         b"tab" | b"\t" | br"\t" => Ok(Some(b'\t')),
-        [one] if one.is_ascii_punctuation() && *one != b'"' => Ok(Some(*one)),
+        [byte] if byte.is_ascii_punctuation() && *byte != b'"' => Ok(Some(*byte)),
         _ => Err(Problem::invalid(
             "csv.separator",
             given,
@@ -177,63 +173,61 @@ pub fn separator(config: &Config) -> Result<Option<u8>, Problem> {
 
 /// `None` stands for `auto`.
 pub fn encoding(config: &Config) -> Result<Option<&'static Encoding>, Problem> {
-    let Some(label) = config
-        .get("encoding")
-        .filter(|label| !label.eq_ignore_ascii_case("auto"))
-    else {
+    let label = config.get("encoding").unwrap_or("auto");
+    if label.eq_ignore_ascii_case("auto") {
         return Ok(None);
-    };
+    }
 
-    let usable = |found: &&'static Encoding| {
-        found.is_ascii_compatible() || [UTF_16LE, UTF_16BE].contains(found)
-    };
-    let found = Encoding::for_label(label.as_bytes()).filter(usable);
-    found.map(Some).ok_or_else(|| {
-        Problem::invalid(
-            "encoding",
-            label,
-            "Expected auto or a name such as windows-1250",
-        )
-    })
+    if let Some(found) = Encoding::for_label(label.as_bytes())
+        && (found.is_ascii_compatible() || [UTF_16LE, UTF_16BE].contains(&found))
+    {
+        return Ok(Some(found));
+    }
+
+    let reason = "Expected auto or a name such as windows-1250";
+    Err(Problem::invalid("encoding", label, reason))
 }
 
 pub fn check(config: &Config) -> Vec<Problem> {
-    let rule = |key: &str, is_wrong: &dyn Fn(&str) -> bool, reason: &str| {
-        config
-            .get(key)
-            .filter(|value| is_wrong(value))
-            .map(|value| Problem::invalid(key, value, reason))
-    };
+    let mut problems = Vec::new();
 
-    let columns = config.list("csv.columns");
-    let problems = [
-        rule("topic", &str::is_empty, "String must be non-empty"),
-        rule("directory", &str::is_empty, "String must be non-empty"),
-        rule(
-            "file",
-            &|path| matches!(path.rsplit('/').next(), Some("" | "." | "..")),
-            "Expected the path of a file; standard input and output are not supported",
-        ),
-        rule(
-            "file.pattern",
-            &|pattern| pattern.contains('/') || pattern.is_empty(),
-            "Expected names without a /",
-        ),
-        rule(
-            "line.max.bytes",
-            &|bytes| bytes.parse().is_ok_and(|bytes: u64| bytes > LINE_BYTES_MAX),
-            &format!("Value must be no more than {LINE_BYTES_MAX}"),
-        ),
-        rule(
-            "csv.columns",
-            &|_| {
-                columns.len() > COLUMNS_MAX
-                    || columns.iter().collect::<BTreeSet<_>>().len() < columns.len()
-            },
-            &format!("Expected up to {COLUMNS_MAX} different names"),
-        ),
-        separator(config).err(),
-        encoding(config).err(),
-    ];
-    problems.into_iter().flatten().collect()
+    for key in ["topic", "directory"] {
+        if config.get(key) == Some("") {
+            problems.push(Problem::invalid(key, "", "String must be non-empty"));
+        }
+    }
+
+    if let Some(path) = config.get("file")
+        && matches!(path.rsplit('/').next(), Some("" | "." | ".."))
+    {
+        let reason = "Expected the path of a file; standard input and output are not supported";
+        problems.push(Problem::invalid("file", path, reason));
+    }
+
+    if let Some(pattern) = config.get("file.pattern")
+        && (pattern.contains('/') || pattern.is_empty())
+    {
+        let reason = "Expected names without a /";
+        problems.push(Problem::invalid("file.pattern", pattern, reason));
+    }
+
+    if let Some(bytes) = config.get("line.max.bytes")
+        && bytes.parse().is_ok_and(|bytes: u64| bytes > LINE_BYTES_MAX)
+    {
+        let reason = format!("Value must be no more than {LINE_BYTES_MAX}");
+        problems.push(Problem::invalid("line.max.bytes", bytes, reason));
+    }
+
+    if let Some(value) = config.get("csv.columns") {
+        let columns = config.list("csv.columns");
+        let distinct: BTreeSet<_> = columns.iter().collect();
+        if columns.len() > COLUMNS_MAX || distinct.len() < columns.len() {
+            let reason = format!("Expected up to {COLUMNS_MAX} different names");
+            problems.push(Problem::invalid("csv.columns", value, reason));
+        }
+    }
+
+    problems.extend(separator(config).err());
+    problems.extend(encoding(config).err());
+    problems
 }

@@ -64,21 +64,21 @@ async fn attach_parent(context: &Context) -> Result<(Arc<dyn Disk>, String)> {
         None => (".", path),
     };
 
-    Ok((
-        context
-            .runtime
-            .storage
-            .attach(directory, false)
-            .await
-            .map_err(task_error)?,
-        name.to_owned(),
-    ))
+    let disk = context.runtime.storage.attach(directory, false).await;
+    Ok((disk.map_err(task_error)?, name.to_owned()))
 }
 
 /// FNV-1a. Its results are stored in offsets and file names, so it must never change.
 fn hash<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> u64 {
-    let bytes = parts.into_iter().flat_map(|part| part.iter().chain(&[0]));
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
-    })
+    const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const PRIME: u64 = 0x0100_0000_01b3;
+
+    let mut hash = OFFSET_BASIS;
+    for part in parts {
+        // A zero byte ends each part.
+        for byte in part.iter().chain(&[0]) {
+            hash = (hash ^ u64::from(*byte)).wrapping_mul(PRIME);
+        }
+    }
+    hash
 }

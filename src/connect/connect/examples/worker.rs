@@ -22,11 +22,8 @@ impl Source for Counter {
         Box::pin(async move {
             self.context.runtime.sleep(Duration::from_secs(1)).await;
             let topic: String = self.context.config.parse("topic")?;
-            let record = Record::new(
-                topic,
-                Data::default(),
-                Data::schemaless(Value::Int64(self.next)),
-            );
+            let value = Data::schemaless(Value::Int64(self.next));
+            let record = Record::new(topic, Data::default(), value);
             self.next += 1;
 
             let position = SourceOffset {
@@ -59,10 +56,12 @@ fn main() -> std::result::Result<(), Box<dyn std::error::Error>> {
         exactly_once: true,
         ..Plugin::new("example.Counter", keys, Open::Source(open))
     };
+
     let settings = std::env::args()
         .skip(1)
         .map(|text| milena_config::parse_set(&text));
     let config = WorkerConfig::new(settings.collect::<std::result::Result<_, _>>()?)?;
+
     let host = milena_host::Host::new(Default::default())?;
     host.block_on(async {
         let worker = Worker::start(&host.runtime(), config, vec![counter]).await?;

@@ -44,6 +44,7 @@ pub(crate) struct Assignment {
 impl Assignment {
     /// Spreads `wanted` over `members`, so that their numbers of tasks differ by at most one.
     pub fn new(members: &BTreeMap<String, Member>, wanted: &BTreeSet<TaskId>) -> Assignment {
+        // The members that hold the most come first, and get the larger quotas.
         let mut order: Vec<(&String, &Member)> = members.iter().collect();
         order.sort_by_cached_key(|(_, member)| {
             std::cmp::Reverse(member.held.intersection(wanted).count())
@@ -51,17 +52,19 @@ impl Assignment {
         let count = order.len().max(1);
         let quota = |rank: usize| wanted.len() / count + usize::from(rank < wanted.len() % count);
 
+        // Each member keeps what it holds, up to its quota.
         let mut free = wanted.clone();
         let mut kept: Vec<BTreeSet<TaskId>> = Vec::new();
         for (rank, (_, member)) in order.iter().enumerate() {
-            kept.push(
-                member
-                    .held
-                    .iter()
-                    .filter_map(|task| free.take(task))
-                    .take(quota(rank))
-                    .collect(),
-            );
+            let mut tasks = BTreeSet::new();
+            for task in &member.held {
+                if tasks.len() < quota(rank)
+                    && let Some(task) = free.take(task)
+                {
+                    tasks.insert(task);
+                }
+            }
+            kept.push(tasks);
         }
 
         let held: BTreeSet<&TaskId> = members.values().flat_map(|member| &member.held).collect();
@@ -72,6 +75,8 @@ impl Assignment {
             .cloned()
             .collect();
 
+        // The rest goes to the members with the fewest tasks. A task that another member still
+        // holds takes its place there, but is assigned only by the next rebalance.
         let mut loads: Vec<usize> = kept.iter().map(BTreeSet::len).collect();
         for task in free {
             let with_room = (0..order.len()).filter(|rank| loads[*rank] < quota(*rank));
@@ -81,25 +86,20 @@ impl Assignment {
 
             loads[rank] += 1;
             if held.contains(&task) {
-                &mut withheld
+                withheld.insert(task);
             } else {
-                &mut kept[rank]
+                kept[rank].insert(task);
             }
-            .insert(task);
         }
 
-        let member = |((id, member), held): ((&String, &Member), _)| {
-            (
-                id.clone(),
-                Member {
-                    worker_id: member.worker_id.clone(),
-                    held,
-                },
-            )
-        };
+        let mut assigned = BTreeMap::new();
+        for ((id, member), held) in order.into_iter().zip(kept) {
+            let worker_id = member.worker_id.clone();
+            assigned.insert(id.clone(), Member { worker_id, held });
+        }
 
         Assignment {
-            members: order.into_iter().zip(kept).map(member).collect(),
+            members: assigned,
             withheld,
             ..Default::default()
         }

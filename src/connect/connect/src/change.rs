@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use milena_client::{ProducerRecord, TransactionConfig, TransactionError, TransactionalProducer};
 use milena_connect_api::{Error, Result};
+use milena_probe::reachable;
 
 use crate::assignment::TaskId;
 use crate::failure::{Failure, unavailable};
@@ -44,14 +45,18 @@ impl Change {
             .get(connector)
             .map_or(0, |fencing| fencing.tasks);
 
+        let mut fence = Vec::new();
+        for task in 0..before {
+            fence.push(TaskId {
+                connector: connector.to_owned(),
+                task,
+            });
+        }
+
         Change {
-            fence: (0..before)
-                .map(|task| TaskId {
-                    connector: connector.to_owned(),
-                    task,
-                })
-                .collect(),
-            ..vec![configs::fenced(connector, tasks)].into()
+            fence,
+            entries: vec![configs::fenced(connector, tasks)],
+            others: Vec::new(),
         }
     }
 }
@@ -68,49 +73,44 @@ impl Inner {
         &self,
         decide: impl Fn(&Configs) -> std::result::Result<(Change, T), E>,
     ) -> std::result::Result<T, E> {
-        let until = self.runtime.clock.now().after(PATIENCE);
+        let deadline = self.runtime.clock.now().after(PATIENCE);
         let turn = self.runtime.timeout(PATIENCE, self.changing.lock()).await;
         let _turn = turn.map_err(|_| unavailable("earlier changes are waiting for the brokers"))?;
 
         loop {
             let lock = self.lock().await?;
             self.configs.synchronize().await?;
+            let (change, result) = self.configs.with(|configs| decide(configs))?;
 
-            let (
-                Change {
-                    fence,
-                    entries,
-                    others,
-                },
-                result,
-            ) = self.configs.with(|configs| decide(configs))?;
-
-            for task in &fence {
+            for task in &change.fence {
                 self.client
                     .fence_producer(&self.transactional_id(task))
                     .await
                     .map_err(Failure::into_error)?;
             }
 
-            let records = entries
-                .into_iter()
-                .map(|entry| self.configs.record(entry))
-                .chain(others)
-                .collect();
+            let mut records = Vec::new();
+            for entry in change.entries {
+                records.push(self.configs.record(entry));
+            }
+            records.extend(change.others);
 
             match self.commit(lock, records).await {
                 Ok(()) => {
                     self.changed.raise();
                     return Ok(result);
                 }
+                // The change may have been committed, so it must not be tried again.
                 Err(error @ TransactionError::InDoubt(_)) => return Err(error.into_error().into()),
-                Err(error) if error.is_temporary() && self.runtime.clock.now() < until => {}
+                Err(error) if error.is_temporary() && self.runtime.clock.now() < deadline => {
+                    reachable!("connect: a change of the configurations was tried again");
+                }
                 Err(error) => return Err(error.into_error().into()),
             }
 
-            self.runtime
-                .sleep(Duration::from_millis(self.runtime.random_below(500)))
-                .await;
+            // The pause is random, so that two workers do not keep taking the lock from each other.
+            let pause = Duration::from_millis(self.runtime.random_below(500));
+            self.runtime.sleep(pause).await;
         }
     }
 
@@ -150,9 +150,8 @@ impl Inner {
 
         for delivery in deliveries {
             let delivered = delivery.await?;
-            if let Some(offset) = delivered
-                .offset
-                .filter(|_| delivered.partition.topic == *self.configs.name())
+            if delivered.partition.topic == *self.configs.name()
+                && let Some(offset) = delivered.offset
             {
                 // the change is made even if it cannot be read yet
                 let _ = self

@@ -8,6 +8,9 @@ use milena_client::{
 };
 use milena_connect_api::{Config, Problem};
 
+/// The most requests in flight for which a broker can recognise a repeated batch.
+const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
+
 /// The settings of the clients of one task.
 #[derive(Clone)]
 pub(crate) struct ClientSettings {
@@ -27,8 +30,8 @@ pub(crate) struct Refused {
 
 impl Default for ClientSettings {
     fn default() -> ClientSettings {
-        // a leader that is cut off does not say that it was replaced, and `topics.regex` should
-        // find topics soon
+        // Metadata expires early: a leader that is cut off does not say that it was replaced, and
+        // `topics.regex` should find new topics soon.
         let client = ClientConfig {
             metadata_max_age: Duration::from_secs(10),
             ..ClientConfig::default()
@@ -61,19 +64,23 @@ impl Default for ClientSettings {
 
 /// Whether a key such as `producer.linger.ms` has an effect.
 pub(crate) fn is_supported(key: &str) -> bool {
-    let config: Config = [(key, "")].into_iter().collect();
-    let is_of_client = ["producer.", "consumer.", "admin."]
+    let is_client_key = ["producer.", "consumer.", "admin."]
         .iter()
-        .any(|client| key.starts_with(client));
-    is_of_client
-        && ClientSettings::default()
-            .apply(&config, "")
-            .unsupported
-            .is_empty()
+        .any(|prefix| key.starts_with(prefix));
+    if !is_client_key {
+        return false;
+    }
+
+    let config: Config = [(key, "")].into_iter().collect();
+    let refused = ClientSettings::default().apply(&config, "");
+    refused.unsupported.is_empty()
 }
 
-/// Why a key was not applied; `None` if it is not supported.
-type Refusal = Option<&'static str>;
+/// Why a key was not applied.
+enum Refusal {
+    Invalid(&'static str),
+    Unsupported,
+}
 
 impl ClientSettings {
     /// Applies the keys that start with `producer.`, `consumer.` or `admin.`, and then with
@@ -84,23 +91,26 @@ impl ClientSettings {
             let Some((client, rest)) = key.split_once('.') else {
                 continue;
             };
-            let (Some(name), value) = (rest.strip_prefix(infix), value.trim()) else {
+            let Some(name) = rest.strip_prefix(infix) else {
                 continue;
             };
+            let value = value.trim();
 
             let result = match client {
                 // `security::problems` checks these, without showing their values
                 "producer" | "consumer" | "admin" if SecuritySettings::is_key(name) => Ok(()),
                 "producer" => self.set_producer(name, value),
                 "consumer" => self.set_consumer(name, value),
-                "admin" => Err(None),
+                "admin" => Err(Refusal::Unsupported),
                 _ => continue,
             };
 
             match result {
                 Ok(()) => {}
-                Err(Some(reason)) => refused.invalid.push(Problem::invalid(key, value, reason)),
-                Err(None) => refused.unsupported.push(key.clone()),
+                Err(Refusal::Invalid(reason)) => {
+                    refused.invalid.push(Problem::invalid(key, value, reason))
+                }
+                Err(Refusal::Unsupported) => refused.unsupported.push(key.clone()),
             }
         }
 
@@ -122,7 +132,8 @@ impl ClientSettings {
             "enable.idempotence" => producer.idempotent = flag(value)?,
             "compression.type" => {
                 let reason = "String must be one of: none, gzip, snappy, lz4, zstd";
-                producer.compression = Compression::from_name(value).ok_or(reason)?;
+                producer.compression =
+                    Compression::from_name(value).ok_or(Refusal::Invalid(reason))?;
             }
             "max.in.flight.requests.per.connection" => producer.max_in_flight = positive(value)?,
             "batch.size" => producer.batch_bytes = number(value)? as usize,
@@ -147,7 +158,9 @@ impl ClientSettings {
     fn set_consumer(&mut self, name: &str, value: &str) -> Result<(), Refusal> {
         let consumer = &mut self.consumer;
         match name {
-            "group.id" if value.is_empty() => return Err(Some("String may not be empty")),
+            "group.id" if value.is_empty() => {
+                return Err(Refusal::Invalid("String may not be empty"));
+            }
             "group.id" => consumer.group = Some(value.to_owned()),
             "auto.offset.reset" => {
                 use OffsetReset::{Earliest, Latest};
@@ -200,10 +213,12 @@ impl ClientSettings {
         }
 
         producer.idempotent &= producer.acks == Acks::All;
-        producer.max_in_flight =
-            producer
-                .max_in_flight
-                .min(if producer.idempotent { 5 } else { 1 });
+        let in_flight_max = if producer.idempotent {
+            IDEMPOTENT_IN_FLIGHT_MAX
+        } else {
+            1
+        };
+        producer.max_in_flight = producer.max_in_flight.min(in_flight_max);
         producer.buffer_bytes = producer.buffer_bytes.max(producer.max_request_bytes);
     }
 }
@@ -211,13 +226,13 @@ impl ClientSettings {
 fn set_client(client: &mut ClientConfig, name: &str, value: &str) -> Result<(), Refusal> {
     match name {
         "client.id" if value.len() > 1000 => {
-            return Err(Some("String must have at most 1000 bytes"));
+            return Err(Refusal::Invalid("String must have at most 1000 bytes"));
         }
         "client.id" => client.client_id = value.to_owned(),
         "request.timeout.ms" => client.request_timeout = millis(value)?,
         "metadata.max.age.ms" => client.metadata_max_age = millis(value)?,
         "retry.backoff.ms" => client.retry_backoff = millis(value)?,
-        _ => return Err(None),
+        _ => return Err(Refusal::Unsupported),
     }
 
     Ok(())
@@ -242,8 +257,8 @@ fn assignor(class: &str) -> Result<Assignor, Refusal> {
 fn choice<T: Copy>(value: &str, all: &[(&str, T)], reason: &'static str) -> Result<T, Refusal> {
     all.iter()
         .find(|(name, _)| name.eq_ignore_ascii_case(value))
-        .map(|(_, one)| *one)
-        .ok_or(Some(reason))
+        .map(|(_, choice)| *choice)
+        .ok_or(Refusal::Invalid(reason))
 }
 
 fn flag(value: &str) -> Result<bool, Refusal> {
@@ -256,16 +271,17 @@ fn flag(value: &str) -> Result<bool, Refusal> {
 
 /// Larger numbers, which configurations use for "no limit", count as the largest `i32`.
 fn number(value: &str) -> Result<i32, Refusal> {
-    let number: u64 = value.parse().map_err(|_| "Not a number of at least 0")?;
+    let Ok(number) = value.parse::<u64>() else {
+        return Err(Refusal::Invalid("Not a number of at least 0"));
+    };
     Ok(i32::try_from(number).unwrap_or(i32::MAX))
 }
 
 fn positive(value: &str) -> Result<usize, Refusal> {
-    number(value)
-        .ok()
-        .filter(|number| *number > 0)
-        .map(|n| n as usize)
-        .ok_or(Some("Not a number of at least 1"))
+    match number(value) {
+        Ok(number) if number > 0 => Ok(number as usize),
+        _ => Err(Refusal::Invalid("Not a number of at least 1")),
+    }
 }
 
 fn millis(value: &str) -> Result<Duration, Refusal> {

@@ -47,6 +47,7 @@ pub(crate) async fn rules(
     })
 }
 
+/// Asks for the ACLs of one principal, which keeps the answer small.
 async fn has_authorizer(client: &Client) -> Result<bool> {
     let narrow = AclFilter {
         principal: Some("User:milena-connect".to_owned()),
@@ -127,27 +128,22 @@ impl Inner {
     /// path.
     fn paths_in(&self, connector: &Config) -> Vec<(String, String)> {
         let mut paths = Vec::new();
-        if let Some(plugin) = self
-            .plugins
-            .of(connector)
-            .ok()
-            .filter(|plugin| is_file_connector(plugin))
+        if let Ok(plugin) = self.plugins.of(connector)
+            && is_file_connector(plugin)
         {
-            for key in plugin
-                .keys
-                .iter()
-                .filter(|key| PATH_KEYS.contains(&key.name))
-            {
-                if let Some(path) = connector.get(key.name).filter(|path| !path.is_empty()) {
+            for key in &plugin.keys {
+                if PATH_KEYS.contains(&key.name)
+                    && let Some(path) = connector.get(key.name)
+                    && !path.is_empty()
+                {
                     paths.push((key.name.to_owned(), path.to_owned()));
                 }
             }
         }
 
         for role in Role::ALL {
-            if let Some(path) = role
-                .own_token_url(&self.config.values, connector)
-                .and_then(path_in_url)
+            if let Some(url) = role.own_token_url(&self.config.values, connector)
+                && let Some(path) = path_in_url(url)
             {
                 paths.push((role.token_url_key(), path));
             }

@@ -22,8 +22,9 @@ pub(crate) trait Failure: ToString + Sized {
 
 impl Failure for ClientError {
     fn is_temporary(&self) -> bool {
-        !(matches!(self, ClientError::Api { .. } | ClientError::Batch(_)) || self.is_denied())
-            || self.is_retriable()
+        let is_rejection =
+            matches!(self, ClientError::Api { .. } | ClientError::Batch(_)) || self.is_denied();
+        !is_rejection || self.is_retriable()
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use milena_client::{Client, ClientError, HostPort};
+use milena_probe::reachable;
 use milena_rpc::{RpcClient, RpcConfig};
 use milena_runtime::{Lane, select};
 use milena_types::{ErrorCode, Instant};
@@ -62,13 +63,14 @@ pub(crate) async fn run(worker: Arc<Inner>) {
         () = group.stay() => {}
     }
 
-    // otherwise the session expires
+    // If the request fails, the coordinator removes this member when its session expires.
     let _ = worker.runtime.timeout(LEAVE_TIMEOUT, group.leave()).await;
 }
 
 impl Group {
+    /// Joins and sends heartbeats for ever.
     async fn stay(&mut self) {
-        let mut logged = String::new();
+        let mut last_warning = String::new();
         loop {
             let result = if self.needs_join {
                 self.join().await
@@ -79,10 +81,12 @@ impl Group {
 
             match error.code() {
                 Some(ErrorCode::RebalanceInProgress | ErrorCode::MemberIdRequired) => {
-                    (self.needs_join, self.confirmed) = (true, self.worker.runtime.clock.now());
+                    self.needs_join = true;
+                    self.confirmed = self.worker.runtime.clock.now();
                     continue;
                 }
                 Some(ErrorCode::UnknownMemberId) => {
+                    reachable!("connect: the coordinator no longer knew a worker");
                     self.member_id = Str::default();
                     self.lose_tasks();
                 }
@@ -97,19 +101,23 @@ impl Group {
                         _ => error.to_string(),
                     };
 
-                    if message != logged && !code.is_some_and(ErrorCode::is_retriable) {
+                    if message != last_warning && !code.is_some_and(ErrorCode::is_retriable) {
                         tracing::warn!(
                             "Connect waits for its group {:?}: {message}",
                             &*self.group_id
                         );
-                        logged = message;
+                        last_warning = message;
                     }
                 }
             }
 
-            if self.worker.runtime.clock.now().since(self.confirmed)
-                > self.worker.config.session_timeout
-            {
+            // After a whole session without an answer, the group may have given the tasks to other
+            // workers.
+            let unconfirmed_for = self.worker.runtime.clock.now().since(self.confirmed);
+            if unconfirmed_for > self.worker.config.session_timeout {
+                reachable!(
+                    "connect: a worker gave up its tasks because its coordinator was silent"
+                );
                 self.lose_tasks();
             }
 
@@ -127,17 +135,13 @@ impl Group {
             return Ok(connection.clone());
         }
 
-        let any = self.client.any_connection().await?;
+        let broker = self.client.any_connection().await?;
         let request = FindCoordinatorRequest {
             key: self.group_id.clone(),
             ..Default::default()
         };
-        let found = any
-            .call_at(
-                any.versions().pick_up_to::<FindCoordinatorRequest>(3)?,
-                &request,
-            )
-            .await?;
+        let version = broker.versions().pick_up_to::<FindCoordinatorRequest>(3)?;
+        let found = broker.call_at(version, &request).await?;
         check("finding the coordinator", found.error_code)?;
 
         let config = RpcConfig {
@@ -148,17 +152,11 @@ impl Group {
             ..RpcConfig::new("milena-connect")
         };
 
-        let port = u16::try_from(found.port).unwrap_or_default();
-        let connection = self
-            .client
-            .connect(
-                &HostPort {
-                    host: found.host.to_string(),
-                    port,
-                },
-                config,
-            )
-            .await?;
+        let address = HostPort {
+            host: found.host.to_string(),
+            port: u16::try_from(found.port).unwrap_or_default(),
+        };
+        let connection = self.client.connect(&address, config).await?;
         Ok(self.connection.insert(connection).clone())
     }
 
@@ -167,6 +165,7 @@ impl Group {
         let worker = self.worker.clone();
         let version = worker.configs.with(|configs| configs.version);
 
+        // A task that is still stopping counts as held, like those of the last assignment.
         let held = worker.local.with_now(|local| {
             let own = local
                 .membership
@@ -194,23 +193,24 @@ impl Group {
             ..Default::default()
         };
         let joined = connection.call(&request).await?;
-        if [0, ErrorCode::MemberIdRequired.code()].contains(&joined.error_code) {
+        if joined.error_code == 0 || joined.error_code == ErrorCode::MemberIdRequired.code() {
             self.member_id = joined.member_id.clone();
         }
-
         check("joining", joined.error_code)?;
+
         let is_leader = joined.leader == joined.member_id;
+        let assignments = if is_leader {
+            self.assign(&joined.members)
+        } else {
+            Vec::new()
+        };
         let request = SyncGroupRequest {
             group_id: self.group_id.clone(),
             generation_id: joined.generation_id,
             member_id: self.member_id.clone(),
             protocol_type: Some(PROTOCOL_TYPE.into()),
             protocol_name: Some(PROTOCOL.into()),
-            assignments: if is_leader {
-                self.assign(&joined.members)
-            } else {
-                Vec::new()
-            },
+            assignments,
             ..Default::default()
         };
         let synced = connection.call(&request).await?;
@@ -218,14 +218,14 @@ impl Group {
 
         let assignment: Assignment = serde_json::from_slice(&synced.assignment)
             .map_err(|_| ClientError::Incomplete("receiving the assignment".to_owned()))?;
+        let own = match assignment.members.get(&*self.member_id) {
+            Some(member) => member.held.clone(),
+            None => Default::default(),
+        };
         let membership = Membership {
             generation: joined.generation_id,
             is_leader,
-            own: assignment
-                .members
-                .get(&*self.member_id)
-                .map(|own| own.held.clone())
-                .unwrap_or_default(),
+            own,
             version: version.max(assignment.version),
             assignment,
         };
@@ -243,28 +243,30 @@ impl Group {
     /// A leader whose configurations are behind joins again when it has read the rest.
     fn assign(&self, members: &[JoinGroupResponseMember]) -> Vec<SyncGroupRequestAssignment> {
         let worker = &self.worker;
-        let parse = |member: &JoinGroupResponseMember| {
-            (
-                member.member_id.to_string(),
-                serde_json::from_slice(&member.metadata).unwrap_or_default(),
-            )
-        };
-        let parsed: BTreeMap<String, Member> = members.iter().map(parse).collect();
+        let mut parsed: BTreeMap<String, Member> = BTreeMap::new();
+        for member in members {
+            let metadata = serde_json::from_slice(&member.metadata).unwrap_or_default();
+            parsed.insert(member.member_id.to_string(), metadata);
+        }
+
         let (version, wanted) = worker
             .configs
             .with(|configs| (configs.version, worker.plugins.tasks(configs)));
-        let leader = worker.id.clone();
         let assignment = to_json(&Assignment {
             version,
-            leader,
+            leader: worker.id.clone(),
             ..Assignment::new(&parsed, &wanted)
         });
-        let for_member = |member: &JoinGroupResponseMember| SyncGroupRequestAssignment {
-            member_id: member.member_id.clone(),
-            assignment: assignment.clone(),
-            ..Default::default()
-        };
-        members.iter().map(for_member).collect()
+
+        // Every member gets the whole assignment, so each knows the owner of every task.
+        members
+            .iter()
+            .map(|member| SyncGroupRequestAssignment {
+                member_id: member.member_id.clone(),
+                assignment: assignment.clone(),
+                ..Default::default()
+            })
+            .collect()
     }
 
     /// Waits for the next heartbeat, or until a rebalance is due.
@@ -293,11 +295,14 @@ impl Group {
             .runtime
             .timeout(worker.config.session_timeout / 2, connection.call(&request))
             .await;
-        let late = |_| ClientError::TimedOut {
-            what: "a heartbeat".to_owned(),
-            last: "no answer".to_owned(),
+        let Ok(response) = answer else {
+            return Err(ClientError::TimedOut {
+                what: "a heartbeat".to_owned(),
+                last: "no answer".to_owned(),
+            });
         };
-        check("sending a heartbeat", answer.map_err(late)??.error_code)?;
+        check("sending a heartbeat", response?.error_code)?;
+
         self.confirmed = worker.runtime.clock.now();
         Ok(())
     }
@@ -306,24 +311,21 @@ impl Group {
         // a JoinGroup may be waiting on the old connection
         self.connection = None;
         let connection = self.coordinator().await?;
-        let group_id = self.group_id.clone();
-        let member_id = self.member_id.clone();
+
         let request = LeaveGroupRequest {
-            group_id,
-            member_id,
+            group_id: self.group_id.clone(),
+            member_id: self.member_id.clone(),
             ..Default::default()
         };
-        connection
-            .call_at(
-                connection.versions().pick_up_to::<LeaveGroupRequest>(2)?,
-                &request,
-            )
-            .await?;
+        let version = connection.versions().pick_up_to::<LeaveGroupRequest>(2)?;
+        connection.call_at(version, &request).await?;
         Ok(())
     }
 }
 
-/// Every member notices both reasons itself, so a rebalance does not wait for heartbeats.
+/// A rebalance is due when this worker has stopped the tasks that it must hand over, or when the
+/// configurations ask for other tasks. Every member notices both itself, so a rebalance does not
+/// wait for heartbeats.
 fn is_rebalance_due(worker: &Inner, membership: &Membership) -> bool {
     let assignment = &membership.assignment;
     if !assignment.withheld.is_empty() {

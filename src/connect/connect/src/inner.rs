@@ -53,10 +53,11 @@ impl Inner {
             return Ok(self.login.client(&self.runtime, settings.clone()));
         };
 
+        let token_runtime = self.runtime_for_tokens(role, connector);
         let security = own
-            .load_with_tokens_from(&self.runtime, self.runtime_for_tokens(role, connector))
-            .await;
-        let security = security.map_err(|error| Error::Fatal(error.to_string()))?;
+            .load_with_tokens_from(&self.runtime, token_runtime)
+            .await
+            .map_err(|error| Error::Fatal(error.to_string()))?;
         Ok(Client::with_security(
             &self.runtime,
             self.login.bootstrap.clone(),
@@ -67,28 +68,28 @@ impl Inner {
 
     /// The client that creates the topics of `connector`, and changes the offsets of its group.
     pub async fn admin_of(&self, connector: &Config) -> Result<Client> {
-        match Role::Admin.security(&self.config.values, connector) {
-            Some(_) => {
-                self.client_of(Role::Admin, connector, &client_config(Lane::Data))
-                    .await
-            }
-            None => Ok(self.client.clone()),
+        if Role::Admin
+            .security(&self.config.values, connector)
+            .is_none()
+        {
+            return Ok(self.client.clone());
         }
+
+        let settings = client_config(Lane::Data);
+        self.client_of(Role::Admin, connector, &settings).await
     }
 
     /// The id of the Kafka cluster.
     pub async fn cluster_id(&self) -> Result<Option<String>> {
-        match self.client.cluster().await.cluster_id {
-            Some(id) => Ok(Some(id)),
-            None => Ok(self
-                .client
-                .describe_cluster()
-                .await
-                .map_err(Failure::into_error)?
-                .cluster_id),
+        if let Some(id) = self.client.cluster().await.cluster_id {
+            return Ok(Some(id));
         }
+
+        let cluster = self.client.describe_cluster().await;
+        Ok(cluster.map_err(Failure::into_error)?.cluster_id)
     }
 
+    /// Changes `local`, and wakes all that wait for a change.
     pub fn update(&self, change: impl FnOnce(&mut Local)) {
         self.local.with_now(change);
         self.changed.raise();
@@ -105,9 +106,8 @@ impl Inner {
         connector: &Config,
     ) -> Result<Vec<Arc<Store<SourceOffsets>>>> {
         let mut stores = vec![self.offsets.clone()];
-        if let Some(name) = connector
-            .get(OFFSETS_TOPIC)
-            .filter(|name| *name != self.offsets.name().as_str())
+        if let Some(name) = connector.get(OFFSETS_TOPIC)
+            && name != self.offsets.name().as_str()
         {
             let name = TopicName::new(name).map_err(|error| Error::Fatal(error.to_string()))?;
             let topic = StorageTopic {

@@ -82,23 +82,24 @@ pub(crate) struct Reports {
     /// Topics that a connector uses and the status topic does not list, each with a task that found
     /// it.
     pub topics: BTreeMap<(String, String), usize>,
+    /// Whether the reporter should write at once.
     pub is_urgent: bool,
+    /// Whether the reporter should write at its next interval.
     pub has_changed: bool,
 }
 
 impl Reports {
     pub fn add(&mut self, id: &TaskId, worker_id: &str) {
-        if !self.tasks.contains_key(id) {
-            self.tasks.insert(
-                id.clone(),
-                Status {
-                    worker_id: worker_id.to_owned(),
-                    ..Status::default()
-                },
-            );
-
-            self.new.insert(id.clone());
+        if self.tasks.contains_key(id) {
+            return;
         }
+
+        let status = Status {
+            worker_id: worker_id.to_owned(),
+            ..Status::default()
+        };
+        self.tasks.insert(id.clone(), status);
+        self.new.insert(id.clone());
     }
 
     pub fn retain(&mut self, keep: impl Fn(&TaskId) -> bool) {
@@ -112,7 +113,7 @@ impl Reports {
 
     pub fn set(&mut self, id: &TaskId, state: Phase, trace: Option<String>) {
         if let Some(status) = self.tasks.get_mut(id) {
-            self.is_urgent |= (status.state, &status.trace) != (state, &trace);
+            self.is_urgent |= status.state != state || status.trace != trace;
             status.state = state;
             status.trace = trace;
         }
@@ -134,14 +135,17 @@ impl Reports {
         now: i64,
     ) -> Vec<Entry> {
         let mut entries = Vec::new();
-        for (id, status) in self
-            .tasks
-            .iter_mut()
-            .filter(|(id, _)| membership.own.contains(id))
-        {
+        for (id, status) in &mut self.tasks {
+            if !membership.own.contains(id) {
+                continue;
+            }
+
+            // The first report of a task continues the log of its last owner.
             let stored = stored.tasks.get(id);
-            if let Some(stored) = self.new.take(id).and(stored) {
-                for line in std::mem::replace(&mut status.log, stored.log.clone()) {
+            let is_new = self.new.remove(id);
+            if is_new && let Some(stored) = stored {
+                let own_lines = std::mem::replace(&mut status.log, stored.log.clone());
+                for line in own_lines {
                     status.append(line.time, line.message);
                 }
             }
@@ -153,7 +157,8 @@ impl Reports {
 
         for (pair, task) in std::mem::take(&mut self.topics) {
             if !stored.topics.contains(&pair) {
-                entries.push(statuses::topic(&pair.0, &pair.1, Some((task, now))));
+                let (connector, topic) = &pair;
+                entries.push(statuses::topic(connector, topic, Some((task, now))));
             }
         }
 

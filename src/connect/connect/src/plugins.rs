@@ -22,11 +22,10 @@ pub(crate) struct Plugins {
 impl Plugins {
     /// Fails for an unknown name in `disabled`, since a misspelt one would leave its class on.
     pub fn without(mut all: Vec<Plugin>, disabled: &[&str]) -> Result<Plugins, String> {
-        if let Some(name) = disabled
-            .iter()
-            .find(|name| !all.iter().any(|plugin| is_named(plugin, name)))
-        {
-            return Err(format!("{DISABLED}: there is no connector class {name}"));
+        for name in disabled {
+            if !all.iter().any(|plugin| is_named(plugin, name)) {
+                return Err(format!("{DISABLED}: there is no connector class {name}"));
+            }
         }
 
         all.retain(|plugin| !disabled.iter().any(|name| is_named(plugin, name)));
@@ -55,8 +54,8 @@ impl Plugins {
         self.find(class).ok_or_else(|| {
             let all: Vec<&str> = self.all.iter().map(|plugin| plugin.class).collect();
             format!(
-                "Failed to find any class that implements Connector and which name matches {class}, \
-                 available connectors are: {}",
+                "Failed to find any class that implements Connector and which name matches \
+                 {class}, available connectors are: {}",
                 all.join(", ")
             )
         })
@@ -69,12 +68,9 @@ impl Plugins {
 
     /// The number of tasks that `config` has unless it is stopped.
     pub fn capacity(&self, config: &Config) -> usize {
-        let most = self.of(config).map_or(0, |plugin| plugin.max_tasks);
-        config
-            .parse("tasks.max")
-            .unwrap_or(1)
-            .min(most)
-            .min(TASKS_MAX)
+        let usable = self.of(config).map_or(0, |plugin| plugin.max_tasks);
+        let requested: usize = config.parse("tasks.max").unwrap_or(1);
+        requested.min(usable).min(TASKS_MAX)
     }
 
     pub fn task_count(&self, connector: &Connector) -> usize {
@@ -86,14 +82,16 @@ impl Plugins {
     }
 
     pub fn tasks(&self, configs: &Configs) -> BTreeSet<TaskId> {
-        let of_connector = |(name, connector): (&String, _)| {
-            let name = name.clone();
-            (0..self.task_count(connector)).map(move |task| TaskId {
-                connector: name.clone(),
-                task,
-            })
-        };
-        configs.connectors.iter().flat_map(of_connector).collect()
+        let mut tasks = BTreeSet::new();
+        for (name, connector) in &configs.connectors {
+            for task in 0..self.task_count(connector) {
+                tasks.insert(TaskId {
+                    connector: name.clone(),
+                    task,
+                });
+            }
+        }
+        tasks
     }
 }
 

@@ -24,9 +24,11 @@ pub(crate) async fn run(worker: Arc<Inner>) {
             .changed
             .until(|| worker.local.with_now(|local| local.reports.is_urgent));
         let _ = worker.runtime.timeout(LOG_INTERVAL, urgent).await;
+
         let has_changed = worker.local.with_now(|local| {
-            std::mem::take(&mut local.reports.is_urgent)
-                | std::mem::take(&mut local.reports.has_changed)
+            let was_urgent = std::mem::take(&mut local.reports.is_urgent);
+            let had_changed = std::mem::take(&mut local.reports.has_changed);
+            was_urgent || had_changed
         });
 
         if has_changed || worker.runtime.clock.now().since(checked) >= CHECK_INTERVAL {
@@ -55,74 +57,74 @@ async fn report(worker: &Inner) -> Result<()> {
     });
 
     if membership.is_leader {
-        // a connector is created before anything reports on it
+        // Read the configurations after the statuses. Otherwise the status of a connector that was
+        // just created would look like that of a deleted one.
         worker.configs.catch_up().await?;
         entries.extend(leader_entries(worker, &membership));
     }
 
-    worker
-        .statuses
-        .write(
-            entries
-                .into_iter()
-                .map(|entry| worker.statuses.record(entry))
-                .collect(),
-        )
-        .await
+    let store = &worker.statuses;
+    let records = entries.into_iter().map(|entry| store.record(entry));
+    store.write(records.collect()).await
 }
 
 /// The states of connectors, and tombstones for all that no longer exists.
 fn leader_entries(worker: &Inner, membership: &Membership) -> Vec<Entry> {
-    let (connectors, tasks): (BTreeMap<String, Status>, _) = worker.configs.with(|configs| {
-        let status =
-            |(name, connector): (&String, _)| (name.clone(), connector_status(worker, connector));
-        (
-            configs.connectors.iter().map(status).collect(),
-            worker.plugins.tasks(configs),
-        )
+    let (connectors, tasks) = worker.configs.with(|configs| {
+        let mut connectors = BTreeMap::new();
+        for (name, connector) in &configs.connectors {
+            connectors.insert(name.clone(), connector_status(worker, connector));
+        }
+        (connectors, worker.plugins.tasks(configs))
     });
 
     let generation = membership.generation;
     worker.statuses.with(|stored| {
-        let changed = connectors
-            .iter()
-            .filter(|(name, status)| stored.connectors.get(*name) != Some(status));
-        let changed =
-            changed.map(|(name, status)| statuses::connector(name, Some(status), generation));
-        let deleted = stored
-            .connectors
-            .keys()
-            .filter(|name| !connectors.contains_key(*name));
-        let ended = stored.tasks.keys().filter(|id| !tasks.contains(id));
-        let unused = stored
-            .topics
-            .iter()
-            .filter(|(name, _)| !connectors.contains_key(name));
-        changed
-            .chain(deleted.map(|name| statuses::connector(name, None, generation)))
-            .chain(ended.map(|id| statuses::task(id, None, generation)))
-            .chain(unused.map(|(name, topic)| statuses::topic(name, topic, None)))
-            .collect()
+        let mut entries = Vec::new();
+        for (name, status) in &connectors {
+            if stored.connectors.get(name) != Some(status) {
+                entries.push(statuses::connector(name, Some(status), generation));
+            }
+        }
+
+        for name in stored.connectors.keys() {
+            if !connectors.contains_key(name) {
+                entries.push(statuses::connector(name, None, generation));
+            }
+        }
+        for id in stored.tasks.keys() {
+            if !tasks.contains(id) {
+                entries.push(statuses::task(id, None, generation));
+            }
+        }
+        for (name, topic) in &stored.topics {
+            if !connectors.contains_key(name) {
+                entries.push(statuses::topic(name, topic, None));
+            }
+        }
+
+        entries
     })
 }
 
 /// Only tasks run, so the state of a connector follows from its configuration. The leader counts as
 /// its worker.
 pub(crate) fn connector_status(worker: &Inner, connector: &Connector) -> Status {
-    let trace = worker
-        .plugins
-        .of(&connector.config)
-        .err()
-        .filter(|_| connector.target != Target::Stopped);
+    let trace = match connector.target {
+        Target::Stopped => None,
+        Target::Started | Target::Paused => worker.plugins.of(&connector.config).err(),
+    };
     let state = match connector.target {
         _ if trace.is_some() => Phase::Failed,
         Target::Started => Phase::Running,
         Target::Paused => Phase::Paused,
         Target::Stopped => Phase::Stopped,
     };
-    let worker_id = worker
-        .membership()
-        .map_or(worker.id.clone(), |group| group.assignment.leader.clone());
+    let worker_id = match worker.membership() {
+        Some(membership) => membership.assignment.leader.clone(),
+        None => worker.id.clone(),
+    };
+
     Status {
         state,
         trace: trace.map(statuses::shorten),

@@ -103,10 +103,16 @@ impl Secrets {
         let mut hidden = String::new();
         let mut rest = text;
         while let Some(next) = rest.chars().next() {
-            let found = self.0.iter().find(|(value, _)| rest.starts_with(value));
-            let length = found.map_or(next.len_utf8(), |(value, _)| value.len());
-            hidden.push_str(found.map_or(&rest[..length], |(_, variable)| variable));
-            rest = &rest[length..];
+            match self.0.iter().find(|(value, _)| rest.starts_with(value)) {
+                Some((value, variable)) => {
+                    hidden.push_str(variable);
+                    rest = &rest[value.len()..];
+                }
+                None => {
+                    hidden.push(next);
+                    rest = &rest[next.len_utf8()..];
+                }
+            }
         }
         hidden
     }
@@ -141,6 +147,7 @@ impl Providers {
         if self.settings.is_empty() {
             return self.resolve(written);
         }
+
         let providers = self.clone();
         let copy = written.clone();
         let resolved = runtime.blocking(move || providers.resolve(&copy)).await;
@@ -152,9 +159,8 @@ impl Providers {
         };
         for (key, files) in &resolved.files {
             for file in files {
-                if let Some(storage) = runtime
-                    .storage
-                    .confined(self.rules_of(&file.provider, limits))
+                let rules = self.rules_of(&file.provider, limits);
+                if let Some(storage) = runtime.storage.confined(rules)
                     && let Err(error) = storage.check_path(&file.path).await
                     && let Some(reason) = ForbiddenPath::of(&error)
                 {
@@ -173,6 +179,7 @@ impl Providers {
         for (key, value) in &written.0 {
             let mut resolved = String::new();
             let mut files_of_key = Vec::new();
+            // Each piece ends with at most one variable.
             for piece in value.split_inclusive('}') {
                 let (text, variable) = piece.split_at(piece.rfind("${").unwrap_or(piece.len()));
                 resolved.push_str(text);
@@ -181,10 +188,9 @@ impl Providers {
                     Ok(Some(found)) => {
                         resolved.push_str(&found);
                         // a message may show one item of a list
-                        let parts = found.split(',').chain([found.as_str()]);
-                        secrets.extend(
-                            parts.map(|part| (part.trim().to_owned(), variable.to_owned())),
-                        );
+                        for part in found.split(',').chain([found.as_str()]) {
+                            secrets.push((part.trim().to_owned(), variable.to_owned()));
+                        }
                     }
                     Ok(None) => resolved.push_str(variable),
                     Err(reason) => {
@@ -199,6 +205,7 @@ impl Providers {
         }
 
         secrets.retain(|(value, _)| !value.is_empty());
+        // The longest come first, so that a value that contains another is hidden as a whole.
         secrets.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then(a.cmp(b)));
         secrets.dedup();
         Resolved {
@@ -238,29 +245,31 @@ impl Providers {
             value: variable.to_owned(),
             origin: Origin::Default,
         });
-        match resolve_providers(settings, sources).map(|mut settings| settings.pop()) {
-            Ok(Some(Setting {
-                value,
-                origin: Origin::Provided { .. },
-                ..
-            })) => {
-                let paths = confined
-                    .map(|confined| confined.paths.into_inner())
-                    .unwrap_or_default();
-                for path in paths {
-                    files.push(ProvidedFile {
-                        provider: provider.to_owned(),
-                        path,
-                    });
-                }
-                Ok(Some(value))
-            }
-            Ok(_) => Err(format!(
+        let resolved = match resolve_providers(settings, sources) {
+            Ok(mut settings) => settings.pop(),
+            Err(ConfigError::Variable { reason, .. }) => return Err(reason),
+            Err(error) => return Err(error.to_string()),
+        };
+        let Some(Setting {
+            value,
+            origin: Origin::Provided { .. },
+            ..
+        }) = resolved
+        else {
+            return Err(format!(
                 "the provider {provider} has no such value, or may not read it"
-            )),
-            Err(ConfigError::Variable { reason, .. }) => Err(reason),
-            Err(error) => Err(error.to_string()),
+            ));
+        };
+
+        if let Some(confined) = confined {
+            for path in confined.paths.into_inner() {
+                files.push(ProvidedFile {
+                    provider: provider.to_owned(),
+                    path,
+                });
+            }
         }
+        Ok(Some(value))
     }
 
     /// What `provider` reads `reference`, which is `[path:]key`, from. `None` if there are no

@@ -44,9 +44,10 @@ impl Role {
         if of_role.is_empty() && overrides.is_empty() {
             return None;
         }
-        // a client that is set up apart must not get the worker's certificate or password
-        let is_apart = of_role.properties().contains_key("security.protocol");
-        let base = if is_apart {
+
+        // A client with a protocol of its own must not get the worker's certificate or password.
+        let has_own_protocol = of_role.properties().contains_key("security.protocol");
+        let base = if has_own_protocol {
             SecuritySettings::default()
         } else {
             settings(worker)
@@ -88,28 +89,31 @@ pub(crate) fn settings(config: &Config) -> SecuritySettings {
 /// What is wrong with the settings of the clients of `connector`. `infix` follows the role in the
 /// reported key.
 pub(crate) fn problems(worker: &Config, connector: &Config, infix: &str) -> Vec<Problem> {
-    let problem = |role: Role| {
-        let reason = role.security(worker, connector)?.parse().err()?;
-        let name = role.name();
-        Some(Problem::new(
-            format!("{name}.{infix}security.protocol"),
-            format!("The security of the {name}: {reason}"),
-        ))
-    };
-    Role::ALL.into_iter().filter_map(problem).collect()
+    let mut problems = Vec::new();
+    for role in Role::ALL {
+        if let Some(security) = role.security(worker, connector)
+            && let Err(reason) = security.parse()
+        {
+            let name = role.name();
+            problems.push(Problem::new(
+                format!("{name}.{infix}security.protocol"),
+                format!("The security of the {name}: {reason}"),
+            ));
+        }
+    }
+    problems
 }
 
 /// The keys for https listeners: those below `listeners.https.` if there are any, otherwise those
 /// of the clients.
 pub(crate) fn https(worker: &Config, origin: &Origin) -> Vec<Setting> {
     let own = worker.under("listeners.https.");
-    let from = if own.0.is_empty() { worker } else { &own };
-    https_settings(
-        from.0
-            .iter()
-            .map(|(key, value)| (key.as_str(), value.as_str())),
-        origin,
-    )
+    let source = if own.0.is_empty() { worker } else { &own };
+    let pairs = source
+        .0
+        .iter()
+        .map(|(key, value)| (key.as_str(), value.as_str()));
+    https_settings(pairs, origin)
 }
 
 #[cfg(test)]

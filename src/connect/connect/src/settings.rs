@@ -183,6 +183,7 @@ impl WorkerConfig {
         if let Some(problem) = problems.into_iter().next() {
             return Err(problem.into());
         }
+
         security::settings(&values)
             .parse()
             .map_err(|error| Error::Fatal(error.to_string()))?;
@@ -190,11 +191,11 @@ impl WorkerConfig {
         for (key, value) in &values.0 {
             own_secrets.add_named_by(key, value);
         }
-        let allowed_paths = values
-            .list(ALLOWED_PATHS)
-            .into_iter()
-            .map(str::to_owned)
-            .collect();
+
+        let allowed_paths = values.get(ALLOWED_PATHS).map(|_| {
+            let paths = values.list(ALLOWED_PATHS);
+            paths.into_iter().map(str::to_owned).collect()
+        });
 
         let millis = |key| values.parse(key).map(Duration::from_millis);
         let config = WorkerConfig {
@@ -208,7 +209,7 @@ impl WorkerConfig {
             },
             warnings: warnings(&values),
             login: None,
-            allowed_paths: values.get(ALLOWED_PATHS).is_some().then_some(allowed_paths),
+            allowed_paths,
             own_secrets,
             http: http(&values)?,
             providers,
@@ -227,9 +228,11 @@ impl WorkerConfig {
             exactly_once: is(&values, "exactly.once.source.support", "enabled"),
             values,
         };
-        config
-            .conflict()
-            .map_or(Ok(config), |message| Err(Error::Fatal(message.to_owned())))
+
+        match config.conflict() {
+            Some(message) => Err(Error::Fatal(message.to_owned())),
+            None => Ok(config),
+        }
     }
 
     /// `security.protocol`, `ssl.*` and `sasl.*`: the worker's own login.
@@ -237,9 +240,11 @@ impl WorkerConfig {
         security::settings(&self.values)
     }
 
+    /// What is wrong between keys whose values are each valid.
     fn conflict(&self) -> Option<&'static str> {
-        let [configs, offsets, statuses] =
-            [&self.configs.name, &self.offsets.name, &self.statuses.name];
+        let configs = &self.configs.name;
+        let offsets = &self.offsets.name;
+        let statuses = &self.statuses.name;
         if configs == offsets || configs == statuses || offsets == statuses {
             Some("config.storage.topic, offset.storage.topic and status.storage.topic must differ")
         } else if self.heartbeat_interval >= self.session_timeout {
@@ -259,56 +264,59 @@ pub(crate) fn is(config: &Config, key: &str, value: &str) -> bool {
         .is_some_and(|set| set.eq_ignore_ascii_case(value))
 }
 
+/// The items of the list `key`, which must not be empty.
 fn items<T>(
     values: &Config,
     key: &str,
     parse: fn(&str) -> Result<T, String>,
 ) -> Result<Vec<T>, Error> {
-    let parse = |text| parse(text).map_err(|reason| Problem::invalid(key, text, reason).into());
-    match values.list(key) {
-        empty if empty.is_empty() => Err(Error::Fatal(format!("`{key}` is empty"))),
-        texts => texts.into_iter().map(parse).collect(),
+    let texts = values.list(key);
+    if texts.is_empty() {
+        return Err(Error::Fatal(format!("`{key}` is empty")));
     }
+
+    let mut items = Vec::new();
+    for text in texts {
+        items.push(parse(text).map_err(|reason| Problem::invalid(key, text, reason))?);
+    }
+    Ok(items)
 }
 
 /// Kafka's clients ignore a protocol in front of the address.
 fn broker(text: &str) -> Result<HostPort, String> {
-    text.split_once("://")
-        .map_or(text, |(_, address)| address)
-        .parse()
-        .map_err(|error| format!("{error}"))
+    let address = text.split_once("://").map_or(text, |(_, address)| address);
+    address.parse().map_err(|error| format!("{error}"))
 }
 
 fn listener(text: &str) -> Result<Endpoint, String> {
-    match text.split_once("://") {
-        Some((scheme, address))
-            if ["http", "https"].contains(&scheme.to_ascii_lowercase().as_str()) =>
-        {
-            Endpoint::parse(address)
-        }
-        _ => Err("expected http://host:port or https://host:port".to_owned()),
+    if let Some((scheme, address)) = text.split_once("://")
+        && (scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https"))
+    {
+        return Endpoint::parse(address);
     }
+    Err("expected http://host:port or https://host:port".to_owned())
 }
 
 fn http(values: &Config) -> Result<HttpConfig, Error> {
-    let own = values
-        .0
-        .iter()
-        .filter(|(key, _)| key.starts_with("milena.http."));
-
-    // a misspelt key must not switch authentication off
-    if let Some((key, _)) = own.clone().find(|(key, _)| broker_key(key).is_none()) {
-        return Err(Error::Fatal(format!(
-            "`{key}` is not a key of HTTP listeners"
-        )));
+    let origin = Origin::Environment("the worker's settings".into());
+    let mut own = Vec::new();
+    for (key, value) in &values.0 {
+        if !key.starts_with("milena.http.") {
+            continue;
+        }
+        // A misspelt key must not switch authentication off.
+        if broker_key(key).is_none() {
+            return Err(Error::Fatal(format!(
+                "`{key}` is not a key of HTTP listeners"
+            )));
+        }
+        own.push(Setting {
+            key: key.clone(),
+            value: value.clone(),
+            origin: origin.clone(),
+        });
     }
 
-    let origin = Origin::Environment("the worker's settings".into());
-    let own = own.map(|(key, value)| Setting {
-        key: key.clone(),
-        value: value.clone(),
-        origin: origin.clone(),
-    });
     let is_https = |text: &&str| text.to_ascii_lowercase().starts_with("https:");
     let listeners = values.list("listeners");
     let https = if listeners.iter().any(is_https) {
@@ -318,22 +326,27 @@ fn http(values: &Config) -> Result<HttpConfig, Error> {
     };
 
     let http = Settings::from(https.into_iter().chain(own))
-        .and_then(|(settings, _)| HttpConfig::new(&settings));
-    let http = http.map_err(|error| Error::Fatal(error.to_string()))?;
-    match listeners
-        .iter()
-        .find(|text| is_https(text) != http.tls.is_some())
-    {
-        None => Ok(http),
-        Some(text) if is_https(text) => Err(Error::Fatal(format!(
-            "the listener {text} needs listeners.https.ssl.keystore.location"
-        ))),
-        Some(text) => Err(Error::Fatal(format!(
-            "the listener {text} must be https, since a certificate is set"
-        ))),
+        .and_then(|(settings, _)| HttpConfig::new(&settings))
+        .map_err(|error| Error::Fatal(error.to_string()))?;
+
+    let has_certificate = http.tls.is_some();
+    for text in &listeners {
+        if is_https(text) && !has_certificate {
+            return Err(Error::Fatal(format!(
+                "the listener {text} needs listeners.https.ssl.keystore.location"
+            )));
+        }
+        if !is_https(text) && has_certificate {
+            return Err(Error::Fatal(format!(
+                "the listener {text} must be https, since a certificate is set"
+            )));
+        }
     }
+
+    Ok(http)
 }
 
+/// The topic of the keys under `{what}.storage.`. Those that remain become its configuration.
 fn storage(values: &Config, what: &str) -> Result<StorageTopic, Error> {
     let mut configs = values.under(&format!("{what}.storage."));
     let mut take = |key: &str| configs.0.remove(key).unwrap_or_default().trim().to_owned();
@@ -353,11 +366,15 @@ fn storage(values: &Config, what: &str) -> Result<StorageTopic, Error> {
 /// Ignoring this key would drop authentication.
 fn unsupported_extensions(values: &Config) -> Option<Problem> {
     const KEY: &str = "rest.extension.classes";
-    let reason = "REST extensions are not supported; requests log in as Kafka users, or as those of milena.http.users";
-    values
-        .get(KEY)
-        .filter(|_| !values.list(KEY).is_empty())
-        .map(|value| Problem::invalid(KEY, value, reason))
+
+    let value = values.get(KEY)?;
+    if values.list(KEY).is_empty() {
+        return None;
+    }
+
+    let reason = "REST extensions are not supported; requests log in as Kafka users, or as those \
+                  of milena.http.users";
+    Some(Problem::invalid(KEY, value, reason))
 }
 
 /// Ignoring a key that was meant as the list would leave every path open.

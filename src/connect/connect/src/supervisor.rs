@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use milena_probe::always;
 use milena_runtime::Lane;
 
 use crate::assignment::TaskId;
@@ -21,13 +22,14 @@ pub(crate) async fn run(worker: Arc<Inner>) {
 fn step(worker: &Arc<Inner>) -> bool {
     let membership = worker.membership();
     let (wanted, restarts) = worker.configs.with(|configs| {
-        let own = membership.iter().flat_map(|membership| &membership.own);
-        let with_connector =
-            own.filter_map(|id| Some((id, configs.connectors.get(&id.connector)?)));
-        let existing =
-            with_connector.filter(|(id, connector)| id.task < worker.plugins.task_count(connector));
-        let wanted: BTreeMap<&TaskId, Connector> =
-            existing.map(|(id, one)| (id, one.clone())).collect();
+        let mut wanted: BTreeMap<&TaskId, Connector> = BTreeMap::new();
+        for id in membership.iter().flat_map(|membership| &membership.own) {
+            if let Some(connector) = configs.connectors.get(&id.connector)
+                && id.task < worker.plugins.task_count(connector)
+            {
+                wanted.insert(id, connector.clone());
+            }
+        }
         (wanted, std::mem::take(&mut configs.restarts))
     });
 
@@ -40,49 +42,50 @@ fn step(worker: &Arc<Inner>) -> bool {
             ..
         } = local;
 
-        let mut starting = Vec::new();
-        let is_current = current.as_ref().map(Arc::as_ptr) == membership.as_ref().map(Arc::as_ptr);
         reports.retain(|id| wanted.contains_key(id) || running.contains_key(id));
 
+        // A task that must change is only asked to stop here. A later step starts it again, once it
+        // has ended.
         for (id, task) in running.iter() {
             let is_wanted = wanted
                 .get(id)
-                .is_some_and(|new| (new.version, new.target) == (task.version, task.target));
+                .is_some_and(|new| new.version == task.version && new.target == task.target);
             let has_failed = reports
                 .status(id)
                 .is_some_and(|status| status.state == Phase::Failed);
-            if *is_stopping
-                || !is_wanted
-                || restarts
-                    .iter()
-                    .any(|restart| concerns(restart, id, has_failed))
-            {
+            let must_restart = restarts
+                .iter()
+                .any(|restart| concerns(restart, id, has_failed));
+            if *is_stopping || !is_wanted || must_restart {
                 task.stop.request();
                 reports.set(id, Phase::Restarting, None);
             }
         }
 
-        for (id, connector) in wanted.into_iter().filter(|_| is_current && !*is_stopping) {
-            if !running.contains_key(id) {
-                let stop = Stop::new(&worker.runtime);
-                let Connector {
-                    version, target, ..
-                } = &connector;
-                running.insert(
-                    id.clone(),
-                    Running {
-                        version: *version,
-                        target: *target,
-                        stop: stop.clone(),
-                    },
-                );
-
-                reports.add(id, &worker.id);
-                starting.push(Task::new(worker.clone(), id.clone(), connector, stop));
-            }
+        // `wanted` is out of date if the membership has changed since it was read.
+        let is_current = current.as_ref().map(Arc::as_ptr) == membership.as_ref().map(Arc::as_ptr);
+        if !is_current || *is_stopping {
+            return (Vec::new(), *is_stopping);
         }
 
-        (starting, *is_stopping)
+        let mut starting = Vec::new();
+        for (id, connector) in wanted {
+            if running.contains_key(id) {
+                continue;
+            }
+
+            let stop = Stop::new(&worker.runtime);
+            let entry = Running {
+                version: connector.version,
+                target: connector.target,
+                stop: stop.clone(),
+            };
+            running.insert(id.clone(), entry);
+            reports.add(id, &worker.id);
+            starting.push(Task::new(worker.clone(), id.clone(), connector, stop));
+        }
+
+        (starting, false)
     });
 
     for task in starting {
@@ -90,8 +93,10 @@ fn step(worker: &Arc<Inner>) -> bool {
             .runtime
             .spawn(Lane::Data, "connect task", async move {
                 task.run().await;
-                task.worker
-                    .update(|local| _ = local.running.remove(&task.id));
+                task.worker.update(|local| {
+                    let entry = local.running.remove(&task.id);
+                    always!(entry.is_some(), "only its own end removes a running task");
+                });
             });
     }
 

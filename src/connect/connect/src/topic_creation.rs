@@ -46,12 +46,14 @@ impl TopicCreation {
 
             let mut patterns = |what: &str| -> Vec<Pattern> {
                 let key = format!("{prefix}{what}");
-                let all = config
-                    .list(&key)
-                    .into_iter()
-                    .map(|pattern| whole_match(&key, pattern));
-                all.filter_map(|regex| regex.map_err(|problem| problems.push(problem)).ok())
-                    .collect()
+                let mut patterns = Vec::new();
+                for pattern in config.list(&key) {
+                    match whole_match(&key, pattern) {
+                        Ok(regex) => patterns.push(regex),
+                        Err(problem) => problems.push(problem),
+                    }
+                }
+                patterns
             };
             let include = patterns("include");
             let exclude = patterns("exclude");
@@ -79,18 +81,16 @@ impl TopicCreation {
                 .unwrap_or_default()
         };
 
-        let is_own =
-            |key: &str| ["include", "exclude", "partitions", "replication.factor"].contains(&key);
+        // All other keys of the group are the configuration of the topic.
+        let group_keys = ["include", "exclude", "partitions", "replication.factor"];
+        let mut configs = settings.0.clone();
+        configs.retain(|key, _| !group_keys.contains(&key.as_str()));
+
         Ok(NewTopic {
             name: name.to_owned(),
             partitions: size("partitions").parse().unwrap_or(-1),
             replication_factor: size("replication.factor").parse().unwrap_or(-1),
-            configs: settings
-                .0
-                .clone()
-                .into_iter()
-                .filter(|(key, _)| !is_own(key))
-                .collect(),
+            configs,
         })
     }
 

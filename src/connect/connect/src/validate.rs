@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use milena_client::TopicName;
-use milena_connect_api::{Config, Context, Open, Plugin, Problem};
+use milena_connect_api::{Config, Context, Key, Open, Plugin, Problem};
 use milena_connect_convert::{Converter, Transforms};
 
 use crate::clients::ClientSettings;
@@ -27,11 +27,9 @@ pub(crate) fn problems(
     let mut problems = resolved.problems.clone();
     problems.extend(config.problems("", &all_keys(plugin)));
 
-    if plugin
-        .keys
-        .iter()
-        .all(|key| problems.iter().all(|problem| problem.key != key.name))
-    {
+    // The plugin's check may rely on valid values for its own keys.
+    let has_problem = |key: &Key| problems.iter().any(|problem| problem.key == key.name);
+    if !plugin.keys.iter().any(has_problem) {
         problems.extend((plugin.check)(&config));
     }
 
@@ -45,12 +43,10 @@ pub(crate) fn problems(
     });
 
     for problem in &mut problems {
-        // a list of aliases makes keys of its items
-        if ["transforms.", "predicates."]
-            .iter()
-            .any(|prefix| problem.key.starts_with(prefix))
-            && !config.0.contains_key(&problem.key)
-        {
+        // The items of a list of aliases become parts of keys, and they may be provided values.
+        let has_alias =
+            problem.key.starts_with("transforms.") || problem.key.starts_with("predicates.");
+        if has_alias && !config.0.contains_key(&problem.key) {
             problem.key = resolved.secrets.hide(&problem.key);
         }
 
@@ -84,17 +80,15 @@ pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) ->
         offsets: Vec::new(),
     };
 
-    let Ok(mut problems) = worker
-        .runtime
-        .timeout(TRY_TIMEOUT, validator.validate(context))
-        .await
-    else {
+    let validation = validator.validate(context);
+    let Ok(mut problems) = worker.runtime.timeout(TRY_TIMEOUT, validation).await else {
         let message = format!(
             "The connector's system did not answer within {} s",
             TRY_TIMEOUT.as_secs()
         );
         return vec![Problem::new("connector.class", message)];
     };
+
     for problem in &mut problems {
         problem.message = resolved.secrets.hide(&problem.message);
     }
@@ -102,12 +96,16 @@ pub(crate) async fn try_out(worker: &Inner, plugin: &Plugin, config: &Config) ->
 }
 
 fn name_problem(name: &str) -> Option<Problem> {
-    let reason = match name {
-        _ if name.trim().is_empty() => "String may not be empty",
-        _ if name.contains(char::is_control) => "String may not contain control characters",
-        _ if name.len() > NAME_BYTES_MAX => "String must have at most 255 bytes",
-        _ => return None,
+    let reason = if name.trim().is_empty() {
+        "String may not be empty"
+    } else if name.contains(char::is_control) {
+        "String may not contain control characters"
+    } else if name.len() > NAME_BYTES_MAX {
+        "String must have at most 255 bytes"
+    } else {
+        return None;
     };
+
     Some(Problem::invalid(
         "name",
         &name.escape_debug().to_string(),
@@ -116,41 +114,36 @@ fn name_problem(name: &str) -> Option<Problem> {
 }
 
 fn overrides(worker: &WorkerConfig, config: &Config) -> Vec<Problem> {
-    let refused = ClientSettings::default().apply(config, "override.");
-    if is(
-        &worker.values,
-        "connector.client.config.override.policy",
-        "None",
-    ) {
-        let is_override = |key: &&String| {
-            [
-                "producer.override.",
-                "consumer.override.",
-                "admin.override.",
-            ]
-            .iter()
-            .any(|p| key.starts_with(p))
-        };
+    let mut problems = Vec::new();
 
-        let forbidden = |key| {
-            Problem::new(
-                key,
-                format!("The worker's policy None does not allow {key}"),
-            )
-        };
-        return config.0.keys().filter(is_override).map(forbidden).collect();
+    let policy = "connector.client.config.override.policy";
+    if is(&worker.values, policy, "None") {
+        let prefixes = [
+            "producer.override.",
+            "consumer.override.",
+            "admin.override.",
+        ];
+        for key in config.0.keys() {
+            if prefixes.iter().any(|prefix| key.starts_with(prefix)) {
+                let message = format!("The worker's policy None does not allow {key}");
+                problems.push(Problem::new(key, message));
+            }
+        }
+        return problems;
     }
 
-    let unsupported =
-        |key: &String| Problem::new(key, format!("The worker's client has no setting for {key}"));
-    let security = crate::security::problems(&worker.values, config, "override.");
-    refused
-        .unsupported
-        .iter()
-        .map(unsupported)
-        .chain(refused.invalid)
-        .chain(security)
-        .collect()
+    let refused = ClientSettings::default().apply(config, "override.");
+    for key in &refused.unsupported {
+        let message = format!("The worker's client has no setting for {key}");
+        problems.push(Problem::new(key, message));
+    }
+    problems.extend(refused.invalid);
+    problems.extend(crate::security::problems(
+        &worker.values,
+        config,
+        "override.",
+    ));
+    problems
 }
 
 fn topic_problem(key: &str, name: &str) -> Option<Problem> {
@@ -177,10 +170,7 @@ fn source(worker: &WorkerConfig, plugin: &Plugin, config: &Config) -> Vec<Proble
 
     if let Some(name) = config.get(OFFSETS_TOPIC) {
         problems.extend(topic_problem(OFFSETS_TOPIC, name));
-        if [&worker.configs, &worker.statuses]
-            .iter()
-            .any(|topic| topic.name.as_str() == name)
-        {
+        if name == worker.configs.name.as_str() || name == worker.statuses.name.as_str() {
             problems.push(Problem::invalid(
                 OFFSETS_TOPIC,
                 name,
@@ -193,10 +183,8 @@ fn source(worker: &WorkerConfig, plugin: &Plugin, config: &Config) -> Vec<Proble
 }
 
 fn sink(config: &Config) -> Vec<Problem> {
-    let (topics, pattern) = (
-        config.list("topics"),
-        config.get("topics.regex").unwrap_or_default(),
-    );
+    let topics = config.list("topics");
+    let pattern = config.get("topics.regex").unwrap_or_default();
     let both = |message| {
         vec![
             Problem::new("topics", message),
@@ -214,11 +202,15 @@ fn sink(config: &Config) -> Vec<Problem> {
             .filter_map(|name| topic_problem("topics", name))
             .collect(),
     };
-    let regex = whole_match("topics.regex", pattern).map_err(|problem| problems.push(problem));
+
+    let regex = whole_match("topics.regex", pattern);
+    if let Err(problem) = &regex {
+        problems.push(problem.clone());
+    }
 
     if let Some(name) = config.get(DEAD_LETTERS).filter(|name| !name.is_empty()) {
         problems.extend(topic_problem(DEAD_LETTERS, name));
-        let own = |key, what: String| {
+        let consumed = |key, what: String| {
             let message = format!(
                 "The DLQ topic '{name}' may not be included in {what} consumed by the connector"
             );
@@ -226,16 +218,14 @@ fn sink(config: &Config) -> Vec<Problem> {
         };
 
         if topics.contains(&name) {
-            problems.push(own(
-                "topics",
-                format!("the list of topics ('topics=[{}]')", topics.join(", ")),
-            ));
+            let what = format!("the list of topics ('topics=[{}]')", topics.join(", "));
+            problems.push(consumed("topics", what));
         } else if let Ok(regex) = regex {
             match regex.matches(name) {
-                Ok(true) => problems.push(own(
-                    "topics.regex",
-                    format!("the topics ('topics.regex={pattern}')"),
-                )),
+                Ok(true) => {
+                    let what = format!("the topics ('topics.regex={pattern}')");
+                    problems.push(consumed("topics.regex", what));
+                }
                 Ok(false) => {}
                 Err(error) => problems.push(Problem::invalid("topics.regex", pattern, error)),
             }

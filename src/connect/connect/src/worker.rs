@@ -86,14 +86,20 @@ impl Worker {
 
         let protection = login
             .protection(runtime, "connect", &config.http, &config.listeners)
-            .await;
-        let protection = protection.map_err(StartError)?;
+            .await
+            .map_err(StartError)?;
+
         let api = Arc::new(Api(runtime.shared(None)));
         let mut servers = Vec::new();
-        for at in &config.listeners {
-            let server =
-                Server::start_protected(runtime, at, &config.http, api.clone(), protection.clone())
-                    .await;
+        for listener in &config.listeners {
+            let server = Server::start_protected(
+                runtime,
+                listener,
+                &config.http,
+                api.clone(),
+                protection.clone(),
+            )
+            .await;
             servers.push(server.map_err(|error| StartError(error.to_string()))?);
         }
 
@@ -107,6 +113,7 @@ impl Worker {
             }
         };
         api.0.with_now(|worker| *worker = Some(inner.clone()));
+
         runtime.spawn(
             Lane::Data,
             "connect supervisor",
@@ -161,30 +168,24 @@ impl Drop for Worker {
     }
 }
 
+/// The advertised `host:port`. Each part is the configured one, or else that of the first listener.
 fn worker_id(config: &WorkerConfig, bound: Option<SocketAddr>) -> String {
-    let named = config
-        .listeners
-        .first()
-        .map(|at| at.host.as_str())
-        .filter(|host| !host.is_empty());
-    let host = config
-        .values
-        .get("rest.advertised.host.name")
-        .or(named)
-        .map(str::to_owned);
-    let host = host
-        .or(bound.map(|at| at.ip().to_string()))
-        .unwrap_or_default();
+    let host = if let Some(advertised) = config.values.get("rest.advertised.host.name") {
+        advertised.to_owned()
+    } else if let Some(listener) = config.listeners.first()
+        && !listener.host.is_empty()
+    {
+        listener.host.clone()
+    } else {
+        bound.map_or_else(String::new, |address| address.ip().to_string())
+    };
+
+    let bound_port = bound.map_or(0, |address| address.port());
     let port = config
         .values
         .parse("rest.advertised.port")
-        .ok()
-        .or(bound.map(|at| at.port()));
-    Endpoint {
-        host,
-        port: port.unwrap_or_default(),
-    }
-    .to_string()
+        .unwrap_or(bound_port);
+    Endpoint { host, port }.to_string()
 }
 
 /// Opens the three topics, and reads the configurations.
@@ -233,11 +234,12 @@ async fn load(
 async fn follow_configs(worker: Arc<Inner>) {
     let client = client(&worker.runtime, &worker.login, Lane::Data);
     loop {
-        if let Err(error) = worker
+        let max_wait = Duration::from_secs(2);
+        let polled = worker
             .configs
-            .poll(&client, PartitionIndex(0), Duration::from_secs(2))
-            .await
-        {
+            .poll(&client, PartitionIndex(0), max_wait)
+            .await;
+        if let Err(error) = polled {
             tracing::warn!("Connect cannot read its configurations: {error}");
             worker.runtime.sleep(RETRY_INTERVAL).await;
         }

@@ -36,16 +36,13 @@ pub fn encode(data: &Data) -> Result<Option<Bytes>> {
         );
     }
 
-    Ok(if let Value::Bytes(bytes) = &data.value {
-        Some(bytes.clone())
-    } else {
-        None
-    })
+    match &data.value {
+        Value::Bytes(bytes) => Ok(Some(bytes.clone())),
+        _ => Ok(None),
+    }
 }
 
 pub fn decode(bytes: Option<Bytes>) -> Data {
-    Data::new(
-        &optional(Type::Bytes),
-        bytes.map_or(Value::Null, Value::Bytes),
-    )
+    let value = bytes.map_or(Value::Null, Value::Bytes);
+    Data::new(&optional(Type::Bytes), value)
 }

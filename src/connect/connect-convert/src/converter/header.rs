@@ -18,9 +18,9 @@ pub fn encode(data: &Data) -> Result<Option<Bytes>> {
     if data.value == Value::Null {
         return Ok(None);
     }
-    Ok(Some(
-        text(data.schema.as_deref(), &data.value, false)?.into(),
-    ))
+
+    let text = text(data.schema.as_deref(), &data.value, false)?;
+    Ok(Some(text.into()))
 }
 
 fn text(schema: Option<&Schema>, value: &Value, is_nested: bool) -> Result<String> {
@@ -29,44 +29,42 @@ fn text(schema: Option<&Schema>, value: &Value, is_nested: bool) -> Result<Strin
         return Ok(iso_text(millis));
     }
 
-    let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
-    let joined = |parts: &mut dyn Iterator<Item = Result<String>>| -> Result<String> {
-        Ok(parts.collect::<Result<Vec<_>>>()?.join(","))
-    };
     Ok(match (value, schema) {
         (Value::String(_) | Value::Bytes(_), _) if is_nested && logical.is_none() => {
             quoted(&to_java_string(schema, value)?)
         }
         (Value::Array(items), _) => {
-            format!(
-                "[{}]",
-                joined(
-                    &mut items
-                        .iter()
-                        .map(|item| text(item_schema(schema), item, true))
-                )?
-            )
+            let mut parts = Vec::new();
+            for item in items {
+                parts.push(text(item_schema(schema), item, true)?);
+            }
+            format!("[{}]", parts.join(","))
         }
         (Value::Map(entries), _) => {
-            let (keys, values) = entry_schemas(schema);
-            let mut entries = (entries.iter()).map(|(key, value)| {
-                Ok(format!(
-                    "{}:{}",
-                    text(keys, key, true)?,
-                    text(values, value, true)?
-                ))
-            });
-            format!("{{{}}}", joined(&mut entries)?)
+            let (key_schema, value_schema) = entry_schemas(schema);
+            let mut parts = Vec::new();
+            for (key, value) in entries {
+                let key = text(key_schema, key, true)?;
+                let value = text(value_schema, value, true)?;
+                parts.push(format!("{key}:{value}"));
+            }
+            format!("{{{}}}", parts.join(","))
         }
         (Value::Struct(values), Some(schema)) => {
-            let mut fields = schema.fields().iter().zip(values).map(|(field, value)| {
+            let mut parts = Vec::new();
+            for (field, value) in schema.fields().iter().zip(values) {
                 let value = text(Some(&field.schema), or_default(&field.schema, value), true)?;
-                Ok(format!("{}:{value}", quoted(&field.name)))
-            });
-            format!("{{{}}}", joined(&mut fields)?)
+                parts.push(format!("{}:{value}", quoted(&field.name)));
+            }
+            format!("{{{}}}", parts.join(","))
         }
         _ => to_java_string(schema, value)?,
     })
+}
+
+fn quoted(text: &str) -> String {
+    let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
+    format!("\"{escaped}\"")
 }
 
 /// Kafka drops what follows a number and turns other bytes than UTF-8 into U+FFFD. Here both stay
@@ -97,6 +95,7 @@ fn typed(value: Value) -> Data {
     }
 }
 
+/// The date, time or timestamp that is printed exactly as `text`.
 fn moment(text: &str) -> Option<Data> {
     let (pattern, logical) = match text.len() {
         10 => (ISO_DATE, Logical::Date),
@@ -106,23 +105,28 @@ fn moment(text: &str) -> Option<Data> {
     };
 
     let pattern = DatePattern::new(pattern).ok()?;
-    let millis = pattern
-        .parse(text)
-        .filter(|millis| pattern.format(*millis) == text)?;
+    let millis = pattern.parse(text)?;
+    if pattern.format(millis) != text {
+        return None;
+    }
+
     let schema = Arc::new(logical.schema());
-    let value = integer_as(
-        &schema.kind,
-        if logical == Logical::Date {
-            millis / DAY_MS
-        } else {
-            millis
-        },
-    );
-    Some(Data::new(&schema, value.ok()?))
+    let number = if logical == Logical::Date {
+        millis / DAY_MS
+    } else {
+        millis
+    };
+    let value = integer_as(&schema.kind, number).ok()?;
+    Some(Data::new(&schema, value))
 }
 
+/// The number in the narrowest type that has room for it.
 fn number(text: &str) -> Option<Data> {
-    let decimal = Decimal::parse(text).filter(|_| !text.starts_with('.'))?;
+    if text.starts_with('.') {
+        return None;
+    }
+
+    let decimal = Decimal::parse(text)?;
     if let Some(whole) = decimal.exact_integer() {
         let kinds = [Type::Int8, Type::Int16, Type::Int32, Type::Int64];
         return kinds
@@ -131,20 +135,17 @@ fn number(text: &str) -> Option<Data> {
             .map(typed);
     }
 
-    Some(
-        match (text.parse::<f32>().ok()?, text.parse::<f64>().ok()?) {
-            (single, _) if single.is_finite() && decimal.scale() != 0 => {
-                typed(Value::Float32(single))
-            }
-            (_, double) if double.is_finite() && decimal.scale() != 0 => {
-                typed(Value::Float64(double))
-            }
-            _ => Data::new(
-                &Arc::new(Schema::decimal(decimal.scale())),
-                Value::Bytes(decimal.to_bytes()),
-            ),
-        },
-    )
+    let single = text.parse::<f32>().ok()?;
+    let double = text.parse::<f64>().ok()?;
+    if decimal.scale() != 0 && single.is_finite() {
+        return Some(typed(Value::Float32(single)));
+    }
+    if decimal.scale() != 0 && double.is_finite() {
+        return Some(typed(Value::Float64(double)));
+    }
+
+    let schema = Arc::new(Schema::decimal(decimal.scale()));
+    Some(Data::new(&schema, Value::Bytes(decimal.to_bytes())))
 }
 
 /// `None` if the items of an array or map have no common schema.
@@ -181,6 +182,30 @@ fn of_json(json: &Json) -> Option<Data> {
 fn aligned<'a>(
     items: impl Iterator<Item = &'a Json<'a>>,
 ) -> Option<(Option<Arc<Schema>>, Vec<Value>)> {
+    let items: Vec<Data> = items.map(of_json).collect::<Option<_>>()?;
+    if let Some(kind) = widest_number_type(&items) {
+        let values = items
+            .into_iter()
+            .map(|item| widened(item.value, &kind))
+            .collect::<Option<_>>()?;
+        return Some((Some(required(kind)), values));
+    }
+
+    let first = items.first().and_then(|first| first.schema.clone());
+    let common = first.filter(|first| items.iter().all(|item| item.schema.as_ref() == Some(first)));
+
+    // Without its schema, a date or decimal would turn into a plain number or bytes.
+    let is_logical = |item: &Data| item.schema.as_deref().is_some_and(contains_logical);
+    if common.is_none() && items.iter().any(is_logical) {
+        return None;
+    }
+
+    let values = items.into_iter().map(|item| item.value).collect();
+    Some((common, values))
+}
+
+/// `None` if there are no items, or one is not a plain number.
+fn widest_number_type(items: &[Data]) -> Option<Type> {
     const NUMBERS: [Type; 6] = [
         Type::Int8,
         Type::Int16,
@@ -190,41 +215,30 @@ fn aligned<'a>(
         Type::Float64,
     ];
 
-    let items: Vec<Data> = items.map(of_json).collect::<Option<_>>()?;
-    let rank = |item: &Data| {
-        NUMBERS
+    let mut widest = None;
+    for item in items {
+        let schema = item.schema.as_deref()?;
+        let rank = NUMBERS
             .iter()
-            .position(|kind| item.schema.as_deref() == Some(&Schema::new(kind.clone())))
-    };
-    let widest = items
-        .iter()
-        .map(rank)
-        .collect::<Option<Vec<_>>>()
-        .and_then(|ranks| ranks.into_iter().max());
+            .position(|kind| *schema == Schema::new(kind.clone()))?;
+        widest = widest.max(Some(rank));
+    }
+    widest.map(|rank| NUMBERS[rank].clone())
+}
 
-    if let Some(kind) = widest.map(|rank| NUMBERS[rank].clone()) {
-        let widen = |item: Data| match (&kind, integer(&item.value), item.value) {
-            (Type::Float32, Some(number), _) => Some(Value::Float32(number as f32)),
-            (Type::Float64, Some(number), _) => Some(Value::Float64(number as f64)),
-            (Type::Float64, _, Value::Float32(number)) => Some(Value::Float64(number.into())),
-            (_, Some(number), _) => integer_as(&kind, number).ok(),
-            (.., value) => Some(value),
+fn widened(value: Value, kind: &Type) -> Option<Value> {
+    if let Some(number) = integer(&value) {
+        return match kind {
+            Type::Float32 => Some(Value::Float32(number as f32)),
+            Type::Float64 => Some(Value::Float64(number as f64)),
+            _ => integer_as(kind, number).ok(),
         };
-        let values = items.into_iter().map(widen).collect::<Option<_>>()?;
-        return Some((Some(required(kind)), values));
     }
 
-    let first = items.first().and_then(|first| first.schema.clone());
-    let common = first.filter(|first| items.iter().all(|item| item.schema.as_ref() == Some(first)));
-
-    // without its schema, a date or decimal would turn into a plain number or bytes
-    let has_logical = || {
-        items
-            .iter()
-            .any(|item| item.schema.as_deref().is_some_and(contains_logical))
-    };
-    (common.is_some() || !has_logical())
-        .then(|| (common, items.into_iter().map(|item| item.value).collect()))
+    match (kind, value) {
+        (Type::Float64, Value::Float32(number)) => Some(Value::Float64(number.into())),
+        (_, value) => Some(value),
+    }
 }
 
 fn contains_logical(schema: &Schema) -> bool {

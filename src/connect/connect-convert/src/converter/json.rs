@@ -76,34 +76,23 @@ impl JsonConverter {
         let style = self.style;
         let (plan, start): (_, &[u8]) = match &data.schema {
             None if matches!(data.value, Value::Null) => return Ok(None),
-            None => (
-                None,
-                if has_envelope {
-                    br#"{"schema":null,"payload":"#
-                } else {
-                    b""
-                },
-            ),
+            None if has_envelope => (None, br#"{"schema":null,"payload":"#),
+            None => (None, b""),
             Some(schema) => {
                 let (plan, start) = self.plans.get(schema, || {
-                    let start = if has_envelope {
-                        [
-                            BEFORE_SCHEMA,
-                            &schema_json(schema, style)?.to_text(),
-                            BEFORE_PAYLOAD,
-                        ]
-                        .concat()
-                    } else {
-                        String::new()
-                    };
+                    let mut start = String::new();
+                    if has_envelope {
+                        let text = schema_json(schema, style)?.to_text();
+                        start = [BEFORE_SCHEMA, &text, BEFORE_PAYLOAD].concat();
+                    }
                     Ok((Plan::new(schema, style), start.into_bytes()))
                 })?;
                 (Some(plan), start)
             }
         };
+
         let mut out = Vec::with_capacity(start.len() + self.expected_bytes + 64);
         out.extend_from_slice(start);
-
         match plan {
             Some(plan) => plan.write(&data.value, &mut out)?,
             None => write_schemaless(&data.value, &mut out)?,
@@ -124,19 +113,15 @@ impl JsonConverter {
 
         let mut reader = Reader::new(self.style);
         let mut read = |schema: Option<Arc<Schema>>, json: &Json| {
-            Ok(Data {
-                value: reader.read(schema.as_deref(), json)?,
-                schema,
-            })
+            let value = reader.read(schema.as_deref(), json)?;
+            Ok(Data { schema, value })
         };
 
         if !self.has_envelope {
-            let is_empty = bytes.trim_ascii().is_empty();
-            return if is_empty {
-                Ok(Data::default())
-            } else {
-                read(None, &json::parse(utf8(&bytes)?)?)
-            };
+            if bytes.trim_ascii().is_empty() {
+                return Ok(Data::default());
+            }
+            return read(None, &json::parse(utf8(&bytes)?)?);
         }
 
         if self.fixed_schema.is_some() {
@@ -147,19 +132,18 @@ impl JsonConverter {
         }
 
         let envelope = json::parse(utf8(&bytes)?)?;
-        let (2, Some(schema), Some(payload)) = (
-            envelope.members().len(),
-            envelope.get("schema"),
-            envelope.get("payload"),
-        ) else {
-            refuse!(
-                "JsonConverter with schemas.enable requires \"schema\" and \"payload\" fields and may not contain \
-                 additional fields. If you are trying to deserialize plain JSON data, set schemas.enable=false in \
-                 your converter configuration."
-            );
-        };
+        if envelope.members().len() == 2
+            && let Some(schema) = envelope.get("schema")
+            && let Some(payload) = envelope.get("payload")
+        {
+            return read(self.schema(schema)?, payload);
+        }
 
-        read(self.schema(schema)?, payload)
+        refuse!(
+            "JsonConverter with schemas.enable requires \"schema\" and \"payload\" fields and may \
+             not contain additional fields. If you are trying to deserialize plain JSON data, set \
+             schemas.enable=false in your converter configuration."
+        );
     }
 
     /// Skips the schema, which is most of a record, if a converter wrote it and it was read before.
@@ -206,13 +190,12 @@ fn schema_json(schema: &Arc<Schema>, style: Style) -> Result<Json<'static>> {
             .with("keys", schema_json(keys, style)?)
             .with("values", schema_json(values, style)?),
         Type::Struct(fields) => {
-            let field = |field: &Field| {
-                Ok(schema_json(&field.schema, style)?.with("field", field.name.as_str()))
-            };
-            Json::of_type("struct").with(
-                "fields",
-                Json::Array(fields.iter().map(field).collect::<Result<_>>()?),
-            )
+            let mut described = Vec::new();
+            for field in fields {
+                described
+                    .push(schema_json(&field.schema, style)?.with("field", field.name.as_str()));
+            }
+            Json::of_type("struct").with("fields", Json::Array(described))
         }
         kind => Json::of_type(type_name(kind)),
     };
@@ -269,22 +252,20 @@ fn parse_schema(json: &Json, style: Style) -> Result<Arc<Schema>> {
         (None, _) => refuse!("Schema must contain 'type' field"),
     };
 
-    let parameter = |(name, value): &(_, Json)| match value.as_str() {
-        Some(value) => Ok((format!("{name}"), value.to_owned())),
-        None => refuse!("Schema parameters must have string values."),
-    };
+    let mut parameters = Vec::new();
+    for (name, value) in json.get("parameters").map_or(&[][..], Json::members) {
+        let Some(value) = value.as_str() else {
+            refuse!("Schema parameters must have string values.");
+        };
+        parameters.push((name.to_string(), value.to_owned()));
+    }
 
     let mut schema = Schema {
         optional: json.is_true("optional"),
         name: json.text("name").map(str::to_owned),
         version: json.int("version"),
         doc: json.text("doc").map(str::to_owned),
-        parameters: json
-            .get("parameters")
-            .map_or(&[][..], Json::members)
-            .iter()
-            .map(parameter)
-            .collect::<Result<_>>()?,
+        parameters,
         ..Schema::new(kind)
     };
 

@@ -13,7 +13,7 @@ use milena_connect_api::{Config, Data, Error, Key, Problem, Result, Type};
 use milena_runtime::Runtime;
 use simple::SimpleConverter;
 
-use crate::class::{Class, Role, checked, is_named};
+use crate::class::{Class, Invalid, Role, checked, is_named};
 use crate::registry::{self, RegistryConverter, Settings};
 
 /// The class of `header.converter` unless a configuration names another.
@@ -98,16 +98,19 @@ impl Format {
 }
 
 pub fn classes() -> impl Iterator<Item = Class> {
-    [Role::Converter, Role::HeaderConverter]
-        .into_iter()
-        .flat_map(|role| {
-            let formats = FORMATS.iter().filter(move |(_, format)| format.has(role));
-            formats.map(move |(name, format)| Class {
-                name: (*name).to_owned(),
-                role,
-                keys: format.keys(),
-            })
-        })
+    let mut classes = Vec::new();
+    for role in [Role::Converter, Role::HeaderConverter] {
+        for (name, format) in &FORMATS {
+            if format.has(role) {
+                classes.push(Class {
+                    name: (*name).to_owned(),
+                    role,
+                    keys: format.keys(),
+                });
+            }
+        }
+    }
+    classes.into_iter()
 }
 
 /// A converter that needs no registry.
@@ -158,7 +161,8 @@ impl Built<Settings> {
 /// Builds the converter that `key` names, from the keys that start with `prefix`.
 fn build(
     role: Role,
-    (key, class): (&str, &str),
+    key: &str,
+    class: &str,
     config: &Config,
     prefix: &str,
 ) -> std::result::Result<(&'static str, Built<Settings>), Vec<Problem>> {
@@ -166,31 +170,26 @@ fn build(
         .iter()
         .find(|(name, format)| format.has(role) && is_named(name, class))
     else {
-        return Err(vec![Problem::invalid(
-            key,
-            class,
-            format!("Class {class} could not be found."),
-        )]);
+        let reason = format!("Class {class} could not be found.");
+        return Err(vec![Problem::invalid(key, class, reason)]);
     };
 
     let own = checked(config, prefix, &format.keys())?;
+    let problems = |invalid: Invalid| vec![invalid.problem(config, prefix)];
     let built = match format {
-        Format::Simple(kind) => Ok(Built::Local(Local::Simple(SimpleConverter::new(
-            kind.clone(),
-            &own,
-        )))),
-        Format::Json => {
-            JsonConverter::new(&own).map(|converter| Built::Local(Local::Json(Box::new(converter))))
+        Format::Simple(kind) => {
+            let converter = SimpleConverter::new(kind.clone(), &own);
+            Built::Local(Local::Simple(converter))
         }
-        Format::Binary => Ok(Built::Local(Local::Binary)),
-        Format::HeaderText => Ok(Built::Local(Local::HeaderText)),
-        Format::Registry(format) => Settings::new(*format, own).map(Built::Registry),
+        Format::Json => {
+            let converter = JsonConverter::new(&own).map_err(problems)?;
+            Built::Local(Local::Json(Box::new(converter)))
+        }
+        Format::Binary => Built::Local(Local::Binary),
+        Format::HeaderText => Built::Local(Local::HeaderText),
+        Format::Registry(format) => Built::Registry(Settings::new(*format, own).map_err(problems)?),
     };
-
-    Ok((
-        name,
-        built.map_err(|invalid| vec![invalid.problem(config, prefix)])?,
-    ))
+    Ok((name, built))
 }
 
 fn problems(role: Role, key: &str, config: &Config) -> Vec<Problem> {
@@ -199,7 +198,7 @@ fn problems(role: Role, key: &str, config: &Config) -> Vec<Problem> {
     };
 
     let prefix = format!("{key}.");
-    match build(role, (key, class), config, &prefix) {
+    match build(role, key, class, config, &prefix) {
         Ok((class, _)) if role == Role::Converter => {
             delegate(class, config, &prefix).err().unwrap_or_default()
         }
@@ -214,22 +213,24 @@ fn delegate(
     config: &Config,
     prefix: &str,
 ) -> std::result::Result<Option<Built<Settings>>, Vec<Problem>> {
+    if class != binary::CLASS {
+        return Ok(None);
+    }
+
     let key = format!("{prefix}{}", DELEGATE.name);
-    let Some(name) = config.get(&key).filter(|_| class == binary::CLASS) else {
+    let Some(name) = config.get(&key) else {
         return Ok(None);
     };
-    let (_, built) = build(Role::Converter, (&key, name), config, &format!("{key}."))?;
+    let (_, built) = build(Role::Converter, &key, name, config, &format!("{key}."))?;
     Ok(Some(built))
 }
 
 pub fn fatal(problems: Vec<Problem>) -> Error {
-    Error::Fatal(
-        problems
-            .into_iter()
-            .map(|problem| problem.message)
-            .collect::<Vec<_>>()
-            .join("; "),
-    )
+    let messages: Vec<String> = problems
+        .into_iter()
+        .map(|problem| problem.message)
+        .collect();
+    Error::Fatal(messages.join("; "))
 }
 
 /// Turns the keys or the values of one task into bytes and back.
@@ -249,7 +250,7 @@ impl Converter {
         } else {
             "value.converter"
         };
-        let (class, inner) = build(Role::Converter, (key, class), config, "").map_err(fatal)?;
+        let (class, inner) = build(Role::Converter, key, class, config, "").map_err(fatal)?;
         let delegate = delegate(class, config, "").map_err(fatal)?;
         Ok(Converter {
             class,
@@ -311,13 +312,8 @@ pub struct HeaderConverter {
 impl HeaderConverter {
     /// Like [`Converter::new`]. The formats with a registry are not header converters.
     pub fn new(class: &str, config: &Config) -> Result<HeaderConverter> {
-        let (class, inner) = build(
-            Role::HeaderConverter,
-            ("header.converter", class),
-            config,
-            "",
-        )
-        .map_err(fatal)?;
+        let (class, inner) =
+            build(Role::HeaderConverter, "header.converter", class, config, "").map_err(fatal)?;
         let Built::Local(inner) = inner else {
             return Err(Error::Fatal(format!("{class} is not a header converter")));
         };

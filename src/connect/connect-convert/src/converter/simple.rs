@@ -23,6 +23,8 @@ pub const STRING_KEYS: &[Key] =
             ]),
     ];
 
+const BYTE_ORDER_MARK: u16 = 0xfeff;
+
 #[derive(Clone, Copy)]
 enum Charset {
     Utf8,
@@ -40,44 +42,44 @@ impl Charset {
             Charset::Utf8 => text.into(),
             Charset::SingleByte(highest) => text
                 .chars()
-                .map(|next| {
-                    u8::try_from(next)
-                        .ok()
-                        .filter(|byte| *byte <= highest)
-                        .unwrap_or(b'?')
+                .map(|character| match u8::try_from(character) {
+                    Ok(byte) if byte <= highest => byte,
+                    _ => b'?',
                 })
                 .collect(),
             Charset::Utf16 {
                 is_little_endian,
                 has_mark,
             } => {
-                let units = (has_mark && !text.is_empty())
-                    .then_some(0xfeff)
-                    .into_iter()
-                    .chain(text.encode_utf16());
+                let to_bytes = if is_little_endian {
+                    u16::to_le_bytes
+                } else {
+                    u16::to_be_bytes
+                };
 
-                units
-                    .flat_map(if is_little_endian {
-                        u16::to_le_bytes
-                    } else {
-                        u16::to_be_bytes
-                    })
-                    .collect()
+                let mut bytes = Vec::with_capacity(2 * text.len() + 2);
+                if has_mark && !text.is_empty() {
+                    bytes.extend(to_bytes(BYTE_ORDER_MARK));
+                }
+                bytes.extend(text.encode_utf16().flat_map(to_bytes));
+                bytes.into()
             }
         }
     }
 
     fn decode(self, bytes: &[u8]) -> String {
         match self {
-            Charset::Utf8 => str::from_utf8(bytes)
-                .map_or_else(|_| String::from_utf8_lossy(bytes).into(), str::to_owned),
+            Charset::Utf8 => match str::from_utf8(bytes) {
+                Ok(text) => text.to_owned(),
+                Err(_) => String::from_utf8_lossy(bytes).into_owned(),
+            },
             Charset::SingleByte(highest) => bytes
                 .iter()
                 .map(|byte| {
                     if *byte <= highest {
                         char::from(*byte)
                     } else {
-                        '\u{fffd}'
+                        char::REPLACEMENT_CHARACTER
                     }
                 })
                 .collect(),
@@ -112,12 +114,8 @@ pub struct SimpleConverter {
 
 impl SimpleConverter {
     pub fn new(kind: Type, config: &Config) -> SimpleConverter {
-        let charset = match config
-            .get("converter.encoding")
-            .unwrap_or("")
-            .to_ascii_uppercase()
-            .as_str()
-        {
+        let encoding = config.get("converter.encoding").unwrap_or("");
+        let charset = match encoding.to_ascii_uppercase().as_str() {
             "ISO-8859-1" => Charset::SingleByte(0xff),
             "US-ASCII" => Charset::SingleByte(0x7f),
             name if name.starts_with("UTF-16") => Charset::Utf16 {
@@ -170,31 +168,15 @@ impl SimpleConverter {
             (Type::String, bytes) => Some(Value::String(self.charset.decode(bytes))),
             (Type::Bytes, _) => Some(Value::Bytes(bytes.clone())),
             (Type::Boolean, [flag @ (0 | 1)]) => Some(Value::Boolean(*flag == 1)),
-            (Type::Int16, bytes) => bytes
-                .try_into()
-                .ok()
-                .map(i16::from_be_bytes)
-                .map(Value::Int16),
-            (Type::Int32, bytes) => bytes
-                .try_into()
-                .ok()
-                .map(i32::from_be_bytes)
-                .map(Value::Int32),
-            (Type::Int64, bytes) => bytes
-                .try_into()
-                .ok()
-                .map(i64::from_be_bytes)
-                .map(Value::Int64),
-            (Type::Float32, bytes) => bytes
-                .try_into()
-                .ok()
-                .map(f32::from_be_bytes)
-                .map(Value::Float32),
-            (Type::Float64, bytes) => bytes
-                .try_into()
-                .ok()
-                .map(f64::from_be_bytes)
-                .map(Value::Float64),
+            (Type::Int16, bytes) => exactly(bytes).map(|raw| Value::Int16(i16::from_be_bytes(raw))),
+            (Type::Int32, bytes) => exactly(bytes).map(|raw| Value::Int32(i32::from_be_bytes(raw))),
+            (Type::Int64, bytes) => exactly(bytes).map(|raw| Value::Int64(i64::from_be_bytes(raw))),
+            (Type::Float32, bytes) => {
+                exactly(bytes).map(|raw| Value::Float32(f32::from_be_bytes(raw)))
+            }
+            (Type::Float64, bytes) => {
+                exactly(bytes).map(|raw| Value::Float64(f64::from_be_bytes(raw)))
+            }
             _ => None,
         };
 
@@ -207,4 +189,9 @@ impl SimpleConverter {
             ),
         }
     }
+}
+
+/// `None` unless there are exactly `N` bytes.
+fn exactly<const N: usize>(bytes: &[u8]) -> Option<[u8; N]> {
+    bytes.try_into().ok()
 }

@@ -24,19 +24,18 @@ impl Decimal {
             refuse!("a decimal has {} bytes, not 1 to {BYTES_MAX}", bytes.len());
         }
 
-        Ok(Decimal(decimal::Decimal::from_be_bytes_unlimited(
-            bytes,
-            scale.into(),
-        )))
+        let number = decimal::Decimal::from_be_bytes_unlimited(bytes, scale.into());
+        Ok(Decimal(number))
     }
 
     pub fn parse(text: &str) -> Option<Decimal> {
         if text.len() > DIGITS_MAX {
             return None;
         }
-        decimal::Decimal::parse_unlimited(text)
-            .filter(|number| i32::try_from(number.scale()).is_ok())
-            .map(Decimal)
+
+        let number = decimal::Decimal::parse_unlimited(text)?;
+        let scale_fits = i32::try_from(number.scale()).is_ok();
+        scale_fits.then_some(Decimal(number))
     }
 
     pub fn scale(&self) -> i32 {
@@ -88,6 +87,7 @@ impl Decimal {
         }
     }
 
+    /// Whether rescaling to `scale` adds or drops at most `DIGITS_MAX` digits.
     fn is_near(&self, scale: i32) -> bool {
         scale.abs_diff(self.scale()) as usize <= DIGITS_MAX
     }

@@ -43,53 +43,35 @@ pub fn to_java_string(schema: Option<&Schema>, value: &Value) -> Result<String> 
         (Value::Float32(number), _) => Float(*number).to_string(),
         (Value::Float64(number), _) => Float(*number).to_string(),
         (Value::Array(items), _) => {
-            let items = items
-                .iter()
-                .map(|item| to_java_string(item_schema(schema), item));
-            format!("[{}]", items.collect::<Result<Vec<_>>>()?.join(", "))
+            let mut parts = Vec::new();
+            for item in items {
+                parts.push(to_java_string(item_schema(schema), item)?);
+            }
+            format!("[{}]", parts.join(", "))
         }
         (Value::Map(entries), _) => {
-            let (keys, values) = entry_schemas(schema);
-            let entry = |(key, value): &(Value, Value)| {
-                Ok(format!(
-                    "{}={}",
-                    to_java_string(keys, key)?,
-                    to_java_string(values, value)?
-                ))
-            };
-
-            format!(
-                "{{{}}}",
-                entries
-                    .iter()
-                    .map(entry)
-                    .collect::<Result<Vec<_>>>()?
-                    .join(", ")
-            )
+            let (key_schema, value_schema) = entry_schemas(schema);
+            let mut parts = Vec::new();
+            for (key, value) in entries {
+                let key = to_java_string(key_schema, key)?;
+                let value = to_java_string(value_schema, value)?;
+                parts.push(format!("{key}={value}"));
+            }
+            format!("{{{}}}", parts.join(", "))
         }
         (Value::Struct(values), _) => {
             let Some(schema) = schema else {
                 refuse!("a struct has no schema")
             };
 
-            let present = schema
-                .fields()
-                .iter()
-                .zip(values)
-                .filter(|(_, value)| **value != Value::Null);
-
-            let fields = present.map(|(field, value)| {
-                Ok(format!(
-                    "{}={}",
-                    field.name,
-                    to_java_string(Some(&field.schema), value)?
-                ))
-            });
-
-            format!(
-                "Struct{{{}}}",
-                fields.collect::<Result<Vec<_>>>()?.join(",")
-            )
+            let mut parts = Vec::new();
+            for (field, value) in schema.fields().iter().zip(values) {
+                if *value != Value::Null {
+                    let value = to_java_string(Some(&field.schema), value)?;
+                    parts.push(format!("{}={value}", field.name));
+                }
+            }
+            format!("Struct{{{}}}", parts.join(","))
         }
         _ => integer(value).map_or_else(|| "null".to_owned(), |number| number.to_string()),
     })

@@ -40,10 +40,10 @@ impl PlainJson {
         };
 
         match schema {
-            Some(schema) if *value != Value::Null => self
-                .plans
-                .get(schema, || Ok(Plan::new(schema, style)))?
-                .write(value, out),
+            Some(schema) if *value != Value::Null => {
+                let plan = self.plans.get(schema, || Ok(Plan::new(schema, style)))?;
+                plan.write(value, out)
+            }
             _ => write::schemaless(value, out),
         }
     }

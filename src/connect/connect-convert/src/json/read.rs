@@ -34,7 +34,10 @@ impl Reader {
     }
 
     pub fn read(&mut self, schema: Option<&Schema>, json: &Json) -> Result<Value> {
-        schema.map_or_else(|| schemaless(json), |schema| self.value(schema, json))
+        match schema {
+            Some(schema) => self.value(schema, json),
+            None => schemaless(json),
+        }
     }
 
     fn value(&mut self, schema: &Schema, json: &Json) -> Result<Value> {
@@ -43,43 +46,42 @@ impl Reader {
             (Type::Struct(branches), _) if self.style.is_union(schema) => {
                 self.union(branches, json)?
             }
-            (Type::Array(of), Json::Array(items)) => Value::Array(
-                items
-                    .iter()
-                    .map(|item| self.value(of, item))
-                    .collect::<Result<_>>()?,
-            ),
-            (Type::Map(keys, of), Json::Object(members)) if self.style.is_object(keys) => {
-                let entries = members.iter().map(|(key, value)| {
-                    Ok((Value::String(key.to_string()), self.value(of, value)?))
-                });
-                Value::Map(entries.collect::<Result<_>>()?)
+            (Type::Array(item_schema), Json::Array(items)) => {
+                let mut values = Vec::with_capacity(items.len());
+                for item in items {
+                    values.push(self.value(item_schema, item)?);
+                }
+                Value::Array(values)
             }
-            (Type::Map(keys, of), Json::Array(pairs)) if !self.style.is_object(keys) => {
-                let entries = pairs.iter().map(|pair| match pair {
-                    Json::Object(_) if self.style.is_confluent => {
-                        let part = |name| pair.get(name).unwrap_or(&Json::Null);
-                        Ok((
-                            self.value(keys, part("key"))?,
-                            self.value(of, part("value"))?,
-                        ))
-                    }
-                    Json::Array(pair) if pair.len() == 2 => {
-                        Ok((self.value(keys, &pair[0])?, self.value(of, &pair[1])?))
-                    }
-                    _ => refuse!("an entry of a map is not an array of key and value"),
-                });
-                Value::Map(entries.collect::<Result<_>>()?)
+            (Type::Map(keys, values), Json::Object(members)) if self.style.is_object(keys) => {
+                let mut entries = Vec::with_capacity(members.len());
+                for (key, value) in members {
+                    entries.push((Value::String(key.to_string()), self.value(values, value)?));
+                }
+                Value::Map(entries)
+            }
+            (Type::Map(keys, values), Json::Array(pairs)) if !self.style.is_object(keys) => {
+                let mut entries = Vec::with_capacity(pairs.len());
+                for pair in pairs {
+                    let (key, value) = match pair {
+                        Json::Object(_) if self.style.is_confluent => (
+                            pair.get("key").unwrap_or(&Json::Null),
+                            pair.get("value").unwrap_or(&Json::Null),
+                        ),
+                        Json::Array(pair) if pair.len() == 2 => (&pair[0], &pair[1]),
+                        _ => refuse!("an entry of a map is not an array of key and value"),
+                    };
+                    entries.push((self.value(keys, key)?, self.value(values, value)?));
+                }
+                Value::Map(entries)
             }
             (Type::Struct(fields), Json::Object(_)) => {
                 let mut find = json.finder();
                 let mut values = Vec::with_capacity(fields.len());
                 for (position, field) in fields.iter().enumerate() {
                     let json = find(position, &field.name).unwrap_or(&Json::Null);
-                    values.push(
-                        self.value(&field.schema, json)
-                            .map_err(|error| in_field(&field.name, error))?,
-                    );
+                    let value = self.value(&field.schema, json);
+                    values.push(value.map_err(|error| in_field(&field.name, error))?);
                 }
 
                 Value::Struct(values)
@@ -92,26 +94,24 @@ impl Reader {
     /// type that fits.
     fn union(&mut self, branches: &[Field], json: &Json) -> Result<Value> {
         let mut find = json.finder();
-        let scores = branches
-            .iter()
-            .map(|branch| match (&branch.schema.kind, json) {
+        let mut best = None;
+        let mut best_score = 0;
+        for (index, branch) in branches.iter().enumerate() {
+            let score = match (&branch.schema.kind, json) {
                 (Type::Struct(fields), Json::Object(_)) => {
-                    1 + fields
-                        .iter()
-                        .filter(|field| find(0, &field.name).is_some())
-                        .count()
+                    let present = fields.iter().filter(|field| find(0, &field.name).is_some());
+                    1 + present.count()
                 }
                 (Type::Array(_), Json::Array(_))
                 | (Type::Map(..), Json::Object(_) | Json::Array(_)) => 1,
                 _ => usize::from(primitive(&branch.schema, json).is_ok()),
-            });
-
-        let Some((chosen, _)) = scores
-            .enumerate()
-            .rev()
-            .filter(|(_, score)| *score > 0)
-            .max_by_key(|(_, score)| *score)
-        else {
+            };
+            if score > best_score {
+                best = Some(index);
+                best_score = score;
+            }
+        }
+        let Some(chosen) = best else {
             refuse!("no branch of the schema fits {}", json.kind());
         };
 
@@ -146,11 +146,12 @@ pub fn primitive(schema: &Schema, json: &Json) -> Result<Value> {
         (Type::String, Json::String(text)) => Value::String(text.to_string()),
         (Type::Boolean, Json::Boolean(flag)) => Value::Boolean(*flag),
         (Type::Int8 | Type::Int16 | Type::Int32 | Type::Int64, Json::Number(digits)) => {
-            match digits
-                .parse()
-                .ok()
-                .or_else(|| Decimal::parse(digits)?.exact_integer())
-            {
+            // A whole number may also be spelled like `1.0` or `1e3`.
+            let number = match digits.parse() {
+                Ok(number) => Some(number),
+                Err(_) => Decimal::parse(digits).and_then(|decimal| decimal.exact_integer()),
+            };
+            match number {
                 Some(number) => integer_as(&schema.kind, number)?,
                 None => refuse!("the number does not fit into {}", type_name(&schema.kind)),
             }
@@ -162,12 +163,12 @@ pub fn primitive(schema: &Schema, json: &Json) -> Result<Value> {
             Err(_) => refuse!("the bytes are not in base64"),
         },
         (Type::Bytes, Json::Number(digits)) => {
-            match (Logical::of(schema), Decimal::parse(digits)) {
-                (Some(Logical::Decimal(scale)), Some(decimal)) => {
-                    Value::Bytes(decimal.rescaled(scale)?.to_bytes())
-                }
-                _ => return Err(wrong()),
-            }
+            let (Some(Logical::Decimal(scale)), Some(decimal)) =
+                (Logical::of(schema), Decimal::parse(digits))
+            else {
+                return Err(wrong());
+            };
+            Value::Bytes(decimal.rescaled(scale)?.to_bytes())
         }
         _ => return Err(wrong()),
     })
@@ -188,19 +189,23 @@ pub fn schemaless(json: &Json) -> Result<Value> {
         Json::Null => Value::Null,
         Json::Boolean(flag) => Value::Boolean(*flag),
         Json::String(text) => Value::String(text.to_string()),
-        Json::Number(digits) => match (digits.parse(), float(json)) {
-            (Ok(number), _) => Value::Int64(number),
-            (_, Some(number)) if digits.contains(['.', 'e', 'E']) => Value::Float64(number),
-            _ => refuse!("an integer does not fit into int64"),
-        },
+        Json::Number(digits) => {
+            if let Ok(number) = digits.parse() {
+                Value::Int64(number)
+            } else if digits.contains(['.', 'e', 'E'])
+                && let Some(number) = float(json)
+            {
+                Value::Float64(number)
+            } else {
+                refuse!("an integer does not fit into int64")
+            }
+        }
         Json::Array(items) => Value::Array(items.iter().map(schemaless).collect::<Result<_>>()?),
         Json::Object(members) => {
             let mut entries = Vec::with_capacity(members.len());
             for (name, value) in members {
-                entries.push((
-                    Value::String(name.to_string()),
-                    schemaless(value).map_err(|error| in_field(name, error))?,
-                ));
+                let value = schemaless(value).map_err(|error| in_field(name, error))?;
+                entries.push((Value::String(name.to_string()), value));
             }
             Value::Map(entries)
         }

@@ -13,6 +13,7 @@ pub fn string(text: &str, out: &mut Vec<u8>) {
 }
 
 pub fn integer(number: i64, out: &mut Vec<u8>) {
+    // The digits are written from the end, two at a time.
     let mut digits = [0; 20];
     let mut start = 20;
     let mut rest = number.unsigned_abs();
@@ -24,13 +25,18 @@ pub fn integer(number: i64, out: &mut Vec<u8>) {
         digits[start + 1] = b'0' + pair % 10;
     }
 
-    digits[start - 2] = b'0' + rest as u8 / 10;
-    digits[start - 1] = b'0' + rest as u8 % 10;
+    // One or two digits are left.
+    start -= 1;
+    digits[start] = b'0' + rest as u8 % 10;
+    if rest >= 10 {
+        start -= 1;
+        digits[start] = b'0' + rest as u8 / 10;
+    }
+
     if number < 0 {
         out.push(b'-');
     }
-
-    out.extend_from_slice(&digits[start - if rest < 10 { 1 } else { 2 }..]);
+    out.extend_from_slice(&digits[start..]);
 }
 
 /// JSON has no numbers for NaN and the infinities, so they are strings.

@@ -47,17 +47,20 @@ impl Plan {
         let children = match &schema.kind {
             Type::Array(items) => vec![Plan::new(items, style)],
             Type::Map(keys, values) => vec![Plan::new(keys, style), Plan::new(values, style)],
-            _ => (schema.fields().iter().enumerate())
-                .map(|(index, field)| {
-                    let mut prefix = if index == 0 { Vec::new() } else { vec![b','] };
-                    tokens::string(&field.name, &mut prefix);
-                    prefix.push(b':');
-                    Plan {
-                        prefix,
-                        ..Plan::new(&field.schema, style)
+            Type::Struct(fields) => {
+                let mut plans = Vec::with_capacity(fields.len());
+                for (index, field) in fields.iter().enumerate() {
+                    let mut plan = Plan::new(&field.schema, style);
+                    if index > 0 {
+                        plan.prefix.push(b',');
                     }
-                })
-                .collect(),
+                    tokens::string(&field.name, &mut plan.prefix);
+                    plan.prefix.push(b':');
+                    plans.push(plan);
+                }
+                plans
+            }
+            _ => Vec::new(),
         };
 
         let scale = match Logical::of(schema) {
@@ -93,11 +96,8 @@ impl Plan {
             (Type::Struct(_), Value::Struct(values), plans)
                 if self.style.is_union(&self.schema) =>
             {
-                match plans
-                    .iter()
-                    .zip(values)
-                    .find(|(_, value)| **value != Value::Null)
-                {
+                let mut branches = plans.iter().zip(values);
+                match branches.find(|(_, value)| **value != Value::Null) {
                     Some((plan, value)) => plan.write(value, out)?,
                     None => out.extend_from_slice(b"null"),
                 }
@@ -113,7 +113,8 @@ impl Plan {
             }
             (Type::Bytes, Value::Bytes(bytes), _) => match self.scale {
                 Some(scale) => {
-                    out.extend_from_slice(Decimal::from_bytes(bytes, scale)?.to_string().as_bytes())
+                    let decimal = Decimal::from_bytes(bytes, scale)?;
+                    out.extend_from_slice(decimal.to_string().as_bytes());
                 }
                 None => tokens::base64(bytes, out),
             },
@@ -121,12 +122,12 @@ impl Plan {
                 sequence(b"[]", items, out, |item, out| plan.write(item, out))?;
             }
             (Type::Map(..), Value::Map(entries), [keys, values]) => {
-                let form = match self.style {
-                    style if style.is_object(&keys.schema) => MEMBERS,
-                    Style {
-                        is_confluent: true, ..
-                    } => [r#"{"key":"#, r#","value":"#, "}"],
-                    _ => PAIRS,
+                let form = if self.style.is_object(&keys.schema) {
+                    MapForm::Members
+                } else if self.style.is_confluent {
+                    MapForm::Entries
+                } else {
+                    MapForm::Pairs
                 };
 
                 map(
@@ -166,13 +167,12 @@ pub fn schemaless(value: &Value, out: &mut Vec<u8>) -> Result<()> {
             let is_object = entries
                 .iter()
                 .all(|(key, _)| matches!(key, Value::String(_)));
-            map(
-                entries,
-                if is_object { MEMBERS } else { PAIRS },
-                out,
-                schemaless,
-                schemaless,
-            )?;
+            let form = if is_object {
+                MapForm::Members
+            } else {
+                MapForm::Pairs
+            };
+            map(entries, form, out, schemaless, schemaless)?;
         }
         Value::Struct(_) => refuse!("a struct has no schema"),
     }
@@ -180,38 +180,44 @@ pub fn schemaless(value: &Value, out: &mut Vec<u8>) -> Result<()> {
     Ok(())
 }
 
-/// What stands before the key, between key and value, and after the value.
-type Form = [&'static str; 3];
-const MEMBERS: Form = ["", ":", ""];
-const PAIRS: Form = ["[", ",", "]"];
+#[derive(Clone, Copy, PartialEq)]
+enum MapForm {
+    /// `{"a":1}`
+    Members,
+    /// `[["a",1]]`
+    Pairs,
+    /// `[{"key":"a","value":1}]`
+    Entries,
+}
 
 fn map(
     entries: &[(Value, Value)],
-    form: Form,
+    form: MapForm,
     out: &mut Vec<u8>,
     write_key: impl Fn(&Value, &mut Vec<u8>) -> Result<()>,
     write_value: impl Fn(&Value, &mut Vec<u8>) -> Result<()>,
 ) -> Result<()> {
-    let is_object = form == MEMBERS;
-    sequence(
-        if is_object { b"{}" } else { b"[]" },
-        entries,
-        out,
-        |(key, value), out| {
-            out.extend_from_slice(form[0].as_bytes());
-            write_key(key, out)?;
+    let (brackets, [before, between, after]) = match form {
+        MapForm::Members => (b"{}", ["", ":", ""]),
+        MapForm::Pairs => (b"[]", ["[", ",", "]"]),
+        MapForm::Entries => (b"[]", [r#"{"key":"#, r#","value":"#, "}"]),
+    };
 
-            if is_object && out.ends_with(b"null") {
-                out.truncate(out.len() - 4);
-                tokens::string("null", out);
-            }
+    sequence(brackets, entries, out, |(key, value), out| {
+        out.extend_from_slice(before.as_bytes());
+        write_key(key, out)?;
 
-            out.extend_from_slice(form[1].as_bytes());
-            write_value(value, out)?;
-            out.extend_from_slice(form[2].as_bytes());
-            Ok(())
-        },
-    )
+        // The name of a member must be a string.
+        if form == MapForm::Members && out.ends_with(b"null") {
+            out.truncate(out.len() - 4);
+            tokens::string("null", out);
+        }
+
+        out.extend_from_slice(between.as_bytes());
+        write_value(value, out)?;
+        out.extend_from_slice(after.as_bytes());
+        Ok(())
+    })
 }
 
 pub fn schemaless_document(value: &Value) -> Result<Json<'static>> {

@@ -45,6 +45,7 @@ enum Strategy {
     TopicAndRecord,
 }
 
+/// The id and the writer for the records of one schema in one subject.
 #[derive(Clone)]
 struct Binding {
     id: i32,
@@ -52,15 +53,28 @@ struct Binding {
 }
 
 /// A cache that is emptied when its entries weigh too much.
-struct Bounded<K, V>(BTreeMap<K, V>, usize);
+struct Bounded<K, V> {
+    entries: BTreeMap<K, V>,
+    bytes: usize,
+}
 
 impl<K: Ord, V> Bounded<K, V> {
-    fn insert(&mut self, key: K, value: V, bytes: usize) {
-        if self.1 + bytes > CACHE_BYTES_MAX {
-            *self = Bounded(BTreeMap::new(), 0);
+    /// What each entry counts besides its own bytes.
+    const ENTRY_BYTES: usize = 1024;
+
+    fn new() -> Self {
+        Bounded {
+            entries: BTreeMap::new(),
+            bytes: 0,
         }
-        self.1 += bytes + 1024;
-        self.0.insert(key, value);
+    }
+
+    fn insert(&mut self, key: K, value: V, bytes: usize) {
+        if self.bytes + bytes > CACHE_BYTES_MAX {
+            *self = Bounded::new();
+        }
+        self.bytes += bytes + Self::ENTRY_BYTES;
+        self.entries.insert(key, value);
     }
 }
 
@@ -73,53 +87,47 @@ pub struct Settings {
 
 impl Settings {
     pub fn new(format: Format, config: Config) -> std::result::Result<Settings, Invalid> {
-        let user = config
-            .get("basic.auth.user.info")
-            .or(config.get("schema.registry.basic.auth.user.info"));
-        let is_used = config
+        let uses_user_info = config
             .get("basic.auth.credentials.source")
             .is_some_and(|name| name.eq_ignore_ascii_case("USER_INFO"));
-        let user = match user.and_then(|user| user.split_once(':')) {
-            None if is_used => {
+        let mut user = None;
+        if uses_user_info {
+            let user_info = config
+                .get("basic.auth.user.info")
+                .or(config.get("schema.registry.basic.auth.user.info"));
+            user = user_info.and_then(|text| text.split_once(':'));
+            if user.is_none() {
                 return Err(Invalid::new(
                     "basic.auth.user.info",
                     "Expected name:password",
                 ));
             }
-            user => user.filter(|_| is_used),
-        };
+        }
 
-        let others = config
-            .0
-            .clone()
-            .into_iter()
-            .filter(|(key, _)| key.starts_with("bearer.auth."));
-        let tls = config
-            .under("schema.registry.")
-            .0
-            .into_iter()
-            .filter(|(key, _)| key.starts_with("ssl."));
+        let mut url_settings = BTreeMap::new();
+        for (key, value) in &config.0 {
+            if key.starts_with("bearer.auth.") {
+                url_settings.insert(key.clone(), value.clone());
+            } else if let Some(key) = key.strip_prefix("schema.registry.")
+                && key.starts_with("ssl.")
+            {
+                url_settings.insert(key.to_owned(), value.clone());
+            }
+        }
 
-        let others: BTreeMap<String, String> = others.chain(tls).collect();
-        let url = |text: &str| {
+        let mut urls = Vec::new();
+        for text in config.list(keys::URL) {
             let url: Url = text
                 .parse()
                 .map_err(|error| Invalid::new(keys::URL, error))?;
-            let url = url
-                .with_settings(&others)
+            let mut url = url
+                .with_settings(&url_settings)
                 .map_err(|reason| Invalid::new(keys::URL, reason))?;
-            Ok(if let Some((name, password)) = user {
-                url.with_user(name, password)
-            } else {
-                url
-            })
-        };
-
-        let urls: Vec<_> = config
-            .list(keys::URL)
-            .into_iter()
-            .map(url)
-            .collect::<std::result::Result<_, _>>()?;
+            if let Some((name, password)) = user {
+                url = url.with_user(name, password);
+            }
+            urls.push(url);
+        }
         if urls.is_empty() {
             return Err(Invalid::new(
                 keys::URL,
@@ -150,40 +158,40 @@ pub struct RegistryConverter {
 }
 
 impl RegistryConverter {
-    pub fn new(
-        runtime: &Runtime,
-        Settings {
+    pub fn new(runtime: &Runtime, settings: Settings, is_key: bool) -> RegistryConverter {
+        let Settings {
             format,
             config,
             urls,
-        }: Settings,
-        is_key: bool,
-    ) -> RegistryConverter {
-        let strategy = config
-            .get(if is_key {
-                keys::KEY_STRATEGY
-            } else {
-                keys::VALUE_STRATEGY
-            })
-            .unwrap_or("");
+        } = settings;
 
+        let strategy_key = if is_key {
+            keys::KEY_STRATEGY
+        } else {
+            keys::VALUE_STRATEGY
+        };
+        let strategy = config.get(strategy_key).unwrap_or("");
         let strategy = match strategy.to_ascii_lowercase().rsplit('.').next() {
             Some("recordnamestrategy") => Strategy::Record,
             Some("topicrecordnamestrategy") => Strategy::TopicAndRecord,
             _ => Strategy::Topic,
         };
 
-        let registry =
-            |url| Registry::new(runtime, url).normalizing(config.flag("normalize.schemas"));
+        let normalizes = config.flag("normalize.schemas");
+        let registries = urls
+            .into_iter()
+            .map(|url| Registry::new(runtime, url).normalizing(normalizes))
+            .collect();
+
         RegistryConverter {
             format,
-            registries: urls.into_iter().map(registry).collect(),
+            registries,
             config,
             strategy,
             is_key,
             by_address: SchemaCache::default(),
-            by_text: Bounded(BTreeMap::new(), 0),
-            readers: Bounded(BTreeMap::new(), 0),
+            by_text: Bounded::new(),
+            readers: Bounded::new(),
         }
     }
 
@@ -194,13 +202,11 @@ impl RegistryConverter {
             return Ok(None);
         }
 
-        if let Some(schema) = &data.schema
-            && let Some(binding) = self
-                .by_address
-                .get(schema, || Ok(BTreeMap::new()))?
-                .get(topic)
-        {
-            return framed(binding, data);
+        if let Some(schema) = &data.schema {
+            let topics = self.by_address.get(schema, || Ok(BTreeMap::new()))?;
+            if let Some(binding) = topics.get(topic) {
+                return framed(binding, data);
+            }
         }
 
         let mut tries = 0;
@@ -231,7 +237,7 @@ impl RegistryConverter {
         };
 
         let key = (id, topic.to_owned());
-        if let Some(reader) = self.readers.0.get_mut(&key) {
+        if let Some(reader) = self.readers.entries.get_mut(&key) {
             return reader.read(payload);
         }
 
@@ -269,6 +275,7 @@ impl RegistryConverter {
         })
     }
 
+    /// Finds or registers the schema to write with.
     async fn bind(&mut self, topic: &str, schema: Option<&Arc<Schema>>) -> Result<Binding> {
         let (text, record) = match (self.format, schema) {
             (Format::Avro, _) => avro::describe(schema.map(Arc::as_ref), &self.config)?,
@@ -280,41 +287,29 @@ impl RegistryConverter {
             (_, None) => (String::new(), None),
         };
         let key = (self.subject(topic, record.as_deref())?, text);
-        if let Some(known) = self.by_text.0.get(&key) {
+        if let Some(known) = self.by_text.entries.get(&key) {
             return Ok(known.clone());
         }
 
         let is_foreign = schema.is_none();
-        let (id, parsed) = resolve(
-            &self.registries[0],
-            self.format,
-            &self.config,
-            &key,
-            is_foreign,
-        )
-        .await?;
+        let registry = &self.registries[0];
+        let (id, parsed) = resolve(registry, self.format, &self.config, &key, is_foreign).await?;
 
         let writer: Arc<dyn Writer> = match self.format {
             Format::Avro => Arc::new(avro::AvroWriter::new(&parsed, &self.config)?),
-            Format::Protobuf => Arc::new(protobuf::ProtobufWriter::new(
-                &parsed,
-                record.as_deref(),
-                &self.config,
-            )?),
+            Format::Protobuf => {
+                let writer =
+                    protobuf::ProtobufWriter::new(&parsed, record.as_deref(), &self.config)?;
+                Arc::new(writer)
+            }
             Format::Json => Arc::new(json_schema::JsonWriter::new(&parsed, schema, &self.config)),
         };
 
-        let bytes = 8 * (key.1.len() + parsed.text().len());
-        self.by_text.insert(
-            key,
-            Binding {
-                id,
-                writer: writer.clone(),
-            },
-            bytes,
-        );
-
-        Ok(Binding { id, writer })
+        let binding = Binding { id, writer };
+        let (_, text) = &key;
+        let bytes = 8 * (text.len() + parsed.text().len());
+        self.by_text.insert(key, binding.clone(), bytes);
+        Ok(binding)
     }
 
     /// With about the bytes that the parsed schema takes.
@@ -330,29 +325,28 @@ impl RegistryConverter {
         }
 
         let parsed = registry.parse("", &source).await.map_err(failed)?;
-        let version = match self.subject(topic, parsed.name()) {
-            Ok(subject) => match registry.look_up(&subject, &source).await {
+
+        // The schema need not be in the subject of this topic; then it has no version.
+        let mut version = None;
+        if let Ok(subject) = self.subject(topic, parsed.name()) {
+            match registry.look_up(&subject, &source).await {
+                Ok(found) => version = Some(found.version),
                 Err(error) if error.is_retriable() => return Err(failed(error)),
-                found => found.ok().map(|found| found.version),
-            },
-            Err(_) => None,
-        };
+                Err(_) => {}
+            }
+        }
 
         let reader: Box<dyn Reader> = match self.format {
             Format::Avro => Box::new(avro::AvroReader::new(&parsed, version, &self.config)?),
-            Format::Protobuf => Box::new(protobuf::ProtobufReader::new(
-                &parsed,
-                version,
-                &self.config,
-            )),
+            Format::Protobuf => {
+                let reader = protobuf::ProtobufReader::new(&parsed, version, &self.config);
+                Box::new(reader)
+            }
             Format::Json => {
                 let referenced = referenced(registry, &source).await?;
-                Box::new(json_schema::JsonReader::new(
-                    &parsed,
-                    &referenced,
-                    version,
-                    &self.config,
-                )?)
+                let reader =
+                    json_schema::JsonReader::new(&parsed, &referenced, version, &self.config)?;
+                Box::new(reader)
             }
         };
         Ok((reader, 16 * parsed.text().len()))
@@ -374,37 +368,32 @@ async fn resolve(
     (subject, text): &(String, String),
     is_foreign: bool,
 ) -> Result<(i32, milena_schema::Schema)> {
-    let own = || match milena_schema::Schema::parse(format, text, &[]) {
-        _ if text.is_empty() => refuse!("this converter needs data with a schema"),
-        Err(error) => refuse!("the schema is not valid as {format}: {error}"),
-        Ok(parsed) => Ok(parsed),
+    let parse_own = || {
+        if text.is_empty() {
+            refuse!("this converter needs data with a schema");
+        }
+        milena_schema::Schema::parse(format, text, &[])
+            .map_err(|error| Error::Data(format!("the schema is not valid as {format}: {error}")))
     };
 
     let registers = config.flag("auto.register.schemas");
     let fixed_id = config.parse("use.schema.id").unwrap_or(-1);
     if registers || (fixed_id < 0 && !config.flag("use.latest.version")) {
-        let own = own()?;
+        let own = parse_own()?;
         let source = SchemaSource::new(format, own.text());
         let id = if registers {
             registry.register(subject, &source).await
         } else {
-            registry
-                .look_up(subject, &source)
-                .await
-                .map(|found| found.id)
+            let found = registry.look_up(subject, &source).await;
+            found.map(|found| found.id)
         };
         return Ok((id.map_err(|error| failed_in(subject, error))?, own));
     }
 
-    let (id, source, strict) = if fixed_id >= 0 {
-        (
-            fixed_id,
-            registry
-                .source(SchemaId::Id(fixed_id))
-                .await
-                .map_err(failed)?,
-            "id.compatibility.strict",
-        )
+    // The records are written with a schema of the registry, not with their own.
+    let (id, source, strict_key) = if fixed_id >= 0 {
+        let source = registry.source(SchemaId::Id(fixed_id)).await;
+        (fixed_id, source.map_err(failed)?, "id.compatibility.strict")
     } else {
         let latest = registry
             .version(subject, Version::Latest)
@@ -421,17 +410,15 @@ async fn resolve(
     }
 
     let parsed = registry.parse(subject, &source).await.map_err(failed)?;
-    if config.flag(strict)
-        && !is_foreign
-        && let Some(found) = parsed
-            .check(Level::Backward, Policy::Strict, &[(0, own()?)])
-            .first()
-    {
-        refuse!(
-            "schema {id} cannot hold the records: at {}, {}; see `{strict}`",
-            found.path,
-            found.problem
-        );
+    if config.flag(strict_key) && !is_foreign {
+        let problems = parsed.check(Level::Backward, Policy::Strict, &[(0, parse_own()?)]);
+        if let Some(found) = problems.first() {
+            refuse!(
+                "schema {id} cannot hold the records: at {}, {}; see `{strict_key}`",
+                found.path,
+                found.problem
+            );
+        }
     }
 
     Ok((id, parsed))
@@ -469,8 +456,10 @@ fn failed_in(subject: &str, error: RegistryError) -> Error {
         _ => format!("schema registry, subject {subject}: {error}"),
     };
 
+    if error.is_retriable() {
+        return Error::Retriable(text);
+    }
     match error {
-        _ if error.is_retriable() => Error::Retriable(text),
         RegistryError::Refused {
             status: 401 | 403, ..
         }
@@ -525,18 +514,19 @@ fn identifier(name: &str, scrubs: bool, is_bad_start: fn(u8) -> bool) -> Cow<'_,
         return name.into();
     }
 
-    let scrubbed = name.bytes().map(|byte| match byte {
-        _ if is_plain(byte) => char::from(byte).to_string(),
-        b' ' | b'.' | b'-' | b'*' => "_".to_owned(),
-        _ => format!("_{byte:02X}"),
-    });
-    let scrubbed: String = scrubbed.collect();
-    if scrubbed.bytes().next().is_some_and(is_bad_start) {
-        format!("x{scrubbed}")
-    } else {
-        scrubbed
+    let mut scrubbed = String::new();
+    for byte in name.bytes() {
+        match byte {
+            _ if is_plain(byte) => scrubbed.push(char::from(byte)),
+            b' ' | b'.' | b'-' | b'*' => scrubbed.push('_'),
+            _ => scrubbed += &format!("_{byte:02X}"),
+        }
     }
-    .into()
+
+    if scrubbed.bytes().next().is_some_and(is_bad_start) {
+        scrubbed.insert(0, 'x');
+    }
+    scrubbed.into()
 }
 
 /// Adds or replaces parameters. Values other than strings are kept as JSON.
@@ -544,20 +534,16 @@ fn set_parameters<'a>(
     schema: &mut Schema,
     members: impl IntoIterator<Item = &'a (Cow<'a, str>, Json<'a>)>,
 ) {
-    let mut positions: BTreeMap<_, _> = schema
-        .parameters
-        .iter()
-        .map(|(name, _)| name.clone())
-        .zip(0..)
-        .collect();
+    let mut positions = BTreeMap::new();
+    for (position, (name, _)) in schema.parameters.iter().enumerate() {
+        positions.insert(name.clone(), position);
+    }
 
     for (name, value) in members {
-        let parameter = (
-            name.to_string(),
-            value
-                .as_str()
-                .map_or_else(|| value.to_text(), str::to_owned),
-        );
+        let text = value
+            .as_str()
+            .map_or_else(|| value.to_text(), str::to_owned);
+        let parameter = (name.to_string(), text);
 
         let position = *positions
             .entry(name.to_string())
@@ -571,8 +557,8 @@ fn set_parameters<'a>(
 
 /// The symbols of a string schema that stands for an enum, each with its parameter's value.
 fn symbols<'a>(schema: &'a Schema, parameter: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let symbol = move |(name, value): &'a (String, String)| {
-        Some((name.strip_prefix(parameter)?.strip_prefix('.')?, &**value))
-    };
-    schema.parameters.iter().filter_map(symbol)
+    schema.parameters.iter().filter_map(move |(name, value)| {
+        let symbol = name.strip_prefix(parameter)?.strip_prefix('.')?;
+        Some((symbol, value.as_str()))
+    })
 }

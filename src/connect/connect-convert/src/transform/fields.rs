@@ -18,9 +18,9 @@ use crate::model::{Budget, or_default, refuse, required, structure, value_name};
 
 const FIELD: Key = Key::required("field", KeyType::String, "The name of the field.");
 
-pub const EXTRACT_FIELD: Definition = Definition(
-    "org.apache.kafka.connect.transforms.ExtractField",
-    &[
+pub const EXTRACT_FIELD: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.ExtractField",
+    keys: &[
         FIELD,
         REPLACE_NULL,
         Key::optional(
@@ -31,12 +31,12 @@ pub const EXTRACT_FIELD: Definition = Definition(
         .or("V1")
         .one_of(&["V1", "V2"]),
     ],
-    Build::Sided(extract_field),
-);
+    build: Build::Sided(extract_field),
+};
 
 fn extract_field(config: &Config, side: Side) -> Built {
     let field = text(config, "field");
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     let steps = if text(config, "field.syntax.version").eq_ignore_ascii_case("V2") {
         path(&field).ok_or_else(|| Invalid::new("field", "Incomplete backtick pair in path"))?
     } else {
@@ -45,16 +45,17 @@ fn extract_field(config: &Config, side: Side) -> Built {
 
     on_data(side, move |data| {
         for (index, step) in steps.iter().enumerate() {
-            let value = match data.value {
-                Value::Null => Value::Null,
-                _ => match Shape::of(data, fills || index + 1 < steps.len())? {
+            let is_last = index + 1 == steps.len();
+            let value = if matches!(data.value, Value::Null) {
+                Value::Null
+            } else {
+                match Shape::of(data, fills_defaults || !is_last)? {
                     Shape::Struct(schema, values) => take(&mut values[position(schema, step)?]),
-                    Shape::Map(entries) => entries
-                        .iter_mut()
-                        .find(|(key, _)| is_key(key, step))
-                        .map(|entry| take(&mut entry.1))
-                        .unwrap_or_default(),
-                },
+                    Shape::Map(entries) => {
+                        let found = entries.iter_mut().find(|(key, _)| is_key(key, step));
+                        found.map_or(Value::Null, |(_, value)| take(value))
+                    }
+                }
             };
 
             if let Some(schema) = &mut data.schema {
@@ -81,10 +82,13 @@ fn path(text: &str) -> Option<Vec<String>> {
 
         let mut step = String::new();
         loop {
-            match (part.strip_suffix("\\`"), part.strip_suffix('`')) {
-                (Some(start), _) => step += &format!("{start}`."),
-                (_, Some(start)) => break steps.push(step + start),
-                _ => step += &format!("{part}."),
+            if let Some(start) = part.strip_suffix("\\`") {
+                step += &format!("{start}`.");
+            } else if let Some(start) = part.strip_suffix('`') {
+                steps.push(step + start);
+                break;
+            } else {
+                step += &format!("{part}.");
             }
             part = parts.next()?;
         }
@@ -93,11 +97,11 @@ fn path(text: &str) -> Option<Vec<String>> {
     Some(steps)
 }
 
-pub const HOIST_FIELD: Definition = Definition(
-    "org.apache.kafka.connect.transforms.HoistField",
-    &[FIELD],
-    Build::Sided(hoist_field),
-);
+pub const HOIST_FIELD: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.HoistField",
+    keys: &[FIELD],
+    build: Build::Sided(hoist_field),
+};
 
 fn hoist_field(config: &Config, side: Side) -> Built {
     let name = text(config, "field");
@@ -108,10 +112,8 @@ fn hoist_field(config: &Config, side: Side) -> Built {
             None => Value::Map(vec![(Value::String(name.clone()), value)]),
             Some(schema) => {
                 let hoisted = || {
-                    Ok(required(Type::Struct(vec![Field::new(
-                        &name,
-                        schema.clone(),
-                    )])))
+                    let field = Field::new(&name, schema.clone());
+                    Ok(required(Type::Struct(vec![field])))
                 };
                 *schema = schemas.get(schema, hoisted)?.clone();
                 Value::Struct(vec![value])
@@ -122,9 +124,9 @@ fn hoist_field(config: &Config, side: Side) -> Built {
     })
 }
 
-pub const REPLACE_FIELD: Definition = Definition(
-    "org.apache.kafka.connect.transforms.ReplaceField",
-    &[
+pub const REPLACE_FIELD: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.ReplaceField",
+    keys: &[
         Key::optional("exclude", KeyType::List, "The fields to remove.").or(""),
         Key::optional(
             "include",
@@ -135,53 +137,52 @@ pub const REPLACE_FIELD: Definition = Definition(
         Key::optional("renames", KeyType::List, "Pairs such as old:new.").or(""),
         REPLACE_NULL,
     ],
-    Build::Sided(replace_field),
-);
+    build: Build::Sided(replace_field),
+};
 
 fn replace_field(config: &Config, side: Side) -> Built {
     // Kafka 4 ignores the old names, which lets fields through that were meant to be removed
     let exclude = [list(config, "exclude"), list(config, "blacklist")].concat();
     let include = [list(config, "include"), list(config, "whitelist")].concat();
 
-    let pair = |pair: &str| match pair.split(':').collect::<Vec<_>>()[..] {
-        [old, new] if !new.is_empty() => Ok((old.to_owned(), new.to_owned())),
-        _ => Err(Invalid::new(
-            "renames",
-            format!("Invalid rename mapping: {pair}"),
-        )),
-    };
+    let mut renames = BTreeMap::new();
+    for pair in config.list("renames") {
+        let parts: Vec<_> = pair.split(':').collect();
+        match parts[..] {
+            [old, new] if !new.is_empty() => renames.insert(old.to_owned(), new.to_owned()),
+            _ => {
+                let reason = format!("Invalid rename mapping: {pair}");
+                return Err(Invalid::new("renames", reason));
+            }
+        };
+    }
 
-    let renames: BTreeMap<_, _> = config
-        .list("renames")
-        .into_iter()
-        .map(pair)
-        .collect::<std::result::Result<_, _>>()?;
+    // `None` if the field is removed.
     let new_name = move |name: String| {
         let is_kept = !exclude.contains(&name) && (include.is_empty() || include.contains(&name));
         is_kept.then(|| renames.get(&name).cloned().unwrap_or(name))
     };
 
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     let mut projections = SchemaCache::default();
     on_data(side, move |data| {
         if data.value == Value::Null {
             return Ok(());
         }
 
-        match Shape::of(data, fills)? {
+        match Shape::of(data, fills_defaults)? {
             Shape::Struct(schema, values) => {
                 let project = || Projection::new(schema, |field| new_name(field.name.clone()));
                 projections.get(schema, project)?.apply(schema, values);
             }
             Shape::Map(entries) => {
-                let named = take(entries)
-                    .into_iter()
-                    .map(|(key, value)| Ok(new_name(name_of(key)?).zip(Some(value))));
-                *entries = map_of(
-                    named
-                        .filter_map(Result::transpose)
-                        .collect::<Result<Vec<_>>>()?,
-                );
+                let mut kept = Vec::new();
+                for (key, value) in take(entries) {
+                    if let Some(name) = new_name(name_of(key)?) {
+                        kept.push((name, value));
+                    }
+                }
+                *entries = map_of(kept);
             }
         }
 
@@ -189,40 +190,41 @@ fn replace_field(config: &Config, side: Side) -> Built {
     })
 }
 
-pub const VALUE_TO_KEY: Definition = Definition(
-    "org.apache.kafka.connect.transforms.ValueToKey",
-    &[FIELDS, REPLACE_NULL],
-    Build::Record(value_to_key),
-);
+pub const VALUE_TO_KEY: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.ValueToKey",
+    keys: &[FIELDS, REPLACE_NULL],
+    build: Build::Record(value_to_key),
+};
 
 fn value_to_key(config: &Config) -> Built {
     let names = non_empty_list(config, "fields")?;
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     let mut keys = SchemaCache::default();
     on_record(move |record: &mut Record, _| {
         record.key = match Shape::of(&mut record.value, false)? {
-            Shape::Map(entries) => Data::schemaless(Value::Map(map_of(
-                names
+            Shape::Map(entries) => {
+                let copies = names
                     .iter()
-                    .map(|name| (name.clone(), copy_of(entries, name))),
-            ))),
+                    .map(|name| (name.clone(), copy_of(entries, name)));
+                Data::schemaless(Value::Map(map_of(copies)))
+            }
             Shape::Struct(schema, values) => {
                 let (key, positions) = keys.get(schema, || {
-                    let positions: Vec<_> = names
-                        .iter()
-                        .map(|name| position(schema, name))
-                        .collect::<Result<_>>()?;
-                    let fields = positions
-                        .iter()
-                        .map(|position| schema.fields()[*position].clone());
-                    Ok((required(structure(fields.collect())?), positions))
+                    let mut positions = Vec::new();
+                    let mut fields = Vec::new();
+                    for name in &names {
+                        let position = position(schema, name)?;
+                        positions.push(position);
+                        fields.push(schema.fields()[position].clone());
+                    }
+                    Ok((required(structure(fields)?), positions))
                 })?;
 
                 let mut values: Vec<_> = positions
                     .iter()
                     .map(|position| values[*position].clone())
                     .collect();
-                if fills {
+                if fills_defaults {
                     fill_defaults(key, &mut values);
                 }
 
@@ -234,9 +236,9 @@ fn value_to_key(config: &Config) -> Built {
     })
 }
 
-pub const SET_SCHEMA_METADATA: Definition = Definition(
-    "org.apache.kafka.connect.transforms.SetSchemaMetadata",
-    &[
+pub const SET_SCHEMA_METADATA: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.SetSchemaMetadata",
+    keys: &[
         Key::optional(
             "schema.name",
             KeyType::String,
@@ -249,8 +251,8 @@ pub const SET_SCHEMA_METADATA: Definition = Definition(
         ),
         REPLACE_NULL,
     ],
-    Build::Sided(set_schema_metadata),
-);
+    build: Build::Sided(set_schema_metadata),
+};
 
 fn set_schema_metadata(config: &Config, side: Side) -> Built {
     let name = config.get("schema.name").map(str::to_owned);
@@ -262,27 +264,24 @@ fn set_schema_metadata(config: &Config, side: Side) -> Built {
         ));
     }
 
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     let mut schemas = SchemaCache::default();
     on_data(side, move |data| {
         let Some(schema) = &mut data.schema else {
-            return if data.value == Value::Null {
-                Ok(())
-            } else {
-                refuse!("Schema required for updating schema metadata")
-            };
+            if data.value == Value::Null {
+                return Ok(());
+            }
+            refuse!("Schema required for updating schema metadata");
         };
 
-        if let (true, Value::Struct(values)) = (fills, &mut data.value) {
+        if fills_defaults && let Value::Struct(values) = &mut data.value {
             fill_defaults(schema, values);
         }
 
         let renamed = || {
-            let name = name.clone().or(schema.name.clone());
-            let version = version.or(schema.version);
             Ok(Arc::new(Schema {
-                name,
-                version,
+                name: name.clone().or(schema.name.clone()),
+                version: version.or(schema.version),
                 ..Schema::clone(schema)
             }))
         };
@@ -291,16 +290,16 @@ fn set_schema_metadata(config: &Config, side: Side) -> Built {
     })
 }
 
-pub const FLATTEN: Definition = Definition(
-    "org.apache.kafka.connect.transforms.Flatten",
-    &[Key::optional(
+pub const FLATTEN: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.Flatten",
+    keys: &[Key::optional(
         "delimiter",
         KeyType::String,
         "What joins the names of nested fields.",
     )
     .or(".")],
-    Build::Sided(flatten),
-);
+    build: Build::Sided(flatten),
+};
 
 fn flatten(config: &Config, side: Side) -> Built {
     let delimiter = text(config, "delimiter");
@@ -327,10 +326,9 @@ fn flatten(config: &Config, side: Side) -> Built {
                     flatten_schema(schema, "", &mut names, &mut fields)?;
                     Ok(Arc::new(with_fields(schema, fields)?))
                 })?;
-                let nested = Value::Struct(std::mem::replace(
-                    values,
-                    Vec::with_capacity(flat.fields().len()),
-                ));
+
+                let empty = Vec::with_capacity(flat.fields().len());
+                let nested = Value::Struct(std::mem::replace(values, empty));
                 flatten_value(schema, nested, values)?;
                 *schema = flat.clone();
             }
@@ -351,16 +349,10 @@ impl Names<'_> {
         self.budget
             .spend(2 * (prefix.len() + self.delimiter.len()))?;
 
-        Ok([
-            prefix,
-            if prefix.is_empty() {
-                ""
-            } else {
-                self.delimiter
-            },
-            name,
-        ]
-        .concat())
+        if prefix.is_empty() {
+            return Ok(name.to_owned());
+        }
+        Ok([prefix, self.delimiter, name].concat())
     }
 }
 
@@ -393,7 +385,9 @@ fn flatten_schema(
         let mut inner = Schema::clone(&field.schema);
         inner.optional |= schema.optional;
 
-        if let (None, Some(Value::Struct(defaults))) = (&inner.default, &schema.default) {
+        if inner.default.is_none()
+            && let Some(Value::Struct(defaults)) = &schema.default
+        {
             inner.default = defaults
                 .get(index)
                 .filter(|default| **default != Value::Null)
@@ -403,7 +397,8 @@ fn flatten_schema(
         match inner.kind {
             Type::Struct(_) => flatten_schema(&inner, &name, names, flat)?,
             Type::Map(..) => refuse!(
-                "Flatten transformation does not support MAP for record with schemas (for field {name})."
+                "Flatten transformation does not support MAP for record with schemas \
+                 (for field {name})."
             ),
             _ => flat.push(Field::new(name, inner)),
         }
@@ -425,9 +420,9 @@ fn flatten_value(schema: &Schema, value: Value, flat: &mut Vec<Value>) -> Result
             }
         }
         (Type::Struct(fields), Value::Null) => {
-            fields
-                .iter()
-                .try_for_each(|field| flatten_value(&field.schema, Value::Null, flat))?;
+            for field in fields {
+                flatten_value(&field.schema, Value::Null, flat)?;
+            }
         }
         (Type::Struct(_), value) => {
             refuse!(

@@ -23,17 +23,17 @@ const HEADERS: Key = Key::required("headers", KeyType::List, "The names of the h
 /// A router remembers this many topics.
 const ROUTES_MAX: usize = 10_000;
 
-pub const FILTER: Definition = Definition(
-    "org.apache.kafka.connect.transforms.Filter",
-    &[],
-    Build::Record(|_| on_record(|_, _| Ok(false))),
-);
+pub const FILTER: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.Filter",
+    keys: &[],
+    build: Build::Record(|_| on_record(|_, _| Ok(false))),
+};
 
-pub const DROP_HEADERS: Definition = Definition(
-    "org.apache.kafka.connect.transforms.DropHeaders",
-    &[HEADERS],
-    Build::Record(drop_headers),
-);
+pub const DROP_HEADERS: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.DropHeaders",
+    keys: &[HEADERS],
+    build: Build::Record(drop_headers),
+};
 
 fn drop_headers(config: &Config) -> Built {
     let names = non_empty_list(config, "headers")?;
@@ -46,14 +46,14 @@ fn drop_headers(config: &Config) -> Built {
     })
 }
 
-pub const INSERT_HEADER: Definition = Definition(
-    "org.apache.kafka.connect.transforms.InsertHeader",
-    &[
+pub const INSERT_HEADER: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.InsertHeader",
+    keys: &[
         Key::required("header", KeyType::String, "The name of the header."),
         Key::required("value.literal", KeyType::String, "Its value."),
     ],
-    Build::Record(insert_header),
-);
+    build: Build::Record(insert_header),
+};
 
 fn insert_header(config: &Config) -> Built {
     let header = Header {
@@ -66,9 +66,9 @@ fn insert_header(config: &Config) -> Built {
     })
 }
 
-pub const HEADER_FROM: Definition = Definition(
-    "org.apache.kafka.connect.transforms.HeaderFrom",
-    &[
+pub const HEADER_FROM: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.HeaderFrom",
+    keys: &[
         FIELDS,
         HEADERS,
         Key::required(
@@ -79,8 +79,8 @@ pub const HEADER_FROM: Definition = Definition(
         .one_of(&["move", "copy"]),
         REPLACE_NULL,
     ],
-    Build::Sided(header_from),
-);
+    build: Build::Sided(header_from),
+};
 
 fn header_from(config: &Config, side: Side) -> Built {
     let fields = non_empty_list(config, "fields")?;
@@ -93,46 +93,44 @@ fn header_from(config: &Config, side: Side) -> Built {
     }
 
     let moves = text(config, "operation").eq_ignore_ascii_case("move");
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     let mut projections = SchemaCache::default();
     on_record(move |record, _| {
-        let shape = Shape::of(side.of(record), fills && moves)?;
-        let value = |field: &str| match &shape {
-            Shape::Map(entries) => Ok(Data::schemaless(copy_of(entries, field))),
-            Shape::Struct(schema, values) => position(schema, field).map(|position| {
-                let schema = &schema.fields()[position].schema;
-                let value = &values[position];
-                Data::new(
-                    schema,
-                    if fills {
+        let shape = Shape::of(side.of(record), fills_defaults && moves)?;
+
+        let mut headers = Vec::with_capacity(fields.len());
+        for (field, name) in fields.iter().zip(&names) {
+            let value = match &shape {
+                Shape::Map(entries) => Data::schemaless(copy_of(entries, field)),
+                Shape::Struct(schema, values) => {
+                    let position = position(schema, field)?;
+                    let schema = &schema.fields()[position].schema;
+                    let value = &values[position];
+                    let value = if fills_defaults {
                         or_default(schema, value)
                     } else {
                         value
-                    }
-                    .clone(),
-                )
-            }),
-        };
-
-        let headers = fields.iter().zip(&names).map(|(field, name)| {
-            Ok(Header {
+                    };
+                    Data::new(schema, value.clone())
+                }
+            };
+            headers.push(Header {
                 name: name.clone(),
-                value: value(field)?,
-            })
-        });
-        let headers = headers.collect::<Result<Vec<_>>>()?;
+                value,
+            });
+        }
 
-        match shape {
-            _ if !moves => {}
-            Shape::Map(entries) => {
-                entries.retain(|(key, _)| !fields.iter().any(|field| is_key(key, field)))
-            }
-            Shape::Struct(schema, values) => {
-                let kept =
-                    |field: &Field| (!fields.contains(&field.name)).then(|| field.name.clone());
-                projections
-                    .get(schema, || Projection::new(schema, kept))?
-                    .apply(schema, values);
+        if moves {
+            match shape {
+                Shape::Map(entries) => {
+                    entries.retain(|(key, _)| !fields.iter().any(|field| is_key(key, field)))
+                }
+                Shape::Struct(schema, values) => {
+                    let kept =
+                        |field: &Field| (!fields.contains(&field.name)).then(|| field.name.clone());
+                    let projection = projections.get(schema, || Projection::new(schema, kept))?;
+                    projection.apply(schema, values);
+                }
             }
         }
 
@@ -141,9 +139,9 @@ fn header_from(config: &Config, side: Side) -> Built {
     })
 }
 
-pub const INSERT_FIELD: Definition = Definition(
-    "org.apache.kafka.connect.transforms.InsertField",
-    &[
+pub const INSERT_FIELD: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.InsertField",
+    keys: &[
         Key::optional(
             "topic.field",
             KeyType::String,
@@ -172,8 +170,8 @@ pub const INSERT_FIELD: Definition = Definition(
         Key::optional("static.value", KeyType::String, "A fixed string."),
         REPLACE_NULL,
     ],
-    Build::Sided(insert_field),
-);
+    build: Build::Sided(insert_field),
+};
 
 enum Inserted {
     Topic,
@@ -217,18 +215,19 @@ fn insert_field(config: &Config, side: Side) -> Built {
         ),
     ];
 
-    let configured = all.into_iter().filter_map(|(key, inserted, schema)| {
-        let spec = config.get(key)?;
-        let schema = Schema {
-            optional: !spec.ends_with('!'),
-            ..schema
+    let mut fields = Vec::new();
+    let mut inserted = Vec::new();
+    for (key, what, mut schema) in all {
+        let Some(spec) = config.get(key) else {
+            continue;
         };
-        Some((
-            Field::new(spec.strip_suffix(['?', '!']).unwrap_or(spec), schema),
-            inserted,
-        ))
-    });
-    let (fields, inserted): (Vec<_>, Vec<_>) = configured.unzip();
+
+        schema.optional = !spec.ends_with('!');
+        let name = spec.strip_suffix(['?', '!']).unwrap_or(spec);
+        fields.push(Field::new(name, schema));
+        inserted.push(what);
+    }
+
     if fields.is_empty() {
         return Err(Invalid::new(
             "static.field",
@@ -243,7 +242,7 @@ fn insert_field(config: &Config, side: Side) -> Built {
         ));
     }
 
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     let mut schemas = SchemaCache::default();
     on_record(move |record, origin| {
         if side.of(record).value == Value::Null {
@@ -255,14 +254,12 @@ fn insert_field(config: &Config, side: Side) -> Built {
             .map(|inserted| inserted.value(record, origin))
             .collect::<Result<Vec<_>>>()?;
 
-        match Shape::of(side.of(record), fills)? {
+        match Shape::of(side.of(record), fills_defaults)? {
             Shape::Map(entries) => {
-                for (field, value) in fields
-                    .iter()
-                    .zip(new)
-                    .filter(|(_, value)| *value != Value::Null)
-                {
-                    *entry(entries, &field.name) = value;
+                for (field, value) in fields.iter().zip(new) {
+                    if value != Value::Null {
+                        *entry(entries, &field.name) = value;
+                    }
                 }
             }
             Shape::Struct(schema, values) => {
@@ -320,12 +317,8 @@ impl Router {
 
         let mut routed = None;
         if self.pattern.matches(topic).map_err(undecided)? {
-            routed = Some(
-                self.pattern
-                    .replace_first(topic, &self.replacement)
-                    .map_err(undecided)?
-                    .into(),
-            );
+            let replaced = self.pattern.replace_first(topic, &self.replacement);
+            routed = Some(replaced.map_err(undecided)?.into());
         }
 
         // longer texts come from fields, and are no valid topics
@@ -337,9 +330,9 @@ impl Router {
     }
 }
 
-pub const REGEX_ROUTER: Definition = Definition(
-    "org.apache.kafka.connect.transforms.RegexRouter",
-    &[
+pub const REGEX_ROUTER: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.RegexRouter",
+    keys: &[
         Key::required(
             "regex",
             KeyType::String,
@@ -351,8 +344,8 @@ pub const REGEX_ROUTER: Definition = Definition(
             "The new name, with $1 or ${name} for groups.",
         ),
     ],
-    Build::Record(regex_router),
-);
+    build: Build::Record(regex_router),
+};
 
 fn regex_router(config: &Config) -> Built {
     let mut router = Router::new(config, "regex", "replacement")?;
@@ -364,9 +357,9 @@ fn regex_router(config: &Config) -> Built {
     })
 }
 
-pub const TIMESTAMP_ROUTER: Definition = Definition(
-    "org.apache.kafka.connect.transforms.TimestampRouter",
-    &[
+pub const TIMESTAMP_ROUTER: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.TimestampRouter",
+    keys: &[
         Key::optional(
             "topic.format",
             KeyType::String,
@@ -380,8 +373,8 @@ pub const TIMESTAMP_ROUTER: Definition = Definition(
         )
         .or("yyyyMMdd"),
     ],
-    Build::Record(timestamp_router),
-);
+    build: Build::Record(timestamp_router),
+};
 
 fn timestamp_router(config: &Config) -> Built {
     let format = text(config, "topic.format");

@@ -68,8 +68,12 @@ enum Build {
     Sided(fn(&Config, Side) -> Built),
 }
 
-/// A class name, its keys, and how it is built.
-struct Definition(&'static str, &'static [Key], Build);
+/// A transform that a configuration can name.
+struct Definition {
+    class: &'static str,
+    keys: &'static [Key],
+    build: Build,
+}
 
 const DEFINITIONS: &[Definition] = &[
     debezium::router::BY_LOGICAL_TABLE_ROUTER,
@@ -94,25 +98,38 @@ const DEFINITIONS: &[Definition] = &[
     fields::VALUE_TO_KEY,
 ];
 
-fn variants() -> impl Iterator<Item = (String, &'static Definition, Side)> {
-    DEFINITIONS.iter().flat_map(|definition| {
-        let sides: &[_] = match definition.2 {
+/// One class of a definition.
+struct Variant {
+    class: String,
+    definition: &'static Definition,
+    side: Side,
+}
+
+fn variants() -> Vec<Variant> {
+    let mut variants = Vec::new();
+    for definition in DEFINITIONS {
+        let sides: &[_] = match definition.build {
             Build::Record(_) => &[("", Side::Value)],
             Build::Sided(_) => &[("$Key", Side::Key), ("$Value", Side::Value)],
         };
-        sides
-            .iter()
-            .map(move |(suffix, side)| (format!("{}{suffix}", definition.0), definition, *side))
-    })
+        for (suffix, side) in sides {
+            variants.push(Variant {
+                class: format!("{}{suffix}", definition.class),
+                definition,
+                side: *side,
+            });
+        }
+    }
+    variants
 }
 
 pub fn classes() -> impl Iterator<Item = Class> {
-    let class = |(name, definition, _): (String, &Definition, Side)| Class {
-        name,
+    let transforms = variants().into_iter().map(|variant| Class {
+        name: variant.class,
         role: Role::Transformation,
-        keys: definition.1.to_vec(),
-    };
-    variants().map(class).chain(predicate::classes())
+        keys: variant.definition.keys.to_vec(),
+    });
+    transforms.chain(predicate::classes())
 }
 
 /// A transform refused a record.
@@ -162,16 +179,13 @@ impl Transforms {
             for alias in connector_config.list(list).into_iter().take(STAGES_MAX) {
                 let prefix = format!("{list}.{alias}.");
                 let name = connector_config.get(&format!("{prefix}type")).unwrap_or("");
-                let own = crate::find_class(role, name)
-                    .map(|class| class.keys)
-                    .unwrap_or_default();
-                let all = [Key::required("type", KeyType::Class, "The class.")]
-                    .into_iter()
-                    .chain(own);
-                keys.extend(
-                    all.chain(common.iter().cloned())
-                        .map(|key| (prefix.clone(), key)),
-                );
+
+                let mut of_alias = vec![Key::required("type", KeyType::Class, "The class.")];
+                if let Some(class) = crate::find_class(role, name) {
+                    of_alias.extend(class.keys);
+                }
+                of_alias.extend_from_slice(common);
+                keys.extend(of_alias.into_iter().map(|key| (prefix.clone(), key)));
             }
         }
 
@@ -190,31 +204,23 @@ impl Transforms {
         mut record: Record,
         origin: Option<&Origin>,
     ) -> std::result::Result<Option<Record>, TransformError> {
-        for Stage {
-            alias,
-            class,
-            transform,
-            condition,
-        } in &mut self.0
-        {
+        for stage in &mut self.0 {
             let failed = |error| TransformError {
-                alias: alias.clone(),
-                class: class.clone(),
+                alias: stage.alias.clone(),
+                class: stage.class.clone(),
                 error,
             };
-            if let Some((predicate, wanted)) = condition
+            if let Some((predicate, wanted)) = &stage.condition
                 && predicate.test(&record).map_err(failed)? != *wanted
             {
                 continue;
             }
 
-            match transform(&mut record, origin) {
-                Ok(true) => {}
-                Ok(false) => return Ok(None),
-                Err(error) => return Err(failed(error)),
+            let is_kept = (stage.transform)(&mut record, origin).map_err(failed)?;
+            if !is_kept {
+                return Ok(None);
             }
         }
-
         Ok(Some(record))
     }
 }
@@ -227,25 +233,30 @@ fn build(config: &Config) -> Checked<Vec<Stage>> {
     let mut stages = Vec::new();
 
     for alias in aliases(config, "predicates")? {
-        let predicate = Predicate::new(config, &format!("predicates.{alias}."));
-        predicates.push((
-            alias,
-            predicate.map_err(|found| problems.extend(found)).ok(),
-        ));
+        match Predicate::new(config, &format!("predicates.{alias}.")) {
+            Ok(predicate) => predicates.push((alias, Some(predicate))),
+            Err(found) => {
+                problems.extend(found);
+                predicates.push((alias, None));
+            }
+        }
     }
 
     for alias in aliases(config, "transforms")? {
         let prefix = format!("transforms.{alias}.");
-        let condition =
-            condition(config, &prefix, &predicates).map_err(|found| problems.extend(found));
-        let transform = transform(config, &prefix).map_err(|found| problems.extend(found));
-        if let (Ok(condition), Ok((class, transform))) = (condition, transform) {
-            stages.push(Stage {
+        let condition = condition(config, &prefix, &predicates);
+        let transform = transform(config, &prefix);
+        match (condition, transform) {
+            (Ok(condition), Ok((class, transform))) => stages.push(Stage {
                 alias: alias.to_owned(),
                 class,
                 transform,
                 condition,
-            });
+            }),
+            (condition, transform) => {
+                problems.extend(condition.err().unwrap_or_default());
+                problems.extend(transform.err().unwrap_or_default());
+            }
         }
     }
 
@@ -266,11 +277,8 @@ fn aliases<'a>(config: &'a Config, key: &str) -> Checked<Vec<&'a str>> {
         return Ok(aliases);
     };
 
-    Err(vec![Problem::invalid(
-        key,
-        &format!("[{}]", aliases.join(", ")),
-        reason,
-    )])
+    let value = format!("[{}]", aliases.join(", "));
+    Err(vec![Problem::invalid(key, &value, reason)])
 }
 
 /// The first of `classes` that the key `type` under `prefix` names.
@@ -283,30 +291,26 @@ fn named<T>(
     checked(config, prefix, &[Key::required("type", KeyType::Class, "")])?;
     let key = format!("{prefix}type");
     let wanted = config.get(&key).unwrap_or("");
-    let found = classes
-        .into_iter()
-        .find(|class| is_named(name(class), wanted));
-    found.ok_or_else(|| {
-        vec![Problem::invalid(
-            &key,
-            wanted,
-            format!("Class {wanted} could not be found."),
-        )]
-    })
+    for class in classes {
+        if is_named(name(&class), wanted) {
+            return Ok(class);
+        }
+    }
+
+    let reason = format!("Class {wanted} could not be found.");
+    Err(vec![Problem::invalid(&key, wanted, reason)])
 }
 
 fn transform(config: &Config, prefix: &str) -> Checked<(String, Transform)> {
-    let (class, Definition(_, keys, build), side) =
-        named(config, prefix, variants(), |variant| &variant.0)?;
-    let own = checked(config, prefix, keys)?;
-    let built = match build {
+    let variant = named(config, prefix, variants(), |variant| &variant.class)?;
+    let own = checked(config, prefix, variant.definition.keys)?;
+    let built = match variant.definition.build {
         Build::Record(build) => build(&own),
-        Build::Sided(build) => build(&own, side),
+        Build::Sided(build) => build(&own, variant.side),
     };
-    Ok((
-        class,
-        built.map_err(|invalid| vec![invalid.problem(config, prefix)])?,
-    ))
+
+    let transform = built.map_err(|invalid| vec![invalid.problem(config, prefix)])?;
+    Ok((variant.class, transform))
 }
 
 /// A predicate that is `None` has problems of its own.
@@ -318,15 +322,16 @@ fn condition(
     let is_negated = checked(config, prefix, &[NEGATE])?.flag(NEGATE.name);
     let invalid = |key, reason| vec![Invalid::new(key, reason).problem(config, prefix)];
 
-    match config
-        .get(&format!("{prefix}predicate"))
-        .filter(|name| !name.is_empty())
-    {
-        None if is_negated => Err(invalid(NEGATE.name, "There is no predicate to negate.")),
-        None => Ok(None),
-        Some(name) => match predicates.iter().find(|(alias, _)| *alias == name) {
-            Some((_, predicate)) => Ok(predicate.clone().map(|predicate| (predicate, !is_negated))),
-            None => Err(invalid(PREDICATE.name, "It is not listed in `predicates`.")),
-        },
+    let name = config.get(&format!("{prefix}predicate")).unwrap_or("");
+    if name.is_empty() {
+        if is_negated {
+            return Err(invalid(NEGATE.name, "There is no predicate to negate."));
+        }
+        return Ok(None);
     }
+
+    let Some((_, predicate)) = predicates.iter().find(|(alias, _)| *alias == name) else {
+        return Err(invalid(PREDICATE.name, "It is not listed in `predicates`."));
+    };
+    Ok(predicate.clone().map(|predicate| (predicate, !is_negated)))
 }

@@ -25,9 +25,8 @@ const DEFINITIONS: &[(&str, &[Key], Build)] = &[
             "The name of the header.",
         )],
         |config| {
-            Ok(Predicate::HasHeaderKey(
-                non_empty(config, "name")?.to_owned(),
-            ))
+            let name = non_empty(config, "name")?;
+            Ok(Predicate::HasHeaderKey(name.to_owned()))
         },
     ),
     (
@@ -54,7 +53,7 @@ pub fn non_empty<'a>(config: &'a Config, key: &'static str) -> Result<&'a str, I
 }
 
 pub fn classes() -> impl Iterator<Item = Class> {
-    (DEFINITIONS.iter()).map(|(name, keys, _)| Class {
+    DEFINITIONS.iter().map(|(name, keys, _)| Class {
         name: (*name).to_owned(),
         role: Role::Predicate,
         keys: keys.to_vec(),
@@ -64,8 +63,8 @@ pub fn classes() -> impl Iterator<Item = Class> {
 impl Predicate {
     pub fn new(config: &Config, prefix: &str) -> Checked<Predicate> {
         let (_, keys, build) = named(config, prefix, DEFINITIONS, |definition| definition.0)?;
-        build(&checked(config, prefix, keys)?)
-            .map_err(|invalid| vec![invalid.problem(config, prefix)])
+        let own = checked(config, prefix, keys)?;
+        build(&own).map_err(|invalid| vec![invalid.problem(config, prefix)])
     }
 
     pub fn test(&self, record: &Record) -> milena_connect_api::Result<bool> {

@@ -42,7 +42,9 @@ impl Shape<'_> {
 
 pub fn fill_defaults(schema: &Schema, values: &mut [Value]) {
     for (field, value) in schema.fields().iter().zip(values) {
-        if let (Value::Null, Some(default)) = (&value, &field.schema.default) {
+        if matches!(value, Value::Null)
+            && let Some(default) = &field.schema.default
+        {
             *value = default.clone();
         }
     }
@@ -71,13 +73,11 @@ pub fn is_key(key: &Value, name: &str) -> bool {
 
 /// The value of `name`, which is added as null if it is missing.
 pub fn entry<'a>(entries: &'a mut Entries, name: &str) -> &'a mut Value {
-    let position = entries
-        .iter()
-        .position(|(key, _)| is_key(key, name))
-        .unwrap_or_else(|| {
-            entries.push((Value::String(name.to_owned()), Value::Null));
-            entries.len() - 1
-        });
+    let found = entries.iter().position(|(key, _)| is_key(key, name));
+    let position = found.unwrap_or(entries.len());
+    if found.is_none() {
+        entries.push((Value::String(name.to_owned()), Value::Null));
+    }
     &mut entries[position].1
 }
 
@@ -118,15 +118,20 @@ pub struct Projection {
 }
 
 impl Projection {
+    /// `new_name` returns `None` for a field that is removed.
     pub fn new(schema: &Schema, new_name: impl Fn(&Field) -> Option<String>) -> Result<Projection> {
-        let fields: Vec<_> = schema
-            .fields()
-            .iter()
-            .map(|field| Some(Field::new(new_name(field)?, field.schema.clone())))
-            .collect();
-        let is_kept = fields.iter().map(Option::is_some).collect();
+        let mut fields = Vec::new();
+        let mut is_kept = Vec::new();
+        for field in schema.fields() {
+            let name = new_name(field);
+            is_kept.push(name.is_some());
+            if let Some(name) = name {
+                fields.push(Field::new(name, field.schema.clone()));
+            }
+        }
+
         Ok(Projection {
-            schema: Arc::new(with_fields(schema, fields.into_iter().flatten().collect())?),
+            schema: Arc::new(with_fields(schema, fields)?),
             is_kept,
         })
     }
@@ -146,9 +151,11 @@ pub fn non_empty_list(
     config: &Config,
     key: &'static str,
 ) -> std::result::Result<Vec<String>, Invalid> {
-    Some(list(config, key))
-        .filter(|items| !items.is_empty())
-        .ok_or_else(|| Invalid::new(key, "Empty list"))
+    let items = list(config, key);
+    if items.is_empty() {
+        return Err(Invalid::new(key, "Empty list"));
+    }
+    Ok(items)
 }
 
 /// The value of a key that is required or has a default.

@@ -26,13 +26,13 @@ fn change_fields<'a, T>(
     for (name, argument) in named {
         let (schema, value) = match shape {
             Shape::Map(entries) => (None, entry(entries, name)),
-            Shape::Struct(schema, values) => match schema.position(name) {
-                Some(position) => (
-                    Some(&*schema.fields()[position].schema),
-                    &mut values[position],
-                ),
-                None => continue,
-            },
+            Shape::Struct(schema, values) => {
+                let Some(position) = schema.position(name) else {
+                    continue;
+                };
+                let field_schema = &*schema.fields()[position].schema;
+                (Some(field_schema), &mut values[position])
+            }
         };
         if *value != Value::Null {
             *value = change(argument, schema, value).map_err(|error| in_field(name, error))?;
@@ -47,19 +47,22 @@ fn retyped(
     schema: &Schema,
     new_schema: impl Fn(&Field) -> Result<Option<Schema>>,
 ) -> Result<Arc<Schema>> {
-    let field = |field: &Field| {
-        Ok(new_schema(field)?.map_or_else(|| field.clone(), |new| Field::new(&field.name, new)))
-    };
-    let fields = schema.fields().iter().map(field).collect::<Result<_>>()?;
+    let mut fields = schema.fields().to_vec();
+    for field in &mut fields {
+        if let Some(new) = new_schema(field)? {
+            field.schema = Arc::new(new);
+        }
+    }
+
     Ok(Arc::new(Schema {
         optional: schema.optional,
         ..with_fields(schema, fields)?
     }))
 }
 
-pub const CAST: Definition = Definition(
-    "org.apache.kafka.connect.transforms.Cast",
-    &[
+pub const CAST: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.Cast",
+    keys: &[
         Key::required(
             "spec",
             KeyType::List,
@@ -67,57 +70,58 @@ pub const CAST: Definition = Definition(
         ),
         REPLACE_NULL,
     ],
-    Build::Sided(cast),
-);
+    build: Build::Sided(cast),
+};
 
-fn cast(config: &Config, side: Side) -> Built {
+fn cast_target(name: &str) -> std::result::Result<Type, Invalid> {
     use Type::{Boolean, Float32, Float64, Int8, Int16, Int32, Int64, String};
 
-    let target = |name: &str| {
-        let mut targets =
-            [Int8, Int16, Int32, Int64, Float32, Float64, Boolean, String].into_iter();
-        let found = targets.find(|kind| type_name(kind).eq_ignore_ascii_case(name.trim()));
-        found.ok_or_else(|| {
-            Invalid::new(
-                "spec",
-                format!("Invalid type found in casting spec: {name}"),
-            )
-        })
-    };
+    for kind in [Int8, Int16, Int32, Int64, Float32, Float64, Boolean, String] {
+        if type_name(&kind).eq_ignore_ascii_case(name.trim()) {
+            return Ok(kind);
+        }
+    }
 
+    let reason = format!("Invalid type found in casting spec: {name}");
+    Err(Invalid::new("spec", reason))
+}
+
+fn cast(config: &Config, side: Side) -> Built {
     let spec = non_empty_list(config, "spec")?;
     let mut schemas = SchemaCache::default();
     if let [whole] = &spec[..]
         && !whole.contains(':')
     {
-        let kind = target(whole)?;
+        let kind = cast_target(whole)?;
         return on_data(side, move |data| cast_whole(data, &kind, &mut schemas));
     }
 
     let mut casts = BTreeMap::new();
     for pair in &spec {
-        let alone = || Invalid::new("spec", "A type for the entire value must be the only entry");
-        let (name, kind) = pair.split_once(':').ok_or_else(alone)?;
-        casts.insert(name.trim().to_owned(), target(kind)?);
+        let Some((name, kind)) = pair.split_once(':') else {
+            return Err(Invalid::new(
+                "spec",
+                "A type for the entire value must be the only entry",
+            ));
+        };
+        casts.insert(name.trim().to_owned(), cast_target(kind)?);
     }
 
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     on_data(side, move |data| {
         if data.value == Value::Null {
             return Ok(());
         }
 
-        let mut shape = Shape::of(data, fills)?;
+        let mut shape = Shape::of(data, fills_defaults)?;
         change_fields(&mut shape, &casts, cast_value)?;
 
         if let Shape::Struct(schema, _) = shape {
-            let new = |field: &Field| {
-                casts
-                    .get(&field.name)
-                    .map(|kind| cast_schema(kind, &field.schema))
-                    .transpose()
+            let new_schema = |field: &Field| match casts.get(&field.name) {
+                Some(kind) => cast_schema(kind, &field.schema).map(Some),
+                None => Ok(None),
             };
-            *schema = schemas.get(schema, || retyped(schema, new))?.clone();
+            *schema = schemas.get(schema, || retyped(schema, new_schema))?.clone();
         }
 
         Ok(())
@@ -133,15 +137,14 @@ fn cast_whole(data: &mut Data, kind: &Type, schemas: &mut SchemaCache<Arc<Schema
     if let Some(schema) = &mut data.schema {
         let derive = || {
             let plain = cast_schema(kind, schema)?;
-            let named = || Schema {
+            // The name of a logical type would no longer fit. Any other name stays.
+            if Logical::of(schema).is_some() {
+                return Ok(Arc::new(plain));
+            }
+            Ok(Arc::new(Schema {
                 kind: kind.clone(),
-                default: plain.default.clone(),
+                default: plain.default,
                 ..Schema::clone(schema)
-            };
-            Ok(Arc::new(if Logical::of(schema).is_none() {
-                named()
-            } else {
-                plain
             }))
         };
         *schema = schemas.get(schema, derive)?.clone();
@@ -151,11 +154,10 @@ fn cast_whole(data: &mut Data, kind: &Type, schemas: &mut SchemaCache<Arc<Schema
 }
 
 fn cast_schema(kind: &Type, schema: &Schema) -> Result<Schema> {
-    let default = schema
-        .default
-        .as_ref()
-        .map(|default| cast_value(kind, Some(schema), default))
-        .transpose()?;
+    let default = match &schema.default {
+        Some(default) => Some(cast_value(kind, Some(schema), default)?),
+        None => None,
+    };
     Ok(Schema {
         optional: schema.optional,
         default,
@@ -173,8 +175,11 @@ fn cast_value(kind: &Type, schema: Option<&Schema>, value: &Value) -> Result<Val
         ))
     };
 
+    if primitive_type(value).is_none() {
+        return Err(impossible());
+    }
+
     let logical = schema.and_then(Logical::of);
-    primitive_type(value).ok_or_else(impossible)?;
     let of_float = |number: f64| match kind {
         Type::Int64 | Type::Boolean => wrapped(kind, number as i64),
         Type::Float32 => Value::Float32(number as f32),
@@ -203,6 +208,7 @@ fn cast_value(kind: &Type, schema: Option<&Schema>, value: &Value) -> Result<Val
     })
 }
 
+/// `number` in the type `kind`, which keeps only its low bits if it is too narrow.
 fn wrapped(kind: &Type, number: i64) -> Value {
     match kind {
         Type::Int8 => Value::Int8(number as i8),
@@ -224,9 +230,9 @@ fn parsed(kind: &Type, text: &str) -> Option<Value> {
     }
 }
 
-pub const MASK_FIELD: Definition = Definition(
-    "org.apache.kafka.connect.transforms.MaskField",
-    &[
+pub const MASK_FIELD: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.MaskField",
+    keys: &[
         FIELDS,
         Key::optional(
             "replacement",
@@ -235,12 +241,12 @@ pub const MASK_FIELD: Definition = Definition(
         ),
         REPLACE_NULL,
     ],
-    Build::Sided(mask_field),
-);
+    build: Build::Sided(mask_field),
+};
 
 fn mask_field(config: &Config, side: Side) -> Built {
     let names = non_empty_list(config, "fields")?;
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     let replacement = config.get("replacement").map(str::to_owned);
     if replacement.as_deref() == Some("") {
         return Err(Invalid::new("replacement", "String must be non-empty"));
@@ -248,7 +254,7 @@ fn mask_field(config: &Config, side: Side) -> Built {
 
     on_data(side, move |data| {
         let named = names.iter().map(|name| (name, replacement.as_deref()));
-        change_fields(&mut Shape::of(data, fills)?, named, masked)
+        change_fields(&mut Shape::of(data, fills_defaults)?, named, masked)
     })
 }
 
@@ -278,18 +284,20 @@ fn masked(replacement: Option<&str>, schema: Option<&Schema>, value: &Value) -> 
         (_, Some(_), Some(_)) | (Value::Bytes(_) | Value::Boolean(_), ..) => {
             return Err(impossible());
         }
-        _ => match (primitive_type(value).ok_or_else(impossible)?, number()?) {
-            (kind @ (Type::Float32 | Type::Float64), _) => {
-                parsed(&kind, digits).ok_or_else(impossible)?
+        _ => {
+            let kind = primitive_type(value).ok_or_else(impossible)?;
+            let number = number()?;
+            match kind {
+                Type::Float32 | Type::Float64 => parsed(&kind, digits).ok_or_else(impossible)?,
+                _ => wrapped(&kind, number.truncated()),
             }
-            (kind, number) => wrapped(&kind, number.truncated()),
-        },
+        }
     })
 }
 
-pub const TIMESTAMP_CONVERTER: Definition = Definition(
-    "org.apache.kafka.connect.transforms.TimestampConverter",
-    &[
+pub const TIMESTAMP_CONVERTER: Definition = Definition {
+    class: "org.apache.kafka.connect.transforms.TimestampConverter",
+    keys: &[
         Key::optional(
             "field",
             KeyType::String,
@@ -314,8 +322,8 @@ pub const TIMESTAMP_CONVERTER: Definition = Definition(
             .one_of(&["nanoseconds", "microseconds", "milliseconds", "seconds"]),
         REPLACE_NULL,
     ],
-    Build::Sided(timestamp_converter),
-);
+    build: Build::Sided(timestamp_converter),
+};
 
 struct Timestamps {
     target: Schema,
@@ -325,25 +333,7 @@ struct Timestamps {
 
 impl Timestamps {
     fn convert(&self, schema: Option<&Schema>, value: &Value) -> Result<Value> {
-        let scaled = |number: i64, times: i128, by: i128| {
-            (i128::from(number) * times / by).clamp(i64::MIN.into(), i64::MAX.into()) as i64
-        };
-        let millis = match (
-            schema
-                .and_then(Logical::of)
-                .and_then(|logical| logical.millis(value)),
-            value,
-            &self.pattern,
-        ) {
-            (Some(millis), ..) => millis,
-            (_, Value::Int64(units), _) => scaled(*units, 1000, self.units_per_second),
-            (_, Value::String(text), Some(pattern)) => match pattern.parse(text) {
-                Some(millis) => millis,
-                None => refuse!("Could not parse timestamp: the value does not match `format`"),
-            },
-            (_, Value::String(_), None) => refuse!("a timestamp in a string needs `format`"),
-            _ => refuse!("{} is not a known type of timestamps", value_name(value)),
-        };
+        let millis = self.millis(schema, value)?;
         let time = millis.rem_euclid(DAY_MS);
 
         match (Logical::of(&self.target), &self.target.kind, &self.pattern) {
@@ -360,12 +350,37 @@ impl Timestamps {
         }
     }
 
+    /// The milliseconds since 1970 that `value` stands for.
+    fn millis(&self, schema: Option<&Schema>, value: &Value) -> Result<i64> {
+        if let Some(logical) = schema.and_then(Logical::of)
+            && let Some(millis) = logical.millis(value)
+        {
+            return Ok(millis);
+        }
+
+        match (value, &self.pattern) {
+            (Value::Int64(units), _) => Ok(scaled(*units, 1000, self.units_per_second)),
+            (Value::String(text), Some(pattern)) => match pattern.parse(text) {
+                Some(millis) => Ok(millis),
+                None => refuse!("Could not parse timestamp: the value does not match `format`"),
+            },
+            (Value::String(_), None) => refuse!("a timestamp in a string needs `format`"),
+            _ => refuse!("{} is not a known type of timestamps", value_name(value)),
+        }
+    }
+
     fn schema(&self, old: &Schema) -> Schema {
         Schema {
             optional: old.optional,
             ..self.target.clone()
         }
     }
+}
+
+/// `number * times / by`, limited to the range of `i64`.
+fn scaled(number: i64, times: i128, by: i128) -> i64 {
+    let exact = i128::from(number) * times / by;
+    exact.clamp(i64::MIN.into(), i64::MAX.into()) as i64
 }
 
 fn timestamp_converter(config: &Config, side: Side) -> Built {
@@ -398,28 +413,30 @@ fn timestamp_converter(config: &Config, side: Side) -> Built {
     };
 
     let name = text(config, "field");
-    let fills = config.flag(REPLACE_NULL.name);
+    let fills_defaults = config.flag(REPLACE_NULL.name);
     let mut schemas = SchemaCache::default();
     on_data(side, move |data| {
-        match data.value {
-            Value::Null => {}
-            _ if name.is_empty() => {
-                data.value = timestamps.convert(data.schema.as_deref(), &data.value)?
+        if !matches!(data.value, Value::Null) {
+            if name.is_empty() {
+                data.value = timestamps.convert(data.schema.as_deref(), &data.value)?;
+            } else {
+                let mut shape = Shape::of(data, fills_defaults)?;
+                change_fields(&mut shape, [(&name, &timestamps)], Timestamps::convert)?;
             }
-            _ => change_fields(
-                &mut Shape::of(data, fills)?,
-                [(&name, &timestamps)],
-                Timestamps::convert,
-            )?,
         }
 
         if let Some(schema) = &mut data.schema {
-            let derive = || match (name.is_empty(), &schema.kind) {
-                (true, _) => Ok(Arc::new(timestamps.schema(schema))),
-                (_, Type::Struct(_)) => retyped(schema, |field| {
+            let derive = || {
+                if name.is_empty() {
+                    return Ok(Arc::new(timestamps.schema(schema)));
+                }
+                if !matches!(schema.kind, Type::Struct(_)) {
+                    let found = type_name(&schema.kind);
+                    refuse!("Only Struct objects supported, found: {found}");
+                }
+                retyped(schema, |field| {
                     Ok((field.name == name).then(|| timestamps.schema(&field.schema)))
-                }),
-                (_, kind) => refuse!("Only Struct objects supported, found: {}", type_name(kind)),
+                })
             };
             *schema = schemas.get(schema, derive)?.clone();
         }

@@ -17,8 +17,14 @@ const OUTPUTS_MAX: usize = 10_000;
 /// A series writes when this much is waiting.
 const PENDING_BYTES_MAX: usize = 1 << 20;
 
-/// The topic after the transforms, and the topic and partition that were read.
-type Series = (Arc<str>, Arc<str>, i32);
+/// What the records in one series of files have in common.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Series {
+    /// The topic after the transforms.
+    topic: Arc<str>,
+    origin_topic: Arc<str>,
+    origin_partition: i32,
+}
 
 struct DirectorySink {
     context: Context,
@@ -31,13 +37,9 @@ struct DirectorySink {
 
 pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
     let directory = context.config.get("directory").unwrap_or("");
+    let disk = context.runtime.storage.attach(directory, true).await;
     Ok(Box::new(DirectorySink {
-        disk: context
-            .runtime
-            .storage
-            .attach(directory, true)
-            .await
-            .map_err(task_error)?,
+        disk: disk.map_err(task_error)?,
         renderer: Renderer::new(&context.config)?,
         roll_bytes: context.config.parse("roll.bytes")?,
         roll_time: Duration::from_millis(context.config.parse("roll.ms")?),
@@ -57,14 +59,14 @@ impl DirectorySink {
         };
 
         for (SinkRecord { record, origin }, value) in values {
-            let series = (record.topic.clone(), origin.topic.clone(), origin.partition);
+            let series = Series {
+                topic: record.topic.clone(),
+                origin_topic: origin.topic.clone(),
+                origin_partition: origin.partition,
+            };
             let output = self.outputs.entry(series.clone()).or_insert_with(|| {
-                Output::new(
-                    &self.disk,
-                    [&self.context.connector, &origin.topic],
-                    &record.topic,
-                    origin.partition,
-                )
+                let owner = [&*self.context.connector, &*origin.topic];
+                Output::new(&self.disk, owner, &record.topic, origin.partition)
             });
             output.check().await?;
 
@@ -105,11 +107,9 @@ impl Sink for DirectorySink {
             // all values are rendered first, since a refused one must leave the others unwritten
             let mut values = Vec::with_capacity(records.len());
             for record in records {
-                values.extend(
-                    self.renderer
-                        .render(&record.record.value)?
-                        .map(|value| (record, value)),
-                );
+                if let Some(value) = self.renderer.render(&record.record.value)? {
+                    values.push((record, value));
+                }
             }
 
             if self.outputs.len() > OUTPUTS_MAX {

@@ -17,11 +17,30 @@ use crate::hash;
 /// Leaves room for the partition, the number and the extension in a name of 255 bytes.
 const TOPIC_BYTES_MAX: usize = 180;
 
+/// The current file of a series, and its length at the last flush.
 #[derive(Clone, PartialEq)]
 struct Marker {
     number: u64,
     length: u64,
     extension: String,
+}
+
+impl Marker {
+    fn parse(bytes: &[u8]) -> Option<Marker> {
+        let mut words = str::from_utf8(bytes).ok()?.split_whitespace();
+        let number = words.next()?.parse::<u32>().ok()?.into();
+        let length = words.next()?.parse().ok()?;
+        let extension = words.next()?;
+        if !extension.bytes().all(|byte| byte.is_ascii_lowercase()) {
+            return None;
+        }
+
+        Some(Marker {
+            number,
+            length,
+            extension: extension.to_owned(),
+        })
+    }
 }
 
 pub struct Output {
@@ -81,42 +100,26 @@ impl Output {
 
         let mut bytes = [0; 64];
         let count = file.read_up_to_at(0, &mut bytes).await?;
-        let parse = || {
-            let mut words = str::from_utf8(&bytes[..count]).ok()?.split_whitespace();
-            let number = words.next()?.parse::<u32>().ok()?.into();
-            let length = words.next()?.parse().ok()?;
-            let extension = words
-                .next()
-                .filter(|word| word.bytes().all(|byte| byte.is_ascii_lowercase()))?;
-            Some(Marker {
-                number,
-                length,
-                extension: extension.to_owned(),
-            })
-        };
-
-        let damaged = || {
-            format!(
+        let Some(marker) = Marker::parse(&bytes[..count]) else {
+            let message = format!(
                 "{}/{} is damaged; remove it",
                 self.disk.path(),
                 self.marker_name
-            )
+            );
+            return Err(Error::new(ErrorKind::InvalidData, message));
         };
-        parse()
-            .map(Some)
-            .ok_or_else(|| Error::new(ErrorKind::InvalidData, damaged()))
+        Ok(Some(marker))
     }
 
+    /// Replaces the marker by a rename, so that a crash leaves the old one or the new one.
     async fn write_marker(&mut self, marker: Marker) -> Result<()> {
         let temporary = format!("{}.new", self.marker_name);
         let file = self.disk.open(&temporary, Open::Write).await?;
         file.set_len(0).await?;
-        file.write_at(
-            0,
-            &[format!("{} {} {}\n", marker.number, marker.length, marker.extension).into()],
-        )
-        .await?;
+        let line = format!("{} {} {}\n", marker.number, marker.length, marker.extension);
+        file.write_at(0, &[line.into()]).await?;
         self.disk.sync(&file).await?;
+
         self.disk.rename(&temporary, &self.marker_name).await?;
         self.disk.sync_dir("").await?;
         self.marker = Some(marker);
@@ -136,6 +139,7 @@ impl Output {
             let length = self.length_of(&name).await?;
             is_own &= length == Some(stored.length);
 
+            // The records after the last flush come again.
             if length.is_some_and(|length| length > stored.length) {
                 let file = self.disk.open(&name, Open::Write).await?;
                 file.set_len(stored.length).await?;
@@ -164,22 +168,19 @@ impl Output {
             self.disk.sync(&self.own_file().await?).await?;
         }
 
+        let last_number = self.marker.as_ref().map_or(0, |last| last.number);
         let mut marker = Marker {
-            number: 0,
+            number: last_number.max(self.highest_number().await?),
             length: 0,
             extension: extension.to_owned(),
         };
-        marker.number = self
-            .marker
-            .as_ref()
-            .map_or(0, |last| last.number)
-            .max(self.highest_number().await?);
 
         loop {
             marker.number += 1;
             match self.disk.open(&self.name(&marker), Open::New).await {
+                Ok(_) => break,
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-                created => break drop(created?),
+                Err(error) => return Err(error),
             }
         }
 
@@ -190,20 +191,18 @@ impl Output {
 
     /// Another series may have the same stem, and its older files may have been moved away.
     async fn highest_number(&self) -> Result<u64> {
-        let number = |name: &str| {
-            let (digits, _) = name
-                .strip_prefix(&self.stem)?
-                .strip_prefix('-')?
-                .split_once('.')?;
-            digits.parse::<u32>().ok().filter(|_| digits.len() == 10)
-        };
-
-        let entries = self.disk.list("").await?;
-        Ok(entries
-            .iter()
-            .filter_map(|entry| number(&entry.name))
-            .max()
-            .map_or(0, u64::from))
+        let mut highest = 0;
+        for entry in self.disk.list("").await? {
+            if let Some(rest) = entry.name.strip_prefix(&self.stem)
+                && let Some(rest) = rest.strip_prefix('-')
+                && let Some((digits, _)) = rest.split_once('.')
+                && digits.len() == 10
+                && let Ok(number) = digits.parse::<u32>()
+            {
+                highest = highest.max(number);
+            }
+        }
+        Ok(highest.into())
     }
 
     /// Fails if the file is not as this task left it. The task then starts again from the last
@@ -237,17 +236,14 @@ impl Output {
     }
 
     pub async fn flush(&mut self) -> Result<()> {
-        if let Some(marker) = self
-            .marker
-            .clone()
-            .filter(|_| self.is_checked && self.created.is_some())
+        if self.is_checked
+            && self.created.is_some()
+            && let Some(mut marker) = self.marker.clone()
         {
+            // The marker must not count bytes that a crash can still lose.
             self.disk.sync(&self.own_file().await?).await?;
-            self.write_marker(Marker {
-                length: self.written,
-                ..marker
-            })
-            .await?;
+            marker.length = self.written;
+            self.write_marker(marker).await?;
         }
 
         self.is_checked = false;
@@ -258,24 +254,24 @@ impl Output {
 /// A transform can make any text a topic. In a file name it is neither a path nor hidden nor an
 /// option.
 fn escaped(topic: &str) -> String {
-    let byte = |(index, byte): (usize, u8)| match byte {
-        b'.' | b'-' if index > 0 => char::from(byte).to_string(),
-        _ if byte.is_ascii_alphanumeric() || byte == b'_' => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    let name: String = topic
-        .bytes()
-        .enumerate()
-        .take(TOPIC_BYTES_MAX + 1)
-        .map(byte)
-        .collect();
-
-    match name.len() {
-        1..=TOPIC_BYTES_MAX => name,
-        length => format!(
-            "{}~{:016x}",
-            &name[..length.min(TOPIC_BYTES_MAX)],
-            hash([topic.as_bytes()])
-        ),
+    let mut name = String::new();
+    for (index, byte) in topic.bytes().enumerate().take(TOPIC_BYTES_MAX + 1) {
+        let is_safe = match byte {
+            b'.' | b'-' => index > 0,
+            _ => byte.is_ascii_alphanumeric() || byte == b'_',
+        };
+        if is_safe {
+            name.push(char::from(byte));
+        } else {
+            name += &format!("%{byte:02X}");
+        }
     }
+
+    if (1..=TOPIC_BYTES_MAX).contains(&name.len()) {
+        return name;
+    }
+
+    // The hash tells apart long topics with the same start.
+    name.truncate(TOPIC_BYTES_MAX);
+    format!("{name}~{:016x}", hash([topic.as_bytes()]))
 }

@@ -22,6 +22,7 @@ pub struct Renderer {
     separator: char,
     fixed_columns: Vec<String>,
     escapes_formulas: bool,
+    /// Whether a CSV file starts with a byte order mark.
     has_mark: bool,
     json: PlainJson,
 }
@@ -31,6 +32,15 @@ pub struct Renderer {
 pub struct Columns {
     names: Vec<String>,
     positions: BTreeMap<String, usize>,
+}
+
+impl Columns {
+    fn new(names: Vec<String>) -> Columns {
+        Columns {
+            positions: names.iter().cloned().zip(0..).collect(),
+            names,
+        }
+    }
 }
 
 impl Renderer {
@@ -51,22 +61,17 @@ impl Renderer {
 
     /// `None` for a tombstone, except in JSON.
     pub fn render<'a>(&mut self, data: &'a Data) -> Result<Option<Rendered<'a>>> {
+        let schema = data.schema.as_ref();
+        // Bytes of a logical type, such as a decimal, are printed as text.
+        let is_unnamed = schema.is_none_or(|schema| schema.name.is_none());
+
         let mut line = Vec::new();
         match (self.format, &data.value) {
-            (Format::JsonLines, value) => {
-                self.json.write(data.schema.as_ref(), value, &mut line)?
-            }
+            (Format::JsonLines, value) => self.json.write(schema, value, &mut line)?,
             (_, Value::Null) => return Ok(None),
             (Format::Csv, _) => return self.cells(data).map(|cells| Some(Rendered::Row(cells))),
-            (_, Value::Bytes(bytes))
-                if data
-                    .schema
-                    .as_ref()
-                    .is_none_or(|schema| schema.name.is_none()) =>
-            {
-                line.extend_from_slice(bytes);
-            }
-            (_, value) => line = self.text(data.schema.as_ref(), value)?.into_bytes(),
+            (_, Value::Bytes(bytes)) if is_unnamed => line.extend_from_slice(bytes),
+            (_, value) => line = self.text(schema, value)?.into_bytes(),
         }
 
         if self.format == Format::Lines && (line.contains(&b'\n') || line.contains(&b'\r')) {
@@ -92,20 +97,24 @@ impl Renderer {
     }
 
     fn cells<'a>(&mut self, data: &'a Data) -> Result<Vec<(Cow<'a, str>, String)>> {
-        let cells: Vec<_> = match (&data.schema, &data.value) {
-            (Some(schema), Value::Struct(values)) => (schema.fields().iter().zip(values))
-                .map(|(field, value)| {
-                    Ok((
-                        field.name.as_str().into(),
-                        self.text(Some(&field.schema), value)?,
-                    ))
-                })
-                .collect::<Result<_>>()?,
-            (None, Value::Map(entries)) => (entries.iter())
-                .map(|(key, value)| Ok((self.text(None, key)?.into(), self.text(None, value)?)))
-                .collect::<Result<_>>()?,
-            (schema, value) => vec![("value".into(), self.text(schema.as_ref(), value)?)],
-        };
+        let mut cells = Vec::new();
+        match (&data.schema, &data.value) {
+            (Some(schema), Value::Struct(values)) => {
+                cells.reserve(values.len());
+                for (field, value) in schema.fields().iter().zip(values) {
+                    let cell = self.text(Some(&field.schema), value)?;
+                    cells.push((field.name.as_str().into(), cell));
+                }
+            }
+            (None, Value::Map(entries)) => {
+                cells.reserve(entries.len());
+                for (key, value) in entries {
+                    let name = self.text(None, key)?;
+                    cells.push((name.into(), self.text(None, value)?));
+                }
+            }
+            (schema, value) => cells.push(("value".into(), self.text(schema.as_ref(), value)?)),
+        }
 
         if cells.is_empty() || cells.len() > COLUMNS_MAX {
             return Err(Error::Data(format!(
@@ -124,53 +133,40 @@ impl Renderer {
             return None;
         };
 
-        let names = if self.fixed_columns.is_empty() {
-            let mut new = cells
-                .iter()
-                .map(|(name, _)| &**name)
-                .filter(|name| !current.positions.contains_key(*name))
-                .peekable();
-            new.peek()?;
+        if !self.fixed_columns.is_empty() {
+            let is_first_file = current.names.is_empty();
+            return is_first_file.then(|| Columns::new(self.fixed_columns.clone()));
+        }
 
-            let all: Vec<String> = current
-                .names
-                .iter()
-                .map(String::as_str)
-                .chain(new)
-                .map(str::to_owned)
-                .collect();
-
-            if all.len() <= COLUMNS_MAX {
-                all
-            } else {
-                cells.iter().map(|(name, _)| name.to_string()).collect()
+        let mut added = Vec::new();
+        for (name, _) in cells {
+            if !current.positions.contains_key(&**name) {
+                added.push(name.to_string());
             }
-        } else {
-            current
-                .names
-                .is_empty()
-                .then(|| self.fixed_columns.clone())?
-        };
+        }
+        if added.is_empty() {
+            return None;
+        }
 
-        Some(Columns {
-            positions: names.iter().cloned().zip(0..).collect(),
-            names,
-        })
+        let names = if current.names.len() + added.len() <= COLUMNS_MAX {
+            current.names.iter().cloned().chain(added).collect()
+        } else {
+            cells.iter().map(|(name, _)| name.to_string()).collect()
+        };
+        Some(Columns::new(names))
     }
 
     /// Appends the start of a file.
     pub fn start(&self, columns: &Columns, out: &mut Vec<u8>) {
-        if self.format == Format::Csv {
-            out.extend_from_slice(if self.has_mark {
-                "\u{feff}".as_bytes()
-            } else {
-                b""
-            });
-            self.row(
-                &columns.names.iter().map(String::as_str).collect::<Vec<_>>(),
-                out,
-            );
+        if self.format != Format::Csv {
+            return;
         }
+
+        if self.has_mark {
+            out.extend_from_slice("\u{feff}".as_bytes());
+        }
+        let names: Vec<&str> = columns.names.iter().map(String::as_str).collect();
+        self.row(&names, out);
     }
 
     pub fn append(&self, columns: &Columns, value: &Rendered, out: &mut Vec<u8>) {

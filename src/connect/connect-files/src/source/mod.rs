@@ -67,12 +67,8 @@ struct FileSource {
 
 pub async fn open_stream(context: Context) -> Result<Box<dyn Source>> {
     let (disk, name) = attach_parent(&context).await?;
-    let prefix = context
-        .config
-        .get("file")
-        .and_then(|path| path.strip_suffix(&name))
-        .unwrap_or("")
-        .to_owned();
+    let path = context.config.get("file").unwrap_or("");
+    let prefix = path.strip_suffix(&name).unwrap_or("").to_owned();
 
     let options = Options {
         format: Format::Lines,
@@ -86,20 +82,12 @@ pub async fn open_stream(context: Context) -> Result<Box<dyn Source>> {
 
 pub async fn open_directory(context: Context) -> Result<Box<dyn Source>> {
     let directory = context.config.get("directory").unwrap_or("");
-    let disk = context
-        .runtime
-        .storage
-        .attach(directory, false)
-        .await
-        .map_err(task_error)?;
-    let patterns = context
-        .config
-        .list("file.pattern")
-        .into_iter()
-        .map(folded)
-        .collect();
+    let storage = &context.runtime.storage;
+    let disk = storage.attach(directory, false).await.map_err(task_error)?;
+
+    let patterns = context.config.list("file.pattern");
     let selection = Selection::Matching {
-        patterns,
+        patterns: patterns.into_iter().map(folded).collect(),
         task: context.task as u64,
         tasks: context.tasks.max(1) as u64,
     };
@@ -141,15 +129,12 @@ impl FileSource {
         options: Options,
     ) -> Result<Box<dyn Source>> {
         let mut files = BTreeMap::new();
-        for SourceOffset { partition, offset } in context
-            .offsets
-            .iter()
-            .filter(|stored| !stored.offset.is_null())
-        {
-            let Some(name) = partition["filename"]
-                .as_str()
-                .and_then(|path| path.strip_prefix(&prefix))
-            else {
+        for SourceOffset { partition, offset } in &context.offsets {
+            if offset.is_null() {
+                continue;
+            }
+            let path = partition["filename"].as_str();
+            let Some(name) = path.and_then(|path| path.strip_prefix(&prefix)) else {
                 continue;
             };
 
@@ -158,14 +143,11 @@ impl FileSource {
                     "the offset of {prefix}{name} needs a `position` that is a number from 0"
                 ))
             })?;
-
-            files.insert(
-                name.to_owned(),
-                Tracked {
-                    progress,
-                    ..Tracked::default()
-                },
-            );
+            let tracked = Tracked {
+                progress,
+                ..Tracked::default()
+            };
+            files.insert(name.to_owned(), tracked);
         }
 
         let duration = |key| {
@@ -191,6 +173,7 @@ impl FileSource {
         }))
     }
 
+    /// The files that this task reads in one pass.
     async fn names(&self) -> Result<VecDeque<String>> {
         let (patterns, task, tasks) = match &self.selection {
             Selection::One(name) => return Ok([name.clone()].into()),
@@ -201,22 +184,24 @@ impl FileSource {
             } => (patterns, *task, *tasks),
         };
 
-        let entries = self.disk.list("").await.map_err(task_error)?;
-        let files = entries
-            .into_iter()
-            .filter(|entry| entry.kind == EntryKind::File)
-            .map(|entry| entry.name);
+        let mut names = VecDeque::new();
+        for entry in self.disk.list("").await.map_err(task_error)? {
+            let name = entry.name;
+            // `~$` starts the lock files of Excel.
+            let is_hidden = name.starts_with('.') || name.starts_with("~$");
+            let is_own = hash([name.as_bytes()]) % tasks == task;
+            if entry.kind != EntryKind::File || is_hidden || !is_own {
+                continue;
+            }
 
-        // `~$` starts the lock files of Excel
-        let visible = files.filter(|name| !name.starts_with('.') && !name.starts_with("~$"));
-        let own = visible.filter(|name| hash([name.as_bytes()]) % tasks == task);
-        let names: VecDeque<_> = own
-            .filter(|name| {
-                patterns
-                    .iter()
-                    .any(|pattern| matches(pattern, &folded(name)))
-            })
-            .collect();
+            let folded_name = folded(&name);
+            if patterns
+                .iter()
+                .any(|pattern| matches(pattern, &folded_name))
+            {
+                names.push_back(name);
+            }
+        }
 
         if names.len() > FILES_MAX {
             let directory = &self.prefix;
@@ -243,18 +228,19 @@ impl FileSource {
             }
             opened => opened.map_err(task_error)?,
         };
+
         let length = file.len().await.map_err(task_error)?;
         let now = self.runtime.now();
         let tracked = self.files.entry(name.to_owned()).or_default();
-        let since = tracked
-            .seen
-            .filter(|(seen, _)| *seen == length)
-            .map_or(now.monotonic, |(_, since)| since);
+        let since = match tracked.seen {
+            Some((seen_length, since)) if seen_length == length => since,
+            _ => now.monotonic,
+        };
         tracked.seen = Some((length, since));
+        let is_settled = since.after(self.settle) <= now.monotonic;
+
         let path = format!("{}{name}", self.prefix);
         let earlier = tracked.progress.clone();
-
-        let is_settled = since.after(self.settle) <= now.monotonic;
         let reader = Reader {
             options: &self.options,
             path: &path,
@@ -278,23 +264,24 @@ impl FileSource {
             return Ok((Batch::default(), false));
         }
 
-        let record = |value| Record {
-            timestamp: Some(now.wall.0),
-            ..Record::new(self.topic.clone(), Data::default(), value)
-        };
+        let mut records = Vec::with_capacity(values.len());
+        for value in values {
+            records.push(Record {
+                timestamp: Some(now.wall.0),
+                ..Record::new(self.topic.clone(), Data::default(), value)
+            });
+        }
         let offset = SourceOffset {
             partition: json!({ "filename": path }),
             offset: tracked.progress.to_offset(&self.options),
         };
+        let batch = Batch {
+            records,
+            offsets: vec![offset],
+        };
 
-        let continues = tracked.progress.position < *self.turn_end.get_or_insert(length);
-        Ok((
-            Batch {
-                records: values.into_iter().map(record).collect(),
-                offsets: vec![offset],
-            },
-            continues,
-        ))
+        let turn_end = *self.turn_end.get_or_insert(length);
+        Ok((batch, tracked.progress.position < turn_end))
     }
 
     async fn next_batch(&mut self) -> Result<Batch> {
@@ -335,23 +322,31 @@ fn folded(text: &str) -> Vec<char> {
     text.to_lowercase().chars().collect()
 }
 
-/// Only the last `*` is ever widened, which is enough and keeps the time quadratic.
+/// Whether `name` fits a pattern with `*` and `?`. Only the last `*` is ever widened, which is
+/// enough and keeps the time quadratic.
 fn matches(pattern: &[char], name: &[char]) -> bool {
     let mut in_pattern = 0;
     let mut in_name = 0;
+    // The place in the pattern after the last `*`, and the end of what that `*` covers in the name.
     let mut last_star = None;
     while let Some(next) = name.get(in_name) {
-        match (pattern.get(in_pattern), last_star) {
-            (Some('*'), _) => {
-                (in_pattern, last_star) = (in_pattern + 1, Some((in_pattern + 1, in_name)))
+        match pattern.get(in_pattern) {
+            Some('*') => {
+                in_pattern += 1;
+                last_star = Some((in_pattern, in_name));
             }
-            (Some(wanted), _) if wanted == next || *wanted == '?' => {
-                (in_pattern, in_name) = (in_pattern + 1, in_name + 1)
+            Some(wanted) if wanted == next || *wanted == '?' => {
+                in_pattern += 1;
+                in_name += 1;
             }
-            (_, Some((after, from))) => {
-                (in_pattern, in_name, last_star) = (after, from + 1, Some((after, from + 1)))
+            _ => {
+                let Some((after_star, covered)) = last_star else {
+                    return false;
+                };
+                in_pattern = after_star;
+                in_name = covered + 1;
+                last_star = Some((in_pattern, in_name));
             }
-            _ => return false,
         }
     }
 

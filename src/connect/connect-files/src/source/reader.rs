@@ -70,15 +70,10 @@ impl Progress {
             offset["fingerprint"] = json!(self.fingerprint);
         }
 
-        if let Some(Layout {
-            separator,
-            start,
-            columns,
-        }) = self.layout
-        {
-            offset["separator"] = json!(char::from(separator));
-            offset["header"] = json!(start);
-            offset["columns"] = json!(columns);
+        if let Some(layout) = self.layout {
+            offset["separator"] = json!(char::from(layout.separator));
+            offset["header"] = json!(layout.start);
+            offset["columns"] = json!(layout.columns);
         }
 
         offset
@@ -96,8 +91,10 @@ pub struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    async fn bytes(&self, from: u64, most: u64) -> Result<Vec<u8>> {
-        let mut bytes = vec![0; most.min(self.length.saturating_sub(from)) as usize];
+    /// At most `count_max` bytes, and none beyond the length that the file had at this look.
+    async fn bytes(&self, from: u64, count_max: u64) -> Result<Vec<u8>> {
+        let available = self.length.saturating_sub(from);
+        let mut bytes = vec![0; count_max.min(available) as usize];
         let count = self
             .file
             .read_up_to_at(from, &mut bytes)
@@ -109,11 +106,9 @@ impl Reader<'_> {
 
     fn cursor<'b>(&self, bytes: &'b [u8], from: u64, charset: Charset) -> Cursor<'b> {
         let is_at_end = from + bytes.len() as u64 == self.length;
-        Cursor::new(
-            bytes,
-            charset,
-            is_at_end && self.is_settled && !self.options.requires_line_break,
-        )
+        // The last line of a file that still grows may be only half written.
+        let ends_last_line = is_at_end && self.is_settled && !self.options.requires_line_break;
+        Cursor::new(bytes, charset, ends_last_line)
     }
 
     fn refusal(&self, line: u64, reason: &str) -> Error {
@@ -125,12 +120,8 @@ impl Reader<'_> {
     pub async fn read(&self, progress: &mut Progress) -> Result<Vec<Data>> {
         let head = self.bytes(0, FINGERPRINT_BYTES).await?;
         let position = progress.position;
-        let mut before = self
-            .bytes(
-                position.saturating_sub(FINGERPRINT_BYTES),
-                position.min(FINGERPRINT_BYTES),
-            )
-            .await?;
+        let before_start = position.saturating_sub(FINGERPRINT_BYTES);
+        let mut before = self.bytes(before_start, position - before_start).await?;
         let is_same = progress
             .fingerprint
             .as_ref()
@@ -155,6 +146,7 @@ impl Reader<'_> {
             Charset::of(&head, self.options.encoding).map_err(|reason| self.refusal(1, &reason))?
         };
 
+        // Skip the byte order mark.
         let mut next = progress.clone();
         if next.position <= mark as u64 {
             next = Progress {
@@ -183,9 +175,8 @@ impl Reader<'_> {
             .values(charset, table.as_ref(), previous, &mut next)
             .await?;
         if !taken.is_empty() {
-            before.extend_from_slice(
-                &taken[taken.len().saturating_sub(FINGERPRINT_BYTES as usize)..],
-            );
+            let tail_start = taken.len().saturating_sub(FINGERPRINT_BYTES as usize);
+            before.extend_from_slice(&taken[tail_start..]);
             *progress = Progress {
                 fingerprint: Some(fingerprint(&head, &before)),
                 ..next
@@ -206,6 +197,7 @@ impl Reader<'_> {
         let options = &self.options.csv;
         let limit = (2 * self.options.line_bytes_max).max(BATCH_BYTES) as u64;
 
+        // Read more and more of the start of the file, until the header is certain.
         let mut size = 16 << 10;
         loop {
             let bytes = self.bytes(0, size).await?;
@@ -217,9 +209,9 @@ impl Reader<'_> {
                 self.is_settled
             };
             let layout = match next.layout {
+                Some(known) => Some(known),
                 None => table::find_layout(cursor, options, is_all)
-                    .map_err(|(line, why)| self.refusal(line, &why))?,
-                known => known,
+                    .map_err(|error| self.refusal(error.line, &error.reason))?,
             };
 
             if let Some(layout) = layout {
@@ -247,10 +239,9 @@ impl Reader<'_> {
             }
 
             if size >= limit {
-                return Err(self.refusal(
-                    1,
-                    &format!("no header ends in the first {size} bytes; see `line.max.bytes`"),
-                ));
+                let reason =
+                    format!("no header ends in the first {size} bytes; see `line.max.bytes`");
+                return Err(self.refusal(1, &reason));
             }
 
             size = (size * 4).min(limit);
@@ -273,6 +264,7 @@ impl Reader<'_> {
             .saturating_mul(256)
             .clamp(4096, BATCH_BYTES);
 
+        // Read more and more, until at least one line is complete.
         loop {
             let mut bytes = self.bytes(next.position, size as u64).await?;
             let mut cursor = self.cursor(&bytes, next.position, charset);
@@ -304,13 +296,11 @@ impl Reader<'_> {
         table: Option<&Table>,
         from: &Progress,
     ) -> Result<Vec<Data>> {
-        let most = self
-            .options
-            .batch_size
-            .min(BATCH_FIELDS_MAX / table.map_or(1, Table::columns).max(1));
+        let columns = table.map_or(1, Table::columns).max(1);
+        let values_max = self.options.batch_size.min(BATCH_FIELDS_MAX / columns);
 
         let mut values = Vec::new();
-        while values.len() < most {
+        while values.len() < values_max {
             let mut after = *cursor;
             let value = match self.value(&mut after, table, from) {
                 Err(Stop::Incomplete) => break,
@@ -355,10 +345,10 @@ impl Reader<'_> {
                     "{error}; each line must be one JSON value"
                 ))),
             },
-            _ => Ok(Some(Data::new(
-                &self.options.line_schema,
-                Value::String(line),
-            ))),
+            _ => {
+                let schema = &self.options.line_schema;
+                Ok(Some(Data::new(schema, Value::String(line))))
+            }
         }
     }
 
@@ -390,8 +380,6 @@ impl Reader<'_> {
 /// `FINGERPRINT_BYTES` long.
 fn fingerprint(head: &[u8], before: &[u8]) -> String {
     let before = &before[before.len().saturating_sub(FINGERPRINT_BYTES as usize)..];
-    format!(
-        "{:016x}",
-        hash([&head[..head.len().min(before.len())], before])
-    )
+    let head = &head[..head.len().min(before.len())];
+    format!("{:016x}", hash([head, before]))
 }

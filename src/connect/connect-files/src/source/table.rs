@@ -32,6 +32,13 @@ pub struct Layout {
     pub columns: usize,
 }
 
+/// Why no layout was found.
+pub struct LayoutError {
+    /// From 1.
+    pub line: u64,
+    pub reason: String,
+}
+
 struct Row<'a> {
     start: Cursor<'a>,
     fields: Result<Vec<String>, String>,
@@ -47,8 +54,11 @@ impl Row<'_> {
         width(self.fields())
     }
 
-    fn refusal(&self, reason: &str) -> (u64, String) {
-        (self.start.lines + 1, reason.to_owned())
+    fn refusal(&self, reason: &str) -> LayoutError {
+        LayoutError {
+            line: self.start.lines + 1,
+            reason: reason.to_owned(),
+        }
     }
 }
 
@@ -60,6 +70,7 @@ fn width(fields: &[String]) -> usize {
         .map_or(0, |last| last + 1)
 }
 
+/// The first rows that are not empty.
 fn sample(mut cursor: Cursor, separator: u8) -> Vec<Row> {
     let mut rows = Vec::new();
     let mut follows_empty_row = false;
@@ -100,7 +111,9 @@ fn agreement(rows: &[Row]) -> (usize, usize) {
         .unwrap_or_default()
 }
 
-fn find_separator(cursor: Cursor) -> Result<u8, (u64, String)> {
+/// The separator that splits the most rows, and among those the one on whose number of fields most
+/// rows agree.
+fn find_separator(cursor: Cursor) -> Result<u8, LayoutError> {
     let mut ranked = SEPARATORS.map(|separator| {
         let rows = sample(cursor, separator);
         let split = rows.iter().filter(|row| row.fields().len() > 1).count();
@@ -108,20 +121,24 @@ fn find_separator(cursor: Cursor) -> Result<u8, (u64, String)> {
     });
     ranked.sort();
 
-    match ranked {
-        [.., ((0, _), _)] => Ok(b','),
-        [.., (second, other), (first, best)] if first == second => {
-            let other = char::from(other);
-            let best = char::from(best);
-            Err((
-                cursor.lines + 1,
-                format!(
-                    "both {other:?} and {best:?} could separate the fields; set `csv.separator`"
-                ),
-            ))
-        }
-        [.., (_, best)] => Ok(best),
+    let [.., (second_score, second), (best_score, best)] = ranked;
+    let (split_rows, _) = best_score;
+    if split_rows == 0 {
+        return Ok(b',');
     }
+
+    if best_score == second_score {
+        let second = char::from(second);
+        let best = char::from(best);
+        return Err(LayoutError {
+            line: cursor.lines + 1,
+            reason: format!(
+                "both {second:?} and {best:?} could separate the fields; set `csv.separator`"
+            ),
+        });
+    }
+
+    Ok(best)
 }
 
 fn is_number(field: &str) -> bool {
@@ -129,16 +146,21 @@ fn is_number(field: &str) -> bool {
         && field.chars().all(|next| "0123456789+-.,:/ ".contains(next))
 }
 
-/// A title is narrower than the table, and is one field, a comment, or above an empty row.
-fn find_header(rows: &[Row]) -> Result<usize, (u64, String)> {
-    let usual = agreement(rows).1;
-    let full = rows
+/// The index of the header: the first row that is not a title. A title is narrower than the table,
+/// and is one field, a comment, or above an empty row.
+fn find_header(rows: &[Row]) -> Result<usize, LayoutError> {
+    let (_, usual_fields) = agreement(rows);
+    let full_width = rows
         .iter()
-        .filter(|row| row.fields().len() == usual)
+        .filter(|row| row.fields().len() == usual_fields)
         .map(Row::width)
         .max()
         .unwrap_or(0);
-    let first_full = rows.iter().position(|row| row.width() >= full).unwrap_or(0);
+    let first_full = rows
+        .iter()
+        .position(|row| row.width() >= full_width)
+        .unwrap_or(0);
+
     let after_gap = (1..=first_full)
         .rfind(|index| rows[*index].follows_empty_row)
         .unwrap_or(0);
@@ -146,69 +168,67 @@ fn find_header(rows: &[Row]) -> Result<usize, (u64, String)> {
     let index = (after_gap..first_full)
         .find(|index| !is_title(&rows[*index]))
         .unwrap_or(first_full);
-    let mut names = rows[index].fields().iter().filter(|name| !name.is_empty());
+    let header = &rows[index];
+
+    // After a title, one number is enough for doubt.
+    let mut names = header.fields().iter().filter(|name| !name.is_empty());
     let is_data = if index > 0 {
         names.any(|name| is_number(name))
     } else {
         names.all(|name| is_number(name))
     };
 
-    // a table of one column in which a few values contain the separator
-    let is_outlier = index > 0
-        && rows[index..]
-            .iter()
-            .filter(|row| row.fields().len() > 1)
-            .count()
-            <= index.min(1);
+    // In a table of one column, a few values may contain the separator.
+    let split_rows = rows[index..].iter().filter(|row| row.fields().len() > 1);
+    let is_outlier = index > 0 && split_rows.count() <= 1;
 
-    // merged cells above the names leave gaps
-    let has_gaps = rows[index]
+    // Merged cells above the names leave gaps.
+    let has_gaps = header
         .fields()
         .iter()
-        .take(full)
+        .take(full_width)
         .skip(1)
         .any(String::is_empty);
     let is_names = |row: &Row| {
-        row.fields()
-            .iter()
-            .take(full)
-            .all(|name| !name.is_empty() && !is_number(name))
+        let mut names = row.fields().iter().take(full_width);
+        names.all(|name| !name.is_empty() && !is_number(name))
     };
     let is_upper_row = has_gaps && rows.get(index + 1).is_some_and(is_names);
-    if rows[index].fields.is_ok() && (is_data || is_outlier || is_upper_row) {
-        return Err(rows[index].refusal(
-            "this does not look like a header; set `csv.header.line`, or `csv.columns` if there is none",
+
+    if header.fields.is_ok() && (is_data || is_outlier || is_upper_row) {
+        return Err(header.refusal(
+            "this does not look like a header; set `csv.header.line`, or `csv.columns` if there \
+             is none",
         ));
     }
 
     Ok(index)
 }
 
-/// `None` if more bytes are needed. `is_all` says that none will come. An error has the number of
-/// its line.
+/// The separator that a first line such as `sep=;` names.
+fn separator_hint(line: &str) -> Option<u8> {
+    let (key, rest) = line.trim_matches('"').as_bytes().split_at_checked(4)?;
+    let (hinted, padding) = rest.split_first()?;
+    let is_padding = |byte: &u8| SEPARATORS.contains(byte) || *byte == b' ';
+
+    let is_hint =
+        key.eq_ignore_ascii_case(b"sep=") && hinted.is_ascii() && padding.iter().all(is_padding);
+    is_hint.then_some(*hinted)
+}
+
+/// `None` if more bytes are needed. `is_all` says that none will come.
 pub fn find_layout(
     mut cursor: Cursor,
     options: &Options,
     is_all: bool,
-) -> Result<Option<Layout>, (u64, String)> {
+) -> Result<Option<Layout>, LayoutError> {
     let mut separator = options.separator;
     let mut after_hint = cursor;
     if let Ok(line) = after_hint.line()
-        && let [
-            b's' | b'S',
-            b'e' | b'E',
-            b'p' | b'P',
-            b'=',
-            hinted,
-            rest @ ..,
-        ] = line.trim_matches('"').as_bytes()
-        && hinted.is_ascii()
-        && rest
-            .iter()
-            .all(|byte| SEPARATORS.contains(byte) || *byte == b' ')
+        && let Some(hinted) = separator_hint(&line)
     {
         cursor = after_hint;
-        separator = separator.or(Some(*hinted));
+        separator = separator.or(Some(hinted));
     }
 
     while cursor.lines + 1 < options.header_line.unwrap_or(0) {
@@ -221,7 +241,10 @@ pub fn find_layout(
         return Ok(None);
     }
 
-    let separator = separator.map_or_else(|| find_separator(cursor), Ok)?;
+    let separator = match separator {
+        Some(separator) => separator,
+        None => find_separator(cursor)?,
+    };
     let rows = sample(cursor, separator);
     if rows.is_empty() {
         return Ok(None);
@@ -245,16 +268,11 @@ pub fn find_layout(
         .fields
         .as_ref()
         .map_err(|reason| header.refusal(reason))?;
-    let columns = rows[index..]
-        .iter()
-        .map(Row::width)
-        .max()
-        .unwrap_or(0)
-        .min(fields.len());
+    let widest = rows[index..].iter().map(Row::width).max().unwrap_or(0);
     Ok(Some(Layout {
         separator,
         start: header.start.at,
-        columns,
+        columns: widest.min(fields.len()),
     }))
 }
 
@@ -282,32 +300,33 @@ impl Table {
             &options.columns
         };
 
+        // An empty or repeated name gets a new one, which no other column has.
         let mut taken: BTreeSet<String> = given.iter().map(|name| name.trim().to_owned()).collect();
         let mut uses = BTreeMap::new();
         let text = Arc::new(Schema::new(Type::String).or_null());
-        let fields = given
-            .iter()
-            .map(|name| name.trim())
-            .enumerate()
-            .map(|(index, name)| {
-                let count = uses
-                    .entry(name)
-                    .and_modify(|count| *count += 1)
-                    .or_insert(1);
-                let mut unique = match (name, *count) {
-                    ("", _) => format!("column_{}", index + 1),
-                    (_, 1) => return Field::new(name, text.clone()),
-                    (_, count) => format!("{name}_{count}"),
-                };
-                while !taken.insert(unique.clone()) {
-                    unique.push('_');
-                }
+        let mut fields = Vec::new();
+        for (index, name) in given.iter().enumerate() {
+            let name = name.trim();
+            let count = uses.entry(name).or_insert(0);
+            *count += 1;
+            if !name.is_empty() && *count == 1 {
+                fields.push(Field::new(name, text.clone()));
+                continue;
+            }
 
-                Field::new(unique, text.clone())
-            });
+            let mut unique = if name.is_empty() {
+                format!("column_{}", index + 1)
+            } else {
+                format!("{name}_{count}")
+            };
+            while !taken.insert(unique.clone()) {
+                unique.push('_');
+            }
+            fields.push(Field::new(unique, text.clone()));
+        }
 
         Ok(Table {
-            schema: Arc::new(Schema::new(Type::Struct(fields.collect()))),
+            schema: Arc::new(Schema::new(Type::Struct(fields))),
             header,
         })
     }
@@ -320,9 +339,9 @@ impl Table {
     pub fn fit(&self, mut fields: Vec<String>) -> Result<Option<Data>, String> {
         let width = width(&fields);
         let columns = self.columns();
-        if width == 0
-            || (columns > 1 && width <= columns && fields.get(..columns) == Some(&self.header))
-        {
+        let is_header =
+            columns > 1 && width <= columns && fields.get(..columns) == Some(&self.header);
+        if width == 0 || is_header {
             return Ok(None);
         }
 
@@ -330,8 +349,8 @@ impl Table {
         // a note
         if width > columns || (fields.len() == 1 && columns > 1) {
             return Err(format!(
-                "the row has {width} field(s), but the table has {columns} column(s); check its quotes, \
-                 `csv.separator` and `csv.header.line`"
+                "the row has {width} field(s), but the table has {columns} column(s); check its \
+                 quotes, `csv.separator` and `csv.header.line`"
             ));
         }
 
@@ -343,10 +362,7 @@ impl Table {
                 Value::String(field)
             }
         });
-
-        Ok(Some(Data::new(
-            &self.schema,
-            Value::Struct(values.collect()),
-        )))
+        let row = Value::Struct(values.collect());
+        Ok(Some(Data::new(&self.schema, row)))
     }
 }

@@ -25,21 +25,30 @@ impl Charset {
         };
 
         match head {
+            // ZIP, and the format of older Office files.
             [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => {
-                binary("a workbook or an archive")
+                return binary("a workbook or an archive");
             }
-            [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => binary("a compressed file"),
+            // gzip and zstd.
+            [0x1f, 0x8b, ..] | [0x28, 0xb5, 0x2f, 0xfd, ..] => return binary("a compressed file"),
             [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-                Err("UTF-32 is not supported; save it in UTF-8".into())
+                return Err("UTF-32 is not supported; save it in UTF-8".into());
             }
-            _ => Ok(match (Encoding::for_bom(head), given, head) {
-                (Some((encoding, length)), ..) => (Charset::Exact(encoding), length),
-                (_, Some(encoding), _) => (Charset::Exact(encoding), 0),
-                (.., [1..=255, 0, ..]) => (Charset::Exact(UTF_16LE), 0),
-                (.., [0, 1..=255, ..]) => (Charset::Exact(UTF_16BE), 0),
-                _ => (Charset::Guessed, 0),
-            }),
+            _ => {}
         }
+
+        if let Some((encoding, mark_length)) = Encoding::for_bom(head) {
+            return Ok((Charset::Exact(encoding), mark_length));
+        }
+
+        // UTF-16 without a mark shows in the zero byte of a first Latin character.
+        let charset = match (given, head) {
+            (Some(encoding), _) => Charset::Exact(encoding),
+            (None, [1..=255, 0, ..]) => Charset::Exact(UTF_16LE),
+            (None, [0, 1..=255, ..]) => Charset::Exact(UTF_16BE),
+            _ => Charset::Guessed,
+        };
+        Ok((charset, 0))
     }
 }
 

@@ -36,6 +36,7 @@ pub(super) fn config_of(json: &Json) -> Result<(Config, Vec<String>), Refusal> {
     Ok((config, nulls))
 }
 
+/// What is wrong with `config`, and with the keys that were null in the request.
 pub(super) async fn problems(
     worker: &Inner,
     config: &Config,
@@ -49,17 +50,14 @@ pub(super) async fn problems(
 
     let plugin = worker.plugins.of(config).map_err(bad_request)?;
     let resolved = worker.resolve(config).await;
-    let null = |key| {
-        Problem::new(
-            key,
-            "Null value can not be supplied as the configuration value.",
-        )
-    };
-    Ok(nulls
-        .iter()
-        .map(null)
-        .chain(validate::problems(&worker.config, plugin, &resolved))
-        .collect())
+
+    let mut problems = Vec::new();
+    for key in nulls {
+        let message = "Null value can not be supplied as the configuration value.";
+        problems.push(Problem::new(key, message));
+    }
+    problems.extend(validate::problems(&worker.config, plugin, &resolved));
+    Ok(problems)
 }
 
 /// The valid configuration of the connector `name`.
@@ -83,15 +81,16 @@ async fn accept(
     let messages: Vec<String> = problems(worker, &config, nulls)
         .await?
         .into_iter()
-        .map(|one| one.message)
+        .map(|problem| problem.message)
         .collect();
     if messages.is_empty() {
         return Ok(config);
     }
 
     Err(bad_request(format!(
-        "Connector configuration is invalid and contains the following {} error(s):\n{}\nYou can also find the \
-         above list of errors at the endpoint `/connector-plugins/{{connectorType}}/config/validate`",
+        "Connector configuration is invalid and contains the following {} error(s):\n{}\n\
+         You can also find the above list of errors at the endpoint \
+         `/connector-plugins/{{connectorType}}/config/validate`",
         messages.len(),
         messages.join("\n")
     )))
@@ -116,18 +115,13 @@ fn store(
     config: &Config,
     initial: Target,
 ) -> Result<(Change, (StatusCode, Json)), Refusal> {
-    let others = all
-        .connectors
-        .iter()
-        .filter(|(other, _)| *other != name)
-        .map(|(_, other)| &other.config);
-
-    if others
-        .chain([config])
-        .map(|config| worker.plugins.capacity(config))
-        .sum::<usize>()
-        > TASKS_MAX
-    {
+    let mut total_tasks = worker.plugins.capacity(config);
+    for (other_name, other) in &all.connectors {
+        if other_name != name {
+            total_tasks += worker.plugins.capacity(&other.config);
+        }
+    }
+    if total_tasks > TASKS_MAX {
         return Err(bad_request(format!(
             "A cluster of workers runs at most {TASKS_MAX} tasks"
         )));
@@ -137,11 +131,8 @@ fn store(
         Some(old) if old.config == *config => (StatusCode::OK, old.target, Vec::new()),
         Some(old) => (StatusCode::OK, old.target, configs::put(name, config)),
         None => {
-            let entries = [
-                vec![configs::target(name, initial)],
-                configs::put(name, config),
-            ]
-            .concat();
+            let mut entries = vec![configs::target(name, initial)];
+            entries.extend(configs::put(name, config));
             (StatusCode::CREATED, initial, entries)
         }
     };
@@ -151,30 +142,24 @@ fn store(
         version: all.version,
         target,
     };
-    Ok((
-        entries.into(),
-        (status, status::info(worker, name, &connector)),
-    ))
+    let body = status::info(worker, name, &connector);
+    Ok((entries.into(), (status, body)))
 }
 
 pub(super) async fn create(worker: &Inner, body: &[u8]) -> Answer {
     let request = parse(body)?;
-    let is_known = |field: &&String| ["name", "config", "initial_state"].contains(&field.as_str());
-    if let Some(field) = request
-        .as_object()
-        .and_then(|fields| fields.keys().find(|field| !is_known(field)))
+    let is_known = |field: &str| ["name", "config", "initial_state"].contains(&field);
+    if let Some(fields) = request.as_object()
+        && let Some(field) = fields.keys().find(|field| !is_known(field))
     {
         return Err(bad_request(format!(
             "Unrecognized field \"{field}\"; expected name, config and initial_state"
         )));
     }
 
-    let initial = match request["initial_state"]
-        .as_str()
-        .map(str::to_ascii_uppercase)
-        .as_deref()
-    {
-        None if request["initial_state"].is_null() => Target::Started,
+    let state = &request["initial_state"];
+    let initial = match state.as_str().map(str::to_ascii_uppercase).as_deref() {
+        None if state.is_null() => Target::Started,
         Some("RUNNING") => Target::Started,
         Some("PAUSED") => Target::Paused,
         Some("STOPPED") => Target::Stopped,
@@ -188,17 +173,17 @@ pub(super) async fn create(worker: &Inner, body: &[u8]) -> Answer {
     let name = request["name"].as_str().unwrap_or_default().trim();
     let (config, nulls) = config_of(&request["config"])?;
     let config = accept(worker, name, config, &nulls).await?;
-    let decide = |all: &Configs| {
-        if all.connectors.contains_key(name) {
-            Err(Refusal(
-                StatusCode::CONFLICT,
-                format!("Connector {name} already exists"),
-            ))
-        } else {
+
+    let answer = worker
+        .change(|all| {
+            if all.connectors.contains_key(name) {
+                let message = format!("Connector {name} already exists");
+                return Err(Refusal(StatusCode::CONFLICT, message));
+            }
             store(worker, all, name, &config, initial)
-        }
-    };
-    with_warnings(worker, &config, worker.change(decide).await).await
+        })
+        .await;
+    with_warnings(worker, &config, answer).await
 }
 
 pub(super) async fn put(worker: &Inner, name: &str, body: &[u8]) -> Answer {
@@ -213,15 +198,17 @@ pub(super) async fn put(worker: &Inner, name: &str, body: &[u8]) -> Answer {
 pub(super) async fn patch(worker: &Inner, name: &str, body: &[u8]) -> Answer {
     let (changed, removed) = config_of(&parse(body)?)?;
     worker.configs.synchronize().await?;
-    let Connector {
-        mut config,
-        version,
-        ..
-    } = find(worker, name)?;
-    config.0.extend(changed.0);
-    removed.iter().for_each(|key| _ = config.0.remove(key));
+    let current = find(worker, name)?;
+    let version = current.version;
 
+    let mut config = current.config;
+    config.0.extend(changed.0);
+    for key in &removed {
+        config.0.remove(key);
+    }
     let config = accept(worker, name, config, &[]).await?;
+
+    // The patch must not undo a change that another request has made since the read above.
     let decide = |all: &Configs| match all.connectors.get(name) {
         Some(old) if old.version == version => store(worker, all, name, &config, old.target),
         _ => Err(Refusal(
@@ -234,23 +221,20 @@ pub(super) async fn patch(worker: &Inner, name: &str, body: &[u8]) -> Answer {
 
 pub(super) async fn delete(worker: &Inner, name: &str) -> Answer {
     let decide = |all: &Configs| {
-        if all.connectors.contains_key(name) {
-            Ok((
-                configs::delete(name).into(),
-                (StatusCode::NO_CONTENT, Json::Null),
-            ))
-        } else {
-            Err(no_connector(name))
+        if !all.connectors.contains_key(name) {
+            return Err(no_connector(name));
         }
+        let change = configs::delete(name).into();
+        Ok((change, (StatusCode::NO_CONTENT, Json::Null)))
     };
     worker.change(decide).await
 }
 
 pub(super) async fn set_target(worker: &Inner, name: &str, target: Target) -> Answer {
     let decide = |all: &Configs| {
-        all.connectors
-            .get(name)
-            .ok_or_else(|| not_found(format!("Unknown connector {name}")))?;
+        if !all.connectors.contains_key(name) {
+            return Err(not_found(format!("Unknown connector {name}")));
+        }
 
         let (status, entries) = match target {
             Target::Stopped => (
@@ -285,17 +269,14 @@ pub(super) async fn restart(worker: &Inner, name: &str, query: &Query) -> Answer
     };
 
     let mut plan = status::states(worker, name, &connector);
-    for (task, state) in plan["tasks"]
-        .as_array_mut()
-        .into_iter()
-        .flatten()
-        .enumerate()
-    {
+    let task_states = plan["tasks"].as_array_mut().into_iter().flatten();
+    for (task, state) in task_states.enumerate() {
         let id = TaskId {
             connector: name.to_owned(),
             task,
         };
-        if with_tasks && concerns(&restart, &id, state["state"] == json!(Phase::Failed)) {
+        let has_failed = state["state"] == json!(Phase::Failed);
+        if with_tasks && concerns(&restart, &id, has_failed) {
             state["state"] = json!(Phase::Restarting);
         }
     }
@@ -311,11 +292,8 @@ pub(super) async fn restart(worker: &Inner, name: &str, query: &Query) -> Answer
 
 pub(super) async fn restart_task(worker: &Inner, name: &str, task: usize) -> Answer {
     let decide = |all: &Configs| {
-        if task
-            >= worker
-                .plugins
-                .task_count(all.connectors.get(name).ok_or_else(|| unknown(name))?)
-        {
+        let connector = all.connectors.get(name).ok_or_else(|| unknown(name))?;
+        if task >= worker.plugins.task_count(connector) {
             return Err(not_found(format!("Unknown task: {name}-{task}")));
         }
 
@@ -324,10 +302,8 @@ pub(super) async fn restart_task(worker: &Inner, name: &str, task: usize) -> Ans
             task: Some(task),
             only_failed: false,
         };
-        Ok((
-            vec![configs::restart(&restart)].into(),
-            (StatusCode::NO_CONTENT, Json::Null),
-        ))
+        let change = vec![configs::restart(&restart)].into();
+        Ok((change, (StatusCode::NO_CONTENT, Json::Null)))
     };
     worker.change(decide).await
 }

@@ -52,7 +52,9 @@ fn ok(body: Json) -> Answer {
 }
 
 fn parse(body: &[u8]) -> Result<Json, Refusal> {
-    let body = body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body);
+    const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+    let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
     serde_json::from_slice(body)
         .map_err(|error| bad_request(format!("The body is not valid JSON: {error}")))
 }
@@ -65,11 +67,12 @@ impl Api {
         let target = request
             .uri()
             .path_and_query()
-            .and_then(|target| Target::parse(target.as_str()));
+            .and_then(|target| Target::parse(target.as_str()))
+            .ok_or_else(|| bad_request("The path is not UTF-8"))?;
+        let method = request.method().as_str();
 
-        let target = target.ok_or_else(|| bad_request("The path is not UTF-8"))?;
         let caller = Caller::of(request);
-        if let Some(operation) = rules::operation(request.method().as_str(), &target) {
+        if let Some(operation) = rules::operation(method, &target) {
             let allowed = caller.require(&[Need::cluster(operation)]).await;
             allowed.map_err(|denial| Refusal(denial.status(), denial.to_string()))?;
         }
@@ -79,18 +82,14 @@ impl Api {
         }
 
         let worker = self.0.with_now(|worker| worker.clone());
-        match (
-            worker.as_deref(),
-            request.method().as_str(),
-            &target.segments()[..],
-        ) {
-            (worker, "GET", ["health"]) => Ok(health(worker)),
-            (Some(worker), method, _) => route(worker, method, &target, request.body()).await,
-            (None, ..) => Err(Refusal(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "Worker is still starting up.".to_owned(),
-            )),
+        if method == "GET" && target.segments() == ["health"] {
+            return Ok(health(worker.as_deref()));
         }
+        let Some(worker) = worker else {
+            let message = "Worker is still starting up.".to_owned();
+            return Err(Refusal(StatusCode::SERVICE_UNAVAILABLE, message));
+        };
+        route(&worker, method, &target, request.body()).await
     }
 }
 
@@ -108,9 +107,8 @@ impl Service for Api {
             };
 
             let mut response = response(status, "application/json", text);
-            if let Some(name) = body["name"]
-                .as_str()
-                .filter(|_| status == StatusCode::CREATED)
+            if status == StatusCode::CREATED
+                && let Some(name) = body["name"].as_str()
                 && let Ok(location) = format!("/connectors/{}", encode(name)).parse()
             {
                 response.headers_mut().insert(header::LOCATION, location);
@@ -137,7 +135,7 @@ async fn route(worker: &Inner, method: &str, target: &Target, body: &[u8]) -> An
         ("GET", ["connectors"]) => Ok(status::list(worker, target)),
         ("POST", ["connectors"]) => connectors::create(worker, body).await,
         (_, ["connectors", name, rest @ ..]) => {
-            of_connector(worker, method, (name, rest), target, body).await
+            route_connector(worker, method, name, rest, target, body).await
         }
         ("GET", ["connector-plugins"]) => ok(plugins::list(worker, target)),
         ("GET", ["connector-plugins", class, "config"]) => plugins::keys(worker, class),
@@ -149,23 +147,23 @@ async fn route(worker: &Inner, method: &str, target: &Target, body: &[u8]) -> An
                 "Log levels are not part of this API: set RUST_LOG when the worker starts";
             Err(Refusal(StatusCode::NOT_IMPLEMENTED, message.to_owned()))
         }
-        (_, [] | ["health" | "connectors" | "connector-plugins"]) => Err(unrouted(true)),
-        (
-            _,
-            ["connector-plugins", _, "config"] | ["connector-plugins", _, "config", "validate"],
-        ) => Err(unrouted(true)),
-        _ => Err(unrouted(false)),
+        (_, [] | ["health" | "connectors" | "connector-plugins"])
+        | (_, ["connector-plugins", _, "config"])
+        | (_, ["connector-plugins", _, "config", "validate"]) => Err(wrong_method()),
+        _ => Err(unknown_path()),
     }
 }
 
-async fn of_connector(
+/// The requests under `/connectors/{name}`. `path` is the rest.
+async fn route_connector(
     worker: &Inner,
     method: &str,
-    (name, path): (&str, &[&str]),
+    name: &str,
+    path: &[&str],
     target: &Target,
     body: &[u8],
 ) -> Answer {
-    let number = |task: &str| task.parse::<usize>().map_err(|_| unrouted(false));
+    let number = |task: &str| task.parse::<usize>().map_err(|_| unknown_path());
     match (method, path) {
         ("GET", []) => ok(status::info(worker, name, &find(worker, name)?)),
         ("DELETE", []) => connectors::delete(worker, name).await,
@@ -188,40 +186,31 @@ async fn of_connector(
         ("GET", ["offsets"]) => offsets::get(worker, name).await,
         ("PATCH", ["offsets"]) => offsets::alter(worker, name, body).await,
         ("DELETE", ["offsets"]) => offsets::reset(worker, name).await,
-        _ => Err(unrouted(matches!(
-            path,
-            [] | ["config"
-                | "status"
-                | "pause"
-                | "resume"
-                | "stop"
-                | "restart"
-                | "tasks"
-                | "topics"
-                | "offsets"]
-                | ["tasks", _, "status" | "logs" | "restart"]
-                | ["topics", "reset"]
-        ))),
+        (_, [] | ["config" | "status" | "tasks" | "topics" | "offsets"])
+        | (_, ["pause" | "resume" | "stop" | "restart"])
+        | (_, ["tasks", _, "status" | "logs" | "restart"])
+        | (_, ["topics", "reset"]) => Err(wrong_method()),
+        _ => Err(unknown_path()),
     }
 }
 
-fn unrouted(has_path: bool) -> Refusal {
-    let status = if has_path {
-        StatusCode::METHOD_NOT_ALLOWED
-    } else {
-        StatusCode::NOT_FOUND
-    };
+fn wrong_method() -> Refusal {
+    unrouted(StatusCode::METHOD_NOT_ALLOWED)
+}
+
+fn unknown_path() -> Refusal {
+    unrouted(StatusCode::NOT_FOUND)
+}
+
+fn unrouted(status: StatusCode) -> Refusal {
     Refusal(status, format!("HTTP {status}"))
 }
 
 /// Reads what other workers have written.
 async fn refresh(worker: &Inner) {
     let read = async {
-        worker
-            .configs
-            .catch_up()
-            .await
-            .and(worker.statuses.catch_up().await)
+        let _ = worker.configs.catch_up().await;
+        let _ = worker.statuses.catch_up().await;
     };
     let _ = worker.runtime.timeout(REFRESH_TIMEOUT, read).await;
 }
@@ -239,26 +228,31 @@ async fn about(worker: &Inner) -> Answer {
 }
 
 fn health(worker: Option<&Inner>) -> (StatusCode, Json) {
-    let (code, status, message) = match worker.map(|worker| {
-        worker
+    let (has_joined, is_member) = match worker {
+        Some(worker) => worker
             .local
-            .with_now(|local| (local.has_joined, local.membership.is_some()))
-    }) {
-        Some((_, true)) => (
+            .with_now(|local| (local.has_joined, local.membership.is_some())),
+        None => (false, false),
+    };
+
+    let (code, status, message) = if is_member {
+        (
             StatusCode::OK,
             "healthy",
             "Worker has completed startup and is ready to handle requests.",
-        ),
-        Some((true, _)) => (
+        )
+    } else if has_joined {
+        (
             StatusCode::INTERNAL_SERVER_ERROR,
             "unhealthy",
             "Worker has lost its group.",
-        ),
-        _ => (
+        )
+    } else {
+        (
             StatusCode::SERVICE_UNAVAILABLE,
             "starting",
             "Worker is still starting up.",
-        ),
+        )
     };
     (code, json!({ "status": status, "message": message }))
 }

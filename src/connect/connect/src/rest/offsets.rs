@@ -40,20 +40,12 @@ fn failed(error: ClientError) -> Refusal {
 /// The configuration with provided values, and whether it is that of a sink.
 async fn resolve(worker: &Inner, name: &str) -> Result<(Config, bool), Refusal> {
     let written = find(worker, name)?.config;
-    let is_sink = matches!(
-        worker.plugins.of(&written).map_err(bad_request)?.open,
-        Open::Sink(_)
-    );
+    let plugin = worker.plugins.of(&written).map_err(bad_request)?;
+    let is_sink = matches!(plugin.open, Open::Sink(_));
 
-    Ok((
-        worker
-            .config
-            .providers
-            .fetch(&worker.runtime, &written)
-            .await
-            .config,
-        is_sink,
-    ))
+    let providers = &worker.config.providers;
+    let resolved = providers.fetch(&worker.runtime, &written).await;
+    Ok((resolved.config, is_sink))
 }
 
 pub(super) async fn get(worker: &Inner, name: &str) -> Answer {
@@ -66,68 +58,73 @@ pub(super) async fn get(worker: &Inner, name: &str) -> Answer {
             .await
             .map_err(failed)?;
 
-        for (at, committed) in found
-            .into_values()
-            .next()
-            .transpose()
-            .map_err(failed)?
-            .unwrap_or_default()
-        {
+        let of_group = match found.into_values().next() {
+            Some(result) => result.map_err(failed)?,
+            None => Default::default(),
+        };
+        for (TopicPartition { topic, partition }, committed) in of_group {
             offsets.push(SourceOffset {
-                partition: json!({ "kafka_topic": at.topic.as_str(), "kafka_partition": at.partition.get() }),
+                partition: json!({
+                    "kafka_topic": topic.as_str(),
+                    "kafka_partition": partition.get(),
+                }),
                 offset: json!({ "kafka_offset": committed.offset.get() }),
             });
         }
     } else {
         for store in worker.offset_stores(&config).await? {
             store.catch_up().await?;
-            offsets = latest(
-                offsets
-                    .into_iter()
-                    .chain(store.with(|stored| stored.of(name))),
-            );
+            offsets.extend(store.with(|stored| stored.of(name)));
+            offsets = latest(offsets);
         }
     }
 
-    let entry = |one: SourceOffset| json!({ "partition": one.partition, "offset": one.offset });
-    ok(json!({ "offsets": offsets.into_iter().map(entry).collect::<Json>() }))
+    let entries: Json = offsets
+        .into_iter()
+        .map(|position| json!({ "partition": position.partition, "offset": position.offset }))
+        .collect();
+    ok(json!({ "offsets": entries }))
 }
 
 pub(super) async fn alter(worker: &Inner, name: &str, body: &[u8]) -> Answer {
     let request = parse(body)?;
-    let entries = request["offsets"]
+    let Some(entries) = request["offsets"]
         .as_array()
-        .filter(|entries| !entries.is_empty());
-    let entries = entries.ok_or_else(|| {
-        bad_request("Partitions / offsets need to be provided for an alter offsets request")
-    })?;
-
-    let is_flat = |json: &Json| {
-        json.as_object().is_some_and(|fields| {
-            fields
-                .values()
-                .all(|value| !value.is_object() && !value.is_array())
-        })
+        .filter(|list| !list.is_empty())
+    else {
+        return Err(bad_request(
+            "Partitions / offsets need to be provided for an alter offsets request",
+        ));
     };
+    let offsets = entries.iter().map(position_of).collect::<Result<_, _>>()?;
 
-    let position = |entry: &Json| match (entry["partition"].clone(), entry.get("offset").cloned()) {
-        (partition, Some(offset))
-            if is_flat(&partition) && (offset.is_null() || is_flat(&offset)) =>
-        {
-            Ok(SourceOffset { partition, offset })
+    modify(worker, name, Some(offsets)).await?;
+    ok(json!({ "message": "The offsets for this connector have been altered successfully" }))
+}
+
+/// One entry of a request to alter offsets.
+fn position_of(entry: &Json) -> Result<SourceOffset, Refusal> {
+    let partition = &entry["partition"];
+    match entry.get("offset") {
+        Some(offset) if is_flat(partition) && (offset.is_null() || is_flat(offset)) => {
+            Ok(SourceOffset {
+                partition: partition.clone(),
+                offset: offset.clone(),
+            })
         }
         _ => Err(bad_request(
             "Each entry needs a partition and an offset: flat objects, or null as the offset",
         )),
-    };
+    }
+}
 
-    modify(
-        worker,
-        name,
-        Some(entries.iter().map(position).collect::<Result<_, _>>()?),
-    )
-    .await?;
-    ok(json!({ "message": "The offsets for this connector have been altered successfully" }))
+fn is_flat(json: &Json) -> bool {
+    let Some(fields) = json.as_object() else {
+        return false;
+    };
+    fields
+        .values()
+        .all(|value| !value.is_object() && !value.is_array())
 }
 
 pub(super) async fn reset(worker: &Inner, name: &str) -> Answer {
@@ -136,19 +133,18 @@ pub(super) async fn reset(worker: &Inner, name: &str) -> Answer {
 }
 
 fn check_stopped(configs: &Configs, name: &str) -> Result<(), Refusal> {
-    if configs
+    let connector = configs
         .connectors
         .get(name)
-        .ok_or_else(|| no_connector(name))?
-        .target
-        == Target::Stopped
-    {
+        .ok_or_else(|| no_connector(name))?;
+    if connector.target == Target::Stopped {
         return Ok(());
     }
 
     Err(bad_request(format!(
-        "Connectors must be in the STOPPED state before their offsets can be modified. This can be done for the \
-         specified connector by issuing a 'PUT' request to the '/connectors/{name}/stop' endpoint"
+        "Connectors must be in the STOPPED state before their offsets can be modified. This can be \
+         done for the specified connector by issuing a 'PUT' request to the \
+         '/connectors/{name}/stop' endpoint"
     )))
 }
 
@@ -160,6 +156,8 @@ async fn modify(worker: &Inner, name: &str, offsets: Option<Offsets>) -> Result<
         .with(|configs| check_stopped(configs, name))?;
 
     let (config, is_sink) = resolve(worker, name).await?;
+
+    // A task that still runs could commit over the new offsets.
     let has_ended = || {
         worker
             .membership()
@@ -169,20 +167,14 @@ async fn modify(worker: &Inner, name: &str, offsets: Option<Offsets>) -> Result<
         .runtime
         .timeout(STOP_TIMEOUT, worker.changed.until(has_ended))
         .await;
-    ended.map_err(|_| {
-        Refusal(
-            StatusCode::CONFLICT,
-            "The tasks have not stopped yet; try again later".to_owned(),
-        )
-    })?;
+    if ended.is_err() {
+        let message = "The tasks have not stopped yet; try again later".to_owned();
+        return Err(Refusal(StatusCode::CONFLICT, message));
+    }
 
     if is_sink {
-        modify_sink(
-            &worker.admin_of(&config).await?,
-            &sink_group(name, &config),
-            offsets,
-        )
-        .await
+        let admin = worker.admin_of(&config).await?;
+        modify_sink(&admin, &sink_group(name, &config), offsets).await
     } else {
         modify_source(worker, name, &config, offsets).await
     }
@@ -194,6 +186,7 @@ async fn modify_source(
     config: &Config,
     offsets: Option<Offsets>,
 ) -> Result<(), Refusal> {
+    // Fence the producers of all tasks, since a worker that has lost its group may still run one.
     if worker.config.exactly_once {
         worker
             .change(|all| check_stopped(all, name).map(|()| (Change::fencing(all, name, 0), ())))
@@ -205,13 +198,10 @@ async fn modify_source(
     for store in &stores {
         store.synchronize().await?;
         let entries: Vec<_> = store.with(|stored| {
-            let removed = |one: SourceOffset| SourceOffset {
-                offset: Json::Null,
-                ..one
+            let offsets = match &offsets {
+                Some(offsets) => offsets.clone(),
+                None => stored.of(name).into_iter().map(removal_of).collect(),
             };
-            let offsets = offsets
-                .clone()
-                .unwrap_or_else(|| stored.of(name).into_iter().map(removed).collect());
             latest(offsets)
                 .iter()
                 .map(|position| stored.entry(name, position))
@@ -220,12 +210,15 @@ async fn modify_source(
         records.extend(entries.into_iter().map(|entry| store.record(entry)));
     }
 
-    let change = || Change {
-        others: records.clone(),
-        ..Change::default()
-    };
     worker
-        .change(|all| check_stopped(all, name).map(|()| (change(), ())))
+        .change(|all| {
+            check_stopped(all, name)?;
+            let change = Change {
+                others: records.clone(),
+                ..Change::default()
+            };
+            Ok::<_, Refusal>((change, ()))
+        })
         .await?;
 
     // a commit returns before its markers are written, and the next request should see it
@@ -236,14 +229,18 @@ async fn modify_source(
     Ok(())
 }
 
+/// The same partition with a null offset, which removes the stored one.
+fn removal_of(position: SourceOffset) -> SourceOffset {
+    SourceOffset {
+        offset: Json::Null,
+        ..position
+    }
+}
+
 async fn modify_sink(admin: &Client, group: &str, offsets: Option<Offsets>) -> Result<(), Refusal> {
     let Some(offsets) = offsets else {
-        return match admin
-            .delete_groups(&[group])
-            .await
-            .map_err(failed)?
-            .remove(group)
-        {
+        let mut results = admin.delete_groups(&[group]).await.map_err(failed)?;
+        return match results.remove(group) {
             Some(Err(error)) if error.code() != Some(ErrorCode::GroupIdNotFound) => {
                 Err(failed(error))
             }
@@ -255,8 +252,10 @@ async fn modify_sink(admin: &Client, group: &str, offsets: Option<Offsets>) -> R
     let mut deleted = BTreeSet::new();
     for position in &offsets {
         match sink_offset(position)? {
-            (at, Some(offset)) => _ = altered.insert(at, CommittedOffset::new(offset)),
-            (at, None) => _ = deleted.insert(at),
+            (partition, Some(offset)) => {
+                _ = altered.insert(partition, CommittedOffset::new(offset))
+            }
+            (partition, None) => _ = deleted.insert(partition),
         }
     }
 
@@ -266,9 +265,12 @@ async fn modify_sink(admin: &Client, group: &str, offsets: Option<Offsets>) -> R
         result => refused.extend(result.map_err(failed)?),
     }
 
-    refused.pop().map_or(Ok(()), |(at, error)| {
-        Err(bad_request(format!("{at} was not changed: {error}")))
-    })
+    match refused.pop() {
+        Some((partition, error)) => {
+            Err(bad_request(format!("{partition} was not changed: {error}")))
+        }
+        None => Ok(()),
+    }
 }
 
 fn sink_offset(
@@ -283,22 +285,23 @@ fn sink_offset(
         .as_str()
         .and_then(|name| TopicName::new(name).ok());
     let index = number(&partition["kafka_partition"]).and_then(|index| i32::try_from(index).ok());
-    let Some((topic, index)) = topic.zip(index) else {
+    let (Some(topic), Some(index)) = (topic, index) else {
         return Err(bad_request(
-            "The partition for a sink connector offset must contain the keys 'kafka_topic' and 'kafka_partition'",
+            "The partition for a sink connector offset must contain the keys 'kafka_topic' and \
+             'kafka_partition'",
         ));
     };
 
-    match number(&offset["kafka_offset"]) {
-        None if !offset.is_null() => Err(bad_request(
+    let kafka_offset = number(&offset["kafka_offset"]);
+    if kafka_offset.is_none() && !offset.is_null() {
+        return Err(bad_request(
             "The offset for a sink connector must be null, or have a number as 'kafka_offset'",
-        )),
-        number => Ok((
-            TopicPartition {
-                topic,
-                partition: PartitionIndex(index),
-            },
-            number.map(Offset),
-        )),
+        ));
     }
+
+    let partition = TopicPartition {
+        topic,
+        partition: PartitionIndex(index),
+    };
+    Ok((partition, kafka_offset.map(Offset)))
 }

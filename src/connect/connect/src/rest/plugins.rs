@@ -1,6 +1,6 @@
 //! The requests under `/connector-plugins`: classes, their keys, and validation.
 
-use milena_connect_api::{Config, Key, KeyType, Problem};
+use milena_connect_api::{Config, Key, KeyType, Plugin, Problem};
 use milena_connect_convert::{Role, Transforms, classes, find_class};
 use milena_http::Target;
 use serde_json::{Value as Json, json};
@@ -12,18 +12,23 @@ use crate::keys::common_keys;
 use crate::plugins::kind;
 
 pub(super) fn list(worker: &Inner, query: &Target) -> Json {
-    let entry = |class: &str, kind: &str| json!({ "class": class, "type": kind, "version": crate::VERSION });
-    let connectors = worker
-        .plugins
-        .all
-        .iter()
-        .map(|plugin| entry(plugin.class, kind(plugin)));
-    let has_others = query.value("connectorsOnly").is_some() && !query.flag("connectorsOnly");
-    let others = classes()
-        .into_iter()
-        .filter(|_| has_others)
-        .map(|class| entry(&class.name, class.role.name()));
-    connectors.chain(others).collect()
+    let mut entries = Vec::new();
+    for plugin in &worker.plugins.all {
+        entries.push(class_entry(plugin.class, kind(plugin)));
+    }
+
+    let connectors_only = query.value("connectorsOnly").is_none() || query.flag("connectorsOnly");
+    if !connectors_only {
+        for class in classes() {
+            entries.push(class_entry(&class.name, class.role.name()));
+        }
+    }
+
+    Json::Array(entries)
+}
+
+fn class_entry(class: &str, kind: &str) -> Json {
+    json!({ "class": class, "type": kind, "version": crate::VERSION })
 }
 
 pub(super) fn keys(worker: &Inner, class: &str) -> Answer {
@@ -33,18 +38,14 @@ pub(super) fn keys(worker: &Inner, class: &str) -> Answer {
         Role::Transformation,
         Role::Predicate,
     ];
-    let other = || {
-        roles
-            .into_iter()
-            .find_map(|role| find_class(role, class))
-            .map(|class| class.keys)
+    let keys = if let Some(plugin) = worker.plugins.find(class) {
+        plugin.keys.clone()
+    } else if let Some(found) = roles.into_iter().find_map(|role| find_class(role, class)) {
+        found.keys
+    } else {
+        return Err(not_found(format!("Unknown plugin {class}.")));
     };
-    let keys = worker
-        .plugins
-        .find(class)
-        .map(|plugin| plugin.keys.clone())
-        .or_else(other);
-    let keys = keys.ok_or_else(|| not_found(format!("Unknown plugin {class}.")))?;
+
     ok(keys
         .iter()
         .map(|key| definition(key.name, key, None))
@@ -72,11 +73,8 @@ pub(super) async fn validate(worker: &Inner, class: &str, body: &[u8]) -> Answer
     let plugin = worker.plugins.of(&config).map_err(bad_request)?;
     let included = config.get("connector.class").unwrap_or_default();
 
-    if worker
-        .plugins
-        .find(class)
-        .is_none_or(|asked| asked.class != plugin.class)
-    {
+    let requested = worker.plugins.find(class);
+    if requested.is_none_or(|requested| requested.class != plugin.class) {
         return Err(bad_request(format!(
             "Included connector type {included} does not match request type {class}"
         )));
@@ -88,27 +86,16 @@ pub(super) async fn validate(worker: &Inner, class: &str, body: &[u8]) -> Answer
     }
 
     let error_count = problems.len();
-    let common =
-        common_keys(plugin).map(|(group, key)| (key.name.to_owned(), key.clone(), Some(*group)));
-
-    let of_transforms = Transforms::keys(&config).into_iter().map(|(prefix, key)| {
-        let group = if prefix.starts_with("predicates") {
-            "Predicates"
-        } else {
-            "Transforms"
-        };
-        (format!("{prefix}{}", key.name), key, Some(group))
-    });
-
-    let own = plugin
-        .keys
-        .iter()
-        .map(|key| (key.name.to_owned(), key.clone(), None));
 
     let mut groups = Vec::new();
     let mut entries = Vec::new();
-    for (name, key, group) in common.chain(of_transforms).chain(own) {
-        groups.extend(group.filter(|group| !groups.contains(group)));
+    for FormKey { name, key, group } in form_keys(plugin, &config) {
+        if let Some(group) = group
+            && !groups.contains(&group)
+        {
+            groups.push(group);
+        }
+
         let errors = problems
             .extract_if(.., |problem| problem.key == name)
             .collect();
@@ -116,13 +103,62 @@ pub(super) async fn validate(worker: &Inner, class: &str, body: &[u8]) -> Answer
         entries.push(json!({ "definition": definition(&name, &key, group), "value": value }));
     }
 
+    // The remaining problems concern keys without a definition.
     for problem in problems {
         let value = value(&config, &problem.key.clone(), None, vec![problem]);
         entries.push(json!({ "definition": null, "value": value }));
     }
 
-    let answer = json!({ "name": included, "error_count": error_count, "groups": groups, "configs": entries });
+    let answer = json!({
+        "name": included,
+        "error_count": error_count,
+        "groups": groups,
+        "configs": entries,
+    });
     with_warnings(worker, &config, ok(answer)).await
+}
+
+/// A key as the answer to a validation lists it.
+struct FormKey {
+    /// The name of the key, after the prefix of its transform or predicate.
+    name: String,
+    key: Key,
+    group: Option<&'static str>,
+}
+
+/// The common keys, those of the transforms and predicates of `config`, and the plugin's own.
+fn form_keys(plugin: &Plugin, config: &Config) -> Vec<FormKey> {
+    let mut keys = Vec::new();
+    for (group, key) in common_keys(plugin) {
+        keys.push(FormKey {
+            name: key.name.to_owned(),
+            key: key.clone(),
+            group: Some(*group),
+        });
+    }
+
+    for (prefix, key) in Transforms::keys(config) {
+        let group = if prefix.starts_with("predicates") {
+            "Predicates"
+        } else {
+            "Transforms"
+        };
+        keys.push(FormKey {
+            name: format!("{prefix}{}", key.name),
+            key,
+            group: Some(group),
+        });
+    }
+
+    for key in &plugin.keys {
+        keys.push(FormKey {
+            name: key.name.to_owned(),
+            key: key.clone(),
+            group: None,
+        });
+    }
+
+    keys
 }
 
 /// The value of an unknown key may be a password, so it is left out.
@@ -141,5 +177,11 @@ fn value(config: &Config, name: &str, key: Option<&Key>, problems: Vec<Problem>)
         .map(|problem| problem.message)
         .collect();
     let choices = key.map_or(&[][..], |key| key.choices);
-    json!({ "name": name, "value": shown, "recommended_values": choices, "errors": errors, "visible": true })
+    json!({
+        "name": name,
+        "value": shown,
+        "recommended_values": choices,
+        "errors": errors,
+        "visible": true,
+    })
 }

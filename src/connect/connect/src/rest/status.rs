@@ -16,21 +16,20 @@ pub(super) fn list(worker: &Inner, query: &Target) -> (StatusCode, Json) {
         return (StatusCode::OK, connectors.into_keys().collect());
     }
 
-    let expand = |(name, connector): (&String, &Connector)| {
-        let part = |what: &str| match what {
-            "status" => Some((what.to_owned(), states(worker, name, connector))),
-            "info" => Some((what.to_owned(), info(worker, name, connector))),
-            _ => None,
-        };
-        let asked = ["status", "info"]
-            .into_iter()
-            .filter(|what| query.values("expand").any(|one| one == *what));
-        (
-            name.clone(),
-            Json::Object(asked.filter_map(part).collect::<Map<_, _>>()),
-        )
-    };
-    (StatusCode::OK, connectors.iter().map(expand).collect())
+    let expands = |part: &str| query.values("expand").any(|value| value == part);
+    let mut expanded = Map::new();
+    for (name, connector) in &connectors {
+        let mut parts = Map::new();
+        if expands("status") {
+            parts.insert("status".to_owned(), states(worker, name, connector));
+        }
+        if expands("info") {
+            parts.insert("info".to_owned(), info(worker, name, connector));
+        }
+        expanded.insert(name.clone(), Json::Object(parts));
+    }
+
+    (StatusCode::OK, Json::Object(expanded))
 }
 
 fn task_ids(worker: &Inner, name: &str, connector: &Connector) -> Vec<TaskId> {
@@ -128,24 +127,22 @@ pub(super) fn of_task(worker: &Inner, name: &str, task: usize) -> Answer {
 }
 
 pub(super) fn logs(worker: &Inner, name: &str, task: usize) -> Answer {
-    ok(json!(
-        task_status(worker, &find_task(worker, name, task)?).log
-    ))
+    let id = find_task(worker, name, task)?;
+    ok(json!(task_status(worker, &id).log))
 }
 
 fn require(worker: &Inner, key: &str) -> Result<(), Refusal> {
-    let refusal = || Refusal(StatusCode::FORBIDDEN, format!("The worker has {key}=false"));
-    worker
-        .config
-        .values
-        .flag(key)
-        .then_some(())
-        .ok_or_else(refusal)
+    if !worker.config.values.flag(key) {
+        let message = format!("The worker has {key}=false");
+        return Err(Refusal(StatusCode::FORBIDDEN, message));
+    }
+    Ok(())
 }
 
 pub(super) fn topics(worker: &Inner, name: &str) -> Answer {
     require(worker, "topic.tracking.enable")?;
-    ok(json!({ name: { "topics": worker.statuses.with(|stored| stored.topics_of(name)) } }))
+    let topics = worker.statuses.with(|stored| stored.topics_of(name));
+    ok(json!({ name: { "topics": topics } }))
 }
 
 pub(super) async fn reset_topics(worker: &Inner, name: &str) -> Answer {
@@ -155,14 +152,11 @@ pub(super) async fn reset_topics(worker: &Inner, name: &str) -> Answer {
     store.catch_up().await?;
 
     let topics = store.with(|stored| stored.topics_of(name));
-    store
-        .write(
-            topics
-                .iter()
-                .map(|topic| store.record(statuses::topic(name, topic, None)))
-                .collect(),
-        )
-        .await?;
+    let tombstones = topics
+        .iter()
+        .map(|topic| store.record(statuses::topic(name, topic, None)))
+        .collect();
+    store.write(tombstones).await?;
 
     Ok((StatusCode::ACCEPTED, Json::Null))
 }

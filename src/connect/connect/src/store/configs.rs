@@ -75,23 +75,21 @@ impl State for Configs {
         };
 
         if let Some(name) = key.strip_prefix("connector-") {
-            let old = self.connectors.remove(name).map(|old| old.target);
-            let target = old.or(self.early_targets.remove(name)).unwrap_or_default();
+            let old_target = self.connectors.remove(name).map(|old| old.target);
+            let early_target = self.early_targets.remove(name);
+            let target = old_target.or(early_target).unwrap_or_default();
 
             if let Some(properties) = field("properties").as_object() {
                 let config = properties
                     .iter()
                     .filter_map(|(key, value)| Some((key, value.as_str()?)))
                     .collect();
-
-                self.connectors.insert(
-                    name.to_owned(),
-                    Connector {
-                        config,
-                        version: offset,
-                        target,
-                    },
-                );
+                let connector = Connector {
+                    config,
+                    version: offset,
+                    target,
+                };
+                self.connectors.insert(name.to_owned(), connector);
             }
 
             self.version = offset + 1;
@@ -108,25 +106,22 @@ impl State for Configs {
                 None => _ = self.early_targets.insert(name.to_owned(), target),
             }
             self.version = offset + 1;
-        } else if let (Some(name), Some(tasks)) =
-            (key.strip_prefix("tasks-fencing-"), number("task-count"))
+        } else if let Some(name) = key.strip_prefix("tasks-fencing-")
+            && let Some(tasks) = number("task-count")
         {
-            self.fencing.insert(
-                name.to_owned(),
-                Fencing {
-                    tasks,
-                    version: offset,
-                },
-            );
+            let fencing = Fencing {
+                tasks,
+                version: offset,
+            };
+            self.fencing.insert(name.to_owned(), fencing);
         } else if let Some(name) = key.strip_prefix("restart-connector-")
             && field("include-tasks") == true
             && self.restarts.len() < RESTARTS_MAX
         {
-            let only_failed = field("only-failed") == true;
             self.restarts.push(Restart {
                 connector: name.to_owned(),
                 task: number("task"),
-                only_failed,
+                only_failed: field("only-failed") == true,
             });
         }
     }
@@ -160,11 +155,8 @@ pub(crate) fn target(name: &str, target: Target) -> Entry {
         Target::Paused => ("PAUSED", "PAUSED"),
         Target::Stopped => ("PAUSED", "STOPPED"),
     };
-    entry(
-        "target-state",
-        name,
-        Some(json!({ "state": state, "state.v2": v2 })),
-    )
+    let value = json!({ "state": state, "state.v2": v2 });
+    entry("target-state", name, Some(value))
 }
 
 pub(crate) fn fenced(name: &str, tasks: usize) -> Entry {

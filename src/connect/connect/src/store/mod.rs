@@ -15,6 +15,7 @@ use milena_client::{
     Producer, ProducerConfig, ProducerRecord, TopicName, TopicPartition,
 };
 use milena_connect_api::{Error, Result};
+use milena_probe::reachable;
 use milena_runtime::{Runtime, Shared};
 use milena_types::ErrorCode;
 use serde_json::Value as Json;
@@ -25,6 +26,9 @@ use crate::settings::StorageTopic;
 /// How long a read waits for the open transactions of other writers, which end within their
 /// timeout.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a fetch on the shared connection waits for records. Other requests queue behind it.
+const SHARED_FETCH_WAIT: Duration = Duration::from_millis(50);
+const SEGMENT_BYTES: usize = 16 << 20;
 
 /// The key of a record, and its value or a tombstone.
 pub(crate) type Entry = (Bytes, Option<Json>);
@@ -68,23 +72,20 @@ impl<S: State> Store<S> {
             }
         };
 
-        if let Some(problem) = topic
-            .compaction_problem()
-            .await
-            .map_err(Failure::into_error)?
-        {
+        let problem = topic.compaction_problem().await;
+        if let Some(problem) = problem.map_err(Failure::into_error)? {
             return Err(Error::Fatal(problem));
         }
+
         Ok(Store::new(topic, info.partitions.into_keys().collect()))
     }
 
     /// A store that has read nothing yet.
     pub fn new(topic: StateTopic, partitions: Vec<PartitionIndex>) -> Store<S> {
         let runtime = topic.client.runtime().clone();
-        let delivery_timeout = Duration::from_secs(20);
         let config = ProducerConfig {
             linger: Duration::ZERO,
-            delivery_timeout,
+            delivery_timeout: Duration::from_secs(20),
             ..ProducerConfig::default()
         };
         let positions = partitions
@@ -127,20 +128,23 @@ impl<S: State> Store<S> {
 
     /// Reads what is committed now. The leader that answers may not know yet that it was replaced.
     pub async fn catch_up(&self) -> Result<()> {
-        let at = |partition| TopicPartition {
-            topic: self.name().clone(),
-            partition,
-        };
-        let partitions: BTreeSet<TopicPartition> = self.partitions().into_iter().map(at).collect();
-        let ends = self.topic.client.partition_offsets(
-            &partitions,
-            OffsetSpec::Latest,
-            Isolation::ReadCommitted,
-        );
+        let mut partitions = BTreeSet::new();
+        for partition in self.partitions() {
+            partitions.insert(TopicPartition {
+                topic: self.name().clone(),
+                partition,
+            });
+        }
+        let ends = self
+            .topic
+            .client
+            .partition_offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted)
+            .await
+            .map_err(Failure::into_error)?;
 
-        for (at, end) in ends.await.map_err(Failure::into_error)? {
-            self.read_to(at.partition, end.map_err(Failure::into_error)?.offset)
-                .await?;
+        for (TopicPartition { partition, .. }, end) in ends {
+            let end = end.map_err(Failure::into_error)?;
+            self.read_to(partition, end.offset).await?;
         }
 
         Ok(())
@@ -149,9 +153,12 @@ impl<S: State> Store<S> {
     /// Reads all that was committed before this call, for certain: only the current leader of a
     /// partition can commit the tombstone that this appends, and the read ends behind it.
     pub async fn synchronize(&self) -> Result<()> {
-        let barrier = |partition| self.record((S::BARRIER.into(), None)).partition(partition);
-        self.write(self.partitions().into_iter().map(barrier).collect())
-            .await
+        let barriers = self
+            .partitions()
+            .into_iter()
+            .map(|partition| self.record((S::BARRIER.into(), None)).partition(partition))
+            .collect();
+        self.write(barriers).await
     }
 
     pub async fn send(
@@ -180,17 +187,16 @@ impl<S: State> Store<S> {
     }
 
     pub async fn read_to(&self, partition: PartitionIndex, end: Offset) -> Result<()> {
-        let until = self.runtime.clock.now().after(READ_TIMEOUT);
+        let deadline = self.runtime.clock.now().after(READ_TIMEOUT);
         while self.position(partition) < end {
-            if self.runtime.clock.now() > until {
+            if self.runtime.clock.now() > deadline {
                 return Err(unavailable(format!(
                     "{}-{partition} cannot be read to its end",
                     self.name()
                 )));
             }
 
-            // other requests wait behind this one on the connection
-            self.fetch(&self.topic, partition, Duration::from_millis(50))
+            self.fetch(&self.topic, partition, SHARED_FETCH_WAIT)
                 .await?;
         }
 
@@ -228,10 +234,10 @@ impl<S: State> Store<S> {
         partition: PartitionIndex,
         max_wait: Duration,
     ) -> Result<()> {
-        let (records, next) = match topic
+        let result = topic
             .read(partition, self.position(partition), max_wait)
-            .await
-        {
+            .await;
+        let (records, next) = match result {
             Ok(fetched) => (fetched.records, fetched.next_offset),
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                 let start = topic
@@ -243,6 +249,7 @@ impl<S: State> Store<S> {
                         "{error}; if the topic was replaced, restart the worker"
                     )));
                 }
+                reachable!("connect: a store skipped to the start of its topic");
                 (Vec::new(), start)
             }
             Err(error) => return Err(error.into_error()),
@@ -250,16 +257,15 @@ impl<S: State> Store<S> {
 
         self.read.with_now(|Read { positions, state }| {
             let position = positions.entry(partition).or_insert(Offset::ZERO);
-            for record in records.iter().filter(|record| record.offset >= *position) {
+            for record in &records {
+                // An overlapping read has applied this record already.
+                if record.offset < *position {
+                    continue;
+                }
+
                 let key = record.key.as_deref().map(str::from_utf8);
-                match (
-                    key,
-                    record
-                        .value
-                        .as_deref()
-                        .map(serde_json::from_slice)
-                        .transpose(),
-                ) {
+                let value = record.value.as_deref().map(serde_json::from_slice);
+                match (key, value.transpose()) {
                     (Some(Ok(key)), _) if key == S::BARRIER => {}
                     (Some(Ok(key)), Ok(value)) => state.apply(record.offset.get(), key, value),
                     _ => tracing::warn!(
@@ -286,13 +292,10 @@ async fn create(topic: &StateTopic, settings: &StorageTopic) -> Result<()> {
     // only closed segments are compacted, and a worker reads the whole topic when it starts
     configs
         .entry("segment.bytes".to_owned())
-        .or_insert_with(|| (16 << 20).to_string());
+        .or_insert_with(|| SEGMENT_BYTES.to_string());
 
-    ensure_topic(
-        &topic.client,
-        topic.definition(settings.partitions, factor, configs),
-    )
-    .await
+    let definition = topic.definition(settings.partitions, factor, configs);
+    ensure_topic(&topic.client, definition).await
 }
 
 /// Creates `topic` unless it exists.

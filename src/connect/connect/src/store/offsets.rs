@@ -34,14 +34,11 @@ impl State for SourceOffsets {
 
         match value.filter(|offset| !offset.is_null()) {
             Some(offset) => {
-                let position = SourceOffset { partition, offset };
-                of_connector.insert(
-                    sorted,
-                    Stored {
-                        key: key.to_owned().into(),
-                        position,
-                    },
-                )
+                let stored = Stored {
+                    key: key.to_owned().into(),
+                    position: SourceOffset { partition, offset },
+                };
+                of_connector.insert(sorted, stored)
             }
             None => of_connector.remove(&sorted),
         };
@@ -50,12 +47,13 @@ impl State for SourceOffsets {
 
 impl SourceOffsets {
     pub fn of(&self, connector: &str) -> Offsets {
-        let stored = self
-            .connectors
-            .get(connector)
-            .into_iter()
-            .flat_map(BTreeMap::values);
-        stored.map(|stored| stored.position.clone()).collect()
+        let Some(partitions) = self.connectors.get(connector) else {
+            return Offsets::new();
+        };
+        partitions
+            .values()
+            .map(|stored| stored.position.clone())
+            .collect()
     }
 
     /// The record that stores `position`, or removes it if its offset is null.
@@ -63,23 +61,25 @@ impl SourceOffsets {
         let stored = self
             .connectors
             .get(connector)
-            .and_then(|all| all.get(&position.partition.to_string()));
-        let key = stored.map(|stored| stored.key.clone());
-        let key = key.unwrap_or_else(|| json!([connector, position.partition]).to_string().into());
-        (
-            key,
-            Some(position.offset.clone()).filter(|offset| !offset.is_null()),
-        )
+            .and_then(|partitions| partitions.get(&position.partition.to_string()));
+        let key = match stored {
+            Some(stored) => stored.key.clone(),
+            None => json!([connector, position.partition]).to_string().into(),
+        };
+
+        let value = match &position.offset {
+            Json::Null => None,
+            offset => Some(offset.clone()),
+        };
+        (key, value)
     }
 }
 
 /// The last offset of each partition in `offsets`.
 pub(crate) fn latest(offsets: impl IntoIterator<Item = SourceOffset>) -> Offsets {
-    let by_partition = offsets
-        .into_iter()
-        .map(|position| (position.partition.to_string(), position));
-    by_partition
-        .collect::<BTreeMap<_, _>>()
-        .into_values()
-        .collect()
+    let mut by_partition = BTreeMap::new();
+    for position in offsets {
+        by_partition.insert(position.partition.to_string(), position);
+    }
+    by_partition.into_values().collect()
 }

@@ -59,8 +59,8 @@ impl Status {
             worker_id: self.worker_id.clone(),
             message,
         });
-        self.log
-            .drain(..self.log.len().saturating_sub(LOG_LINES_MAX));
+        let excess = self.log.len().saturating_sub(LOG_LINES_MAX);
+        self.log.drain(..excess);
     }
 
     fn value(&self, generation: i32) -> Json {
@@ -90,22 +90,19 @@ impl State for Statuses {
             };
         }
 
-        let after = |prefix| key.strip_prefix(prefix);
-        if let Some(name) = after("status-connector-") {
+        if let Some(name) = key.strip_prefix("status-connector-") {
             set(&mut self.connectors, name.to_owned(), value);
-        } else if let Some((name, task)) = after("status-task-").and_then(|id| id.rsplit_once('-'))
+        } else if let Some(rest) = key.strip_prefix("status-task-")
+            && let Some((name, task)) = rest.rsplit_once('-')
         {
             let Ok(task) = task.parse() else { return };
-            set(
-                &mut self.tasks,
-                TaskId {
-                    connector: name.to_owned(),
-                    task,
-                },
-                value,
-            );
-        } else if let Some((topic, name)) =
-            after("status-topic-").and_then(|id| id.split_once(":connector-"))
+            let id = TaskId {
+                connector: name.to_owned(),
+                task,
+            };
+            set(&mut self.tasks, id, value);
+        } else if let Some(rest) = key.strip_prefix("status-topic-")
+            && let Some((topic, name)) = rest.split_once(":connector-")
         {
             let pair = (name.to_owned(), topic.to_owned());
             if value.is_some() {
@@ -144,7 +141,14 @@ pub(crate) fn task(id: &TaskId, status: Option<&Status>, generation: i32) -> Ent
 /// `used`: the task that found the topic and the time; `None` removes the topic.
 pub(crate) fn topic(connector: &str, topic: &str, used: Option<(usize, i64)>) -> Entry {
     let value = used.map(|(task, time)| {
-        json!({ "topic": { "name": topic, "connector": connector, "task": task, "discoverTimestamp": time } })
+        json!({
+            "topic": {
+                "name": topic,
+                "connector": connector,
+                "task": task,
+                "discoverTimestamp": time,
+            }
+        })
     });
     (
         format!("status-topic-{topic}:connector-{connector}").into(),

@@ -32,7 +32,11 @@ impl Rejection {
 type Step<T> = std::result::Result<T, Rejection>;
 
 /// The key, value and headers of a record in Kafka.
-pub(super) type Encoded = (Option<Bytes>, Option<Bytes>, Vec<milena_client::Header>);
+pub(super) struct Encoded {
+    pub key: Option<Bytes>,
+    pub value: Option<Bytes>,
+    pub headers: Vec<milena_client::Header>,
+}
 
 pub(super) struct Codec<'t> {
     task: &'t Task,
@@ -44,7 +48,9 @@ pub(super) struct Codec<'t> {
     transforms: Transforms,
     /// `errors.retry.timeout`; `None`: without limit.
     retry_timeout: Option<Duration>,
+    /// `errors.tolerance=all`.
     tolerates: bool,
+    /// `errors.log.enable`.
     logs: bool,
     skipped: u64,
 }
@@ -58,7 +64,8 @@ struct Attempts {
 
 impl<'t> Codec<'t> {
     pub fn new(task: &'t Task, config: &Config) -> Result<Codec<'t>> {
-        // as in Kafka Connect, so that a connector that is taken over keeps its format
+        // A connector that names a converter inherits none of the worker's keys for it. Kafka
+        // Connect does the same, so a connector that is taken over keeps its format.
         let settings = |key: &str| {
             let prefix = format!("{key}.");
             let from = if config.get(key).is_some() {
@@ -68,14 +75,15 @@ impl<'t> Codec<'t> {
             };
             (from.get(key).unwrap_or_default(), from.under(&prefix))
         };
+        let (key_class, key_config) = settings("key.converter");
+        let (value_class, value_config) = settings("value.converter");
+        let (header_class, header_config) = settings("header.converter");
 
-        let [key, value, headers] =
-            ["key.converter", "value.converter", "header.converter"].map(settings);
         Ok(Codec {
             task,
-            key: Converter::new(task.runtime(), key.0, &key.1, true)?,
-            value: Converter::new(task.runtime(), value.0, &value.1, false)?,
-            headers: HeaderConverter::new(headers.0, &headers.1)?,
+            key: Converter::new(task.runtime(), key_class, &key_config, true)?,
+            value: Converter::new(task.runtime(), value_class, &value_config, false)?,
+            headers: HeaderConverter::new(header_class, &header_config)?,
             last_headers: Default::default(),
             transforms: Transforms::new(config)?,
             retry_timeout: config
@@ -118,12 +126,14 @@ impl<'t> Codec<'t> {
 
         let headers = self.last_headers.1.clone();
         let key = self.encode_part(true, &record.topic, &record.key).await?;
-        Ok((
+        let value = self
+            .encode_part(false, &record.topic, &record.value)
+            .await?;
+        Ok(Encoded {
             key,
-            self.encode_part(false, &record.topic, &record.value)
-                .await?,
+            value,
             headers,
-        ))
+        })
     }
 
     pub async fn decode(&mut self, origin: &Origin, raw: &milena_client::Record) -> Step<Record> {
@@ -149,17 +159,18 @@ impl<'t> Codec<'t> {
         })
     }
 
+    fn converter(&mut self, is_key: bool) -> &mut Converter {
+        if is_key {
+            &mut self.key
+        } else {
+            &mut self.value
+        }
+    }
+
     async fn encode_part(&mut self, is_key: bool, topic: &str, data: &Data) -> Step<Option<Bytes>> {
         let mut attempts = Attempts::default();
         loop {
-            match if is_key {
-                &mut self.key
-            } else {
-                &mut self.value
-            }
-            .encode(topic, data)
-            .await
-            {
+            match self.converter(is_key).encode(topic, data).await {
                 Ok(bytes) => return Ok(bytes),
                 Err(error) => self.wait_after(is_key, error, &mut attempts).await?,
             }
@@ -174,14 +185,7 @@ impl<'t> Codec<'t> {
     ) -> Step<Data> {
         let mut attempts = Attempts::default();
         loop {
-            match if is_key {
-                &mut self.key
-            } else {
-                &mut self.value
-            }
-            .decode(topic, bytes.clone())
-            .await
-            {
+            match self.converter(is_key).decode(topic, bytes.clone()).await {
                 Ok(data) => return Ok(data),
                 Err(error) => self.wait_after(is_key, error, &mut attempts).await?,
             }
@@ -196,19 +200,18 @@ impl<'t> Codec<'t> {
         attempts: &mut Attempts,
     ) -> Step<()> {
         let runtime = self.task.runtime();
-        let waited = runtime
-            .clock
-            .now()
-            .since(*attempts.first.get_or_insert(runtime.clock.now()));
+        let now = runtime.clock.now();
+        let first_failure = *attempts.first.get_or_insert(runtime.clock.now());
+        let waited = now.since(first_failure);
 
-        if !matches!(error, Error::Retriable(_))
-            || self.retry_timeout.is_some_and(|most| waited >= most)
-        {
-            return Err(if is_key {
-                Rejection::new("KEY_CONVERTER", self.key.class(), error)
+        let has_timed_out = self.retry_timeout.is_some_and(|timeout| waited >= timeout);
+        if !matches!(error, Error::Retriable(_)) || has_timed_out {
+            let stage = if is_key {
+                "KEY_CONVERTER"
             } else {
-                Rejection::new("VALUE_CONVERTER", self.value.class(), error)
-            });
+                "VALUE_CONVERTER"
+            };
+            return Err(Rejection::new(stage, self.converter(is_key).class(), error));
         }
 
         attempts.count = attempts.count.saturating_add(1);
@@ -227,12 +230,8 @@ impl<'t> Codec<'t> {
     /// `Ok` if the task goes on without the record that `what` describes. Only unusable records are
     /// skipped, never those that met an unavailable system.
     pub fn tolerate(&mut self, rejection: Rejection, what: &str) -> Result<()> {
-        let Rejection {
-            stage,
-            error: Error::Data(reason),
-            ..
-        } = rejection
-        else {
+        let stage = rejection.stage;
+        let Error::Data(reason) = rejection.error else {
             return Err(rejection.error);
         };
 

@@ -31,8 +31,13 @@ pub(super) struct Outgoing {
     pub payload: Payload,
 }
 
-/// The result of one poll, and the room that it takes in the queue.
-pub(super) type Converted = (Vec<Outgoing>, Offsets, OwnedSemaphorePermit);
+/// The result of one poll.
+pub(super) struct Converted {
+    pub records: Vec<Outgoing>,
+    pub offsets: Offsets,
+    /// The bytes that it takes in the queue.
+    pub permit: OwnedSemaphorePermit,
+}
 
 pub(super) enum Output {
     Transactions(Box<TransactionalProducer>),
@@ -48,35 +53,35 @@ enum Commit<'p> {
 impl Commit<'_> {
     async fn send(&mut self, record: ProducerRecord) -> Result<()> {
         match self {
-            Commit::Transaction(open) => open
-                .send(record)
-                .await
-                .map(drop)
-                .map_err(Failure::into_error),
-            Commit::Plain(producer) => producer
-                .send(record)
-                .await
-                .map(drop)
-                .map_err(Failure::into_error),
+            Commit::Transaction(transaction) => {
+                transaction
+                    .send(record)
+                    .await
+                    .map_err(Failure::into_error)?;
+            }
+            Commit::Plain(producer) => {
+                producer.send(record).await.map_err(Failure::into_error)?;
+            }
         }
+        Ok(())
     }
 
-    async fn send_all(&mut self, at: &TopicPartition, all: Vec<Payload>) -> Result<()> {
+    async fn send_all(&mut self, partition: &TopicPartition, payloads: Vec<Payload>) -> Result<()> {
         match self {
-            Commit::Transaction(open) => open
-                .send_all(at, all)
-                .await
-                .map(drop)
-                .map_err(Failure::into_error),
-            Commit::Plain(producer) => producer
-                .send_all(at, all)
-                .await
-                .map(drop)
-                .map_err(Failure::into_error),
+            Commit::Transaction(transaction) => {
+                let sent = transaction.send_all(partition, payloads).await;
+                sent.map(drop).map_err(Failure::into_error)
+            }
+            Commit::Plain(producer) => {
+                let sent = producer.send_all(partition, payloads).await;
+                sent.map(drop).map_err(Failure::into_error)
+            }
         }
     }
 
     async fn finish(mut self, offsets: Vec<ProducerRecord>) -> Result<()> {
+        // Without a transaction, the records must be stored before their offsets. Otherwise a crash
+        // in between would lose them.
         if let Commit::Plain(producer) = self {
             producer.flush_all().await.map_err(Failure::into_error)?;
         }
@@ -86,7 +91,9 @@ impl Commit<'_> {
         }
 
         match self {
-            Commit::Transaction(open) => open.commit().await.map_err(Failure::into_error),
+            Commit::Transaction(transaction) => {
+                transaction.commit().await.map_err(Failure::into_error)
+            }
             Commit::Plain(producer) => producer.flush_all().await.map_err(Failure::into_error),
         }
     }
@@ -110,6 +117,7 @@ impl Router<'_> {
             self.expires = runtime.clock.now().after(PARTITIONS_AGE_MAX);
         }
 
+        // All records of one call that have no key go to the same partition of their topic.
         let without_key = runtime.random_below(i32::MAX as u64) as i32;
         let mut by_partition: BTreeMap<TopicPartition, Vec<Payload>> = BTreeMap::new();
         for Outgoing {
@@ -120,24 +128,15 @@ impl Router<'_> {
         {
             let Some(count) = self.counts.get(&topic) else {
                 // the first record makes the producer look up the topic, or have it created
-                let Payload {
-                    timestamp,
-                    key,
-                    value,
-                    headers,
-                } = payload;
-
-                let timestamp = Some(timestamp);
-                commit
-                    .send(ProducerRecord {
-                        topic,
-                        partition,
-                        timestamp,
-                        key,
-                        value,
-                        headers,
-                    })
-                    .await?;
+                let record = ProducerRecord {
+                    topic,
+                    partition,
+                    timestamp: Some(payload.timestamp),
+                    key: payload.key,
+                    value: payload.value,
+                    headers: payload.headers,
+                };
+                commit.send(record).await?;
 
                 let known = self.client.cluster().await.topics.into_iter();
                 let counts = known.map(|(topic, info)| (topic, info.partitions.len() as i32));
@@ -145,23 +144,19 @@ impl Router<'_> {
                 continue;
             };
 
-            let by_key = || {
-                payload
-                    .key
-                    .as_ref()
-                    .map(|key| partition_of_key(key, *count))
+            let partition = match (partition, &payload.key) {
+                (Some(partition), _) => partition,
+                (None, Some(key)) => partition_of_key(key, *count),
+                (None, None) => PartitionIndex(without_key % count),
             };
-            let partition = partition
-                .or_else(by_key)
-                .unwrap_or(PartitionIndex(without_key % count));
             by_partition
                 .entry(TopicPartition { topic, partition })
                 .or_default()
                 .push(payload);
         }
 
-        for (at, payloads) in by_partition {
-            commit.send_all(&at, payloads).await?;
+        for (partition, payloads) in by_partition {
+            commit.send_all(&partition, payloads).await?;
         }
 
         Ok(())
@@ -186,30 +181,33 @@ impl Writer<'_> {
         let task = self.task;
         let runtime = self.task.runtime();
         let name = &self.task.id.connector;
-        let mut earliest = Instant::default();
+        let mut earliest_commit = Instant::default();
         let mut router = Router {
             task,
             client: self.client,
             counts: BTreeMap::new(),
-            expires: earliest,
+            expires: Instant::default(),
         };
 
         while let Some(first) = queue.recv().await {
             let mut commit = match &mut self.output {
-                Output::Transactions(producer) => Commit::Transaction(Box::new(
-                    producer.begin().await.map_err(Failure::into_error)?,
-                )),
+                Output::Transactions(producer) => {
+                    let transaction = producer.begin().await.map_err(Failure::into_error)?;
+                    Commit::Transaction(Box::new(transaction))
+                }
                 Output::Plain(producer) => Commit::Plain(producer),
             };
-            let deadline = earliest.max(runtime.clock.now().after(self.interval));
+            let deadline = earliest_commit.max(runtime.clock.now().after(self.interval));
 
             let mut next = Some(first);
             let mut offsets = Offsets::new();
-            while let Some((records, newer, room)) = next {
-                drop(room);
-                router.send(&mut commit, records).await?;
+            while let Some(batch) = next {
+                drop(batch.permit);
+                router.send(&mut commit, batch.records).await?;
 
-                // a long transaction has many polls, most often of one partition
+                // A long transaction has many polls, most often of one partition. Dropping the
+                // position that this poll replaces keeps the list short.
+                let newer = batch.offsets;
                 offsets.pop_if(|last| {
                     newer
                         .iter()
@@ -229,17 +227,17 @@ impl Writer<'_> {
             let offsets = latest(offsets);
             let mut records = Vec::new();
             for store in &self.stores {
-                let entries = offsets
-                    .iter()
-                    .map(|position| store.with(|stored| stored.entry(name, position)));
-                records.extend(entries.map(|entry| store.record(entry)));
+                for position in &offsets {
+                    let entry = store.with(|stored| stored.entry(name, position));
+                    records.push(store.record(entry));
+                }
             }
 
             commit.finish(records).await?;
             task.progressed();
             self.committed
-                .with_now(|untold| *untold = latest(untold.drain(..).chain(offsets)));
-            earliest = runtime.clock.now().after(COMMIT_SPACING);
+                .with_now(|unreported| *unreported = latest(unreported.drain(..).chain(offsets)));
+            earliest_commit = runtime.clock.now().after(COMMIT_SPACING);
         }
 
         Ok(())

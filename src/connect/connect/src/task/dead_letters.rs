@@ -40,11 +40,8 @@ impl DeadLetters {
             None => client.clone(),
         };
 
-        if find_topic(&admin, &topic)
-            .await
-            .map_err(Failure::into_error)?
-            .is_none()
-        {
+        let existing = find_topic(&admin, &topic).await;
+        if existing.map_err(Failure::into_error)?.is_none() {
             let chosen = config
                 .parse("errors.deadletterqueue.topic.replication.factor")
                 .ok();
@@ -103,12 +100,8 @@ impl DeadLetters {
             headers,
         };
 
-        self.sent.push(
-            self.producer
-                .send(record)
-                .await
-                .map_err(Failure::into_error)?,
-        );
+        let delivery = self.producer.send(record).await;
+        self.sent.push(delivery.map_err(Failure::into_error)?);
         Ok(())
     }
 

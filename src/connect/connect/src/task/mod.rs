@@ -13,6 +13,7 @@ use std::time::Duration;
 use milena_client::TopicName;
 use milena_connect_api::{Config, Context, Error, Offsets, Open, Result};
 use milena_machine::exponential_backoff;
+use milena_probe::{always, reachable};
 use milena_runtime::{Runtime, Shared, select};
 
 use crate::assignment::TaskId;
@@ -66,7 +67,10 @@ impl Task {
         };
         select! {
             () = self.keep_open() => self.stop.requested().await,
-            () = overdue => self.warn("the task did not stop in time; what it has not committed is repeated"),
+            () = overdue => {
+                reachable!("connect: a task was dropped because it did not stop in time");
+                self.warn("the task did not stop in time; what it has not committed is repeated");
+            }
         }
     }
 
@@ -103,6 +107,7 @@ impl Task {
                 failures = 0;
             }
 
+            reachable!("connect: a task waits to open again after a temporary failure");
             failures += 1;
             let delay = self.delay(failures);
             let message = format!(
@@ -112,12 +117,8 @@ impl Task {
             self.warn(&message);
             self.set(Phase::Restarting, Some(&message));
 
-            if self
-                .stop
-                .unless(self.runtime().sleep(delay))
-                .await
-                .is_none()
-            {
+            let slept = self.stop.unless(self.runtime().sleep(delay)).await;
+            if slept.is_none() {
                 return;
             }
         }
@@ -126,17 +127,18 @@ impl Task {
     /// Doubles with each failure up to `errors.retry.delay.max.ms`, less up to a quarter, so that
     /// tasks spread.
     fn delay(&self, failures: u32) -> Duration {
-        let most = self
-            .connector
-            .config
+        always!(failures > 0);
+
+        let config = &self.connector.config;
+        let delay_max_ms = config
             .parse("errors.retry.delay.max.ms")
             .unwrap_or(DEFAULT_DELAY_MAX_MS);
-        let delay = exponential_backoff(
-            FIRST_DELAY,
-            Duration::from_millis(most.max(10)),
-            (failures - 1).min(16),
-        );
-        delay - delay / 1000 * self.runtime().random_below(250) as u32
+        let delay_max = Duration::from_millis(delay_max_ms.max(10));
+        let doublings = (failures - 1).min(16);
+        let delay = exponential_backoff(FIRST_DELAY, delay_max, doublings);
+
+        let jitter = delay / 1000 * self.runtime().random_below(250) as u32;
+        delay - jitter
     }
 
     /// Runs until the request to stop, or an error.
@@ -191,6 +193,7 @@ impl Task {
         // time
         settings.consumer.session_timeout = self.worker.config.session_timeout;
         settings.consumer.heartbeat_interval = self.worker.config.heartbeat_interval;
+
         settings.apply(&self.worker.config.values, "");
         settings.apply(config, "override.");
         settings.reconcile(is_transactional);
@@ -239,14 +242,16 @@ impl Task {
     fn uses(&self, topic: &TopicName) {
         let worker = &self.worker;
         let pair = (self.id.connector.clone(), topic.to_string());
-        if worker.config.values.flag("topic.tracking.enable")
-            && !worker.statuses.with(|stored| stored.topics.contains(&pair))
+        if !worker.config.values.flag("topic.tracking.enable")
+            || worker.statuses.with(|stored| stored.topics.contains(&pair))
         {
-            worker.update(|local| {
-                local.reports.is_urgent |=
-                    local.reports.topics.insert(pair, self.id.task).is_none();
-            });
+            return;
         }
+
+        worker.update(|local| {
+            let is_new = local.reports.topics.insert(pair, self.id.task).is_none();
+            local.reports.is_urgent |= is_new;
+        });
     }
 }
 

@@ -12,6 +12,7 @@ use milena_client::{
 };
 use milena_connect_api::{Config, Context, Error, Opening, Origin, Result, Sink, SinkRecord};
 use milena_connect_convert::value_weight;
+use milena_probe::{always, reachable};
 use milena_runtime::select;
 use milena_types::Instant;
 
@@ -81,23 +82,18 @@ impl<'t> Running<'t> {
             .client_of(Role::Consumer, config, &settings.consumer_client)
             .await?;
 
-        let consumer = Consumer::new(
-            &client,
-            ConsumerConfig {
-                group: Some(group.clone()),
-                ..settings.consumer
-            },
-        );
+        let consumer_config = ConsumerConfig {
+            group: Some(group.clone()),
+            ..settings.consumer
+        };
+        let consumer = Consumer::new(&client, consumer_config);
 
-        let subscribed = match config
-            .get("topics.regex")
-            .filter(|pattern| !pattern.is_empty())
-        {
-            Some(pattern) => {
+        let subscribed = match config.get("topics.regex") {
+            Some(pattern) if !pattern.is_empty() => {
                 let regex = whole_match("topics.regex", pattern)?;
                 consumer.subscribe_matching(undecided.test(regex))
             }
-            None => consumer.subscribe(config.list("topics")),
+            _ => consumer.subscribe(config.list("topics")),
         };
         subscribed.map_err(Failure::into_error)?;
 
@@ -148,6 +144,7 @@ impl<'t> Running<'t> {
                 None | Some(Ok(ConsumerEvent::Revoked(_))) => self.commit().await?,
                 // a flush now could overwrite newer records of the next owner
                 Some(Ok(ConsumerEvent::Lost(_))) if has_uncommitted => {
+                    reachable!("connect: a sink lost partitions with uncommitted records");
                     return Err(unavailable(
                         "the group has given the partitions to other tasks",
                     ));
@@ -158,36 +155,38 @@ impl<'t> Running<'t> {
         }
     }
 
-    async fn put(
-        &mut self,
-        RecordBatch {
-            partition: at,
+    /// Decodes and transforms `batch`, and passes it to the sink.
+    async fn put(&mut self, batch: RecordBatch) -> Result<()> {
+        let RecordBatch {
+            partition,
             records: raws,
-        }: RecordBatch,
-    ) -> Result<()> {
+        } = batch;
         let Some(first) = raws.first() else {
             return Ok(());
         };
+
+        let first_uncommitted = *self
+            .first_uncommitted
+            .entry(partition.clone())
+            .or_insert(first.offset);
         let owned = OwnedPartition {
             committer: self.consumer.committer(),
             cluster_id: self.cluster_id.clone(),
             group: self.group.clone(),
-            partition: at.clone(),
-            first_uncommitted: *self
-                .first_uncommitted
-                .entry(at.clone())
-                .or_insert(first.offset),
+            partition: partition.clone(),
+            first_uncommitted,
         };
 
-        self.task.uses(&at.topic);
-        let topic: Arc<str> = at.topic.as_str().into();
+        self.task.uses(&partition.topic);
+
+        let topic: Arc<str> = partition.topic.as_str().into();
         let mut records = Vec::with_capacity(raws.len());
         let mut sources = Vec::with_capacity(raws.len());
         let mut bytes = 0;
         for raw in &raws {
             let origin = Origin {
                 topic: topic.clone(),
-                partition: at.partition.get(),
+                partition: partition.partition.get(),
                 offset: raw.offset.get(),
             };
 
@@ -220,6 +219,7 @@ impl<'t> Running<'t> {
         sources: Vec<&Record>,
         owned: &OwnedPartition,
     ) -> Result<()> {
+        always!(records.len() == sources.len());
         if records.is_empty() || self.offer(&records, owned).await? {
             return Ok(());
         }
@@ -235,23 +235,12 @@ impl<'t> Running<'t> {
             }
 
             for (record, raw) in part.iter().zip(raws) {
-                if let Err(error) = self
-                    .sink
-                    .put_owned(std::slice::from_ref(record), owned)
-                    .await
-                {
-                    let class = self
-                        .task
-                        .connector
-                        .config
-                        .get("connector.class")
-                        .unwrap_or_default();
-                    self.reject(
-                        &record.origin,
-                        raw,
-                        Rejection::new("TASK_PUT", class, error),
-                    )
-                    .await?;
+                let single = std::slice::from_ref(record);
+                if let Err(error) = self.sink.put_owned(single, owned).await {
+                    let config = &self.task.connector.config;
+                    let class = config.get("connector.class").unwrap_or_default();
+                    let rejection = Rejection::new("TASK_PUT", class, error);
+                    self.reject(&record.origin, raw, rejection).await?;
                 }
             }
         }
@@ -268,21 +257,19 @@ impl<'t> Running<'t> {
     }
 
     async fn reject(&mut self, origin: &Origin, raw: &Record, rejection: Rejection) -> Result<()> {
-        if let (Some(dead_letters), Error::Data(_)) = (&mut self.dead_letters, &rejection.error) {
+        if let Some(dead_letters) = &mut self.dead_letters
+            && matches!(rejection.error, Error::Data(_))
+        {
             dead_letters
                 .send(self.task, origin, raw, &rejection)
                 .await?;
         }
 
-        let Origin {
-            topic,
-            partition,
-            offset,
-        } = origin;
-        self.codec.tolerate(
-            rejection,
-            &format!("offset {offset} of {topic}-{partition}"),
-        )
+        let what = format!(
+            "offset {} of {}-{}",
+            origin.offset, origin.topic, origin.partition
+        );
+        self.codec.tolerate(rejection, &what)
     }
 
     async fn commit(&mut self) -> Result<()> {
@@ -290,6 +277,7 @@ impl<'t> Running<'t> {
             return Ok(());
         }
 
+        // The offsets come last, so a crash in between repeats records and loses none.
         self.sink.flush().await?;
         if let Some(dead_letters) = &mut self.dead_letters {
             dead_letters.flush().await?;

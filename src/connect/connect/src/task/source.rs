@@ -15,11 +15,12 @@ use milena_client::{
     TransactionalProducer,
 };
 use milena_connect_api::{Config, Context, Error, Offsets, Opening, Record, Result, Source};
+use milena_probe::reachable;
 use milena_runtime::sync::{Semaphore, mpsc};
 use milena_runtime::{Shared, select};
 
 use super::Task;
-use super::codec::{Codec, Rejection};
+use super::codec::{Codec, Encoded, Rejection};
 use super::commits::{Converted, Outgoing, Output, Writer};
 use crate::change::Change;
 use crate::failure::{Failure, unavailable};
@@ -43,11 +44,8 @@ pub(super) async fn run(
     can_repeat: bool,
 ) -> Result<()> {
     let is_exact = can_repeat && task.worker.config.exactly_once;
-    let Some(opened) = task
-        .stop
-        .unless(prepare(task, config, open, is_exact))
-        .await
-    else {
+    let preparing = prepare(task, config, open, is_exact);
+    let Some(opened) = task.stop.unless(preparing).await else {
         return Ok(());
     };
 
@@ -82,12 +80,10 @@ async fn prepare<'t>(
     let client = worker
         .client_of(Role::Producer, config, &settings.producer_client)
         .await?;
-    let interval = config
-        .parse("transaction.boundary.interval.ms")
-        .map(Duration::from_millis);
-    let interval = interval.unwrap_or(worker.config.flush_interval);
+
     let interval = if is_exact && is(config, "transaction.boundary", "interval") {
-        interval
+        let millis = config.parse("transaction.boundary.interval.ms");
+        millis.map_or(worker.config.flush_interval, Duration::from_millis)
     } else {
         Duration::ZERO
     };
@@ -109,13 +105,17 @@ async fn prepare<'t>(
         offsets.extend(store.with(|stored| stored.of(&task.id.connector)));
     }
 
-    let creation = TopicCreation::new(config).ok().flatten();
+    let creation = if worker.config.values.flag("topic.creation.enable") {
+        TopicCreation::new(config).ok().flatten()
+    } else {
+        None
+    };
     let committed = task.runtime().shared(Offsets::new());
     let reader = Reader {
         task,
         source: open(task.context(config, latest(offsets))).await?,
         codec,
-        creation: creation.filter(|_| worker.config.values.flag("topic.creation.enable")),
+        creation,
         admin: worker.admin_of(config).await?,
         topics: BTreeMap::new(),
         record_bytes_max,
@@ -123,18 +123,15 @@ async fn prepare<'t>(
             && config.flag("errors.log.enable"),
         committed: committed.clone(),
     };
-
-    Ok((
-        reader,
-        Writer {
-            task,
-            client,
-            output,
-            stores,
-            interval,
-            committed,
-        },
-    ))
+    let writer = Writer {
+        task,
+        client,
+        output,
+        stores,
+        interval,
+        committed,
+    };
+    Ok((reader, writer))
 }
 
 /// Fences all tasks of earlier configurations, which may have shared the source's partitions in
@@ -148,8 +145,8 @@ async fn take_over(
     let name = &task.id.connector;
     let version = task.connector.version;
     let tasks = worker.plugins.task_count(&task.connector);
-    let check = |configs: &Configs| match configs.connectors.get(name) {
-        Some(newest) if (newest.version, newest.target) == (version, Target::Started) => Ok(()),
+    let check_unchanged = |configs: &Configs| match configs.connectors.get(name) {
+        Some(newest) if newest.version == version && newest.target == Target::Started => Ok(()),
         _ => Err(unavailable("the connector has changed")),
     };
     let is_fenced = |configs: &Configs| {
@@ -162,12 +159,13 @@ async fn take_over(
     loop {
         if !worker.configs.with(|configs| is_fenced(configs)) {
             let fence = |configs: &Configs| {
+                // Another task may have done the fencing in the meantime.
                 let change = if is_fenced(configs) {
                     Change::default()
                 } else {
                     Change::fencing(configs, name, tasks)
                 };
-                check(configs).map(|()| (change, ()))
+                check_unchanged(configs).map(|()| (change, ()))
             };
             worker.change(fence).await?;
         }
@@ -175,13 +173,17 @@ async fn take_over(
         let producer = TransactionalProducer::init(client, config.clone())
             .await
             .map_err(Failure::into_error)?;
+
+        // Check only now that this task holds its transactional id. Any later fencing then also
+        // fences this producer.
         worker.configs.synchronize().await?;
-        if worker
+        let is_still_fenced = worker
             .configs
-            .with(|configs| check(configs).map(|()| is_fenced(configs)))?
-        {
+            .with(|configs| check_unchanged(configs).map(|()| is_fenced(configs)))?;
+        if is_still_fenced {
             return Ok(producer);
         }
+        reachable!("connect: a source task had to fence earlier tasks again");
     }
 }
 
@@ -194,6 +196,7 @@ struct Reader<'t> {
     /// The topics that need not be created.
     topics: BTreeMap<Arc<str>, TopicName>,
     record_bytes_max: usize,
+    /// Whether the message about a skipped record shows its key and value.
     shows_records: bool,
     /// The committed offsets that the source has not been told about.
     committed: Shared<Offsets>,
@@ -201,7 +204,7 @@ struct Reader<'t> {
 
 impl Reader<'_> {
     async fn run(mut self, queue: mpsc::Sender<Converted>) -> Result<()> {
-        let rooms = Arc::new(Semaphore::new(QUEUED_BYTES_MAX));
+        let queue_bytes = Arc::new(Semaphore::new(QUEUED_BYTES_MAX));
         loop {
             let committed = self.committed.with_now(std::mem::take);
             if !committed.is_empty() {
@@ -210,8 +213,6 @@ impl Reader<'_> {
 
             let batch = self.source.poll().await?;
             let mut records = Vec::with_capacity(batch.records.len());
-            let mut used = BTreeSet::new();
-
             for record in batch.records {
                 let topic = record.topic.clone();
                 let shown = self.shows_records.then(|| record.clone());
@@ -219,32 +220,31 @@ impl Reader<'_> {
                 match self.convert(record).await {
                     Ok(converted) => records.extend(converted),
                     Err(rejection) => {
-                        let content = shown
-                            .map(|one| format!(" ({:?}, {:?})", one.key.value, one.value.value));
-                        let what =
-                            format!("a record for topic {topic}{}", content.unwrap_or_default());
+                        let mut what = format!("a record for topic {topic}");
+                        if let Some(Record { key, value, .. }) = shown {
+                            what += &format!(" ({:?}, {:?})", key.value, value.value);
+                        }
                         self.codec.tolerate(rejection, &what)?;
                     }
                 }
             }
 
-            used.extend(
-                records
-                    .chunk_by(|one, next| one.topic == next.topic)
-                    .map(|run| &run[0].topic),
-            );
-            used.into_iter().for_each(|topic| self.task.uses(topic));
+            let runs = records.chunk_by(|record, next| record.topic == next.topic);
+            let topics: BTreeSet<&TopicName> = runs.map(|run| &run[0].topic).collect();
+            for topic in topics {
+                self.task.uses(topic);
+            }
 
             if !records.is_empty() || !batch.offsets.is_empty() {
                 let bytes: usize = records.iter().map(|record| record.payload.size_max()).sum();
-                let room = rooms
-                    .clone()
-                    .acquire_many_owned(bytes.min(QUEUED_BYTES_MAX / 2) as u32)
-                    .await;
-                queue
-                    .send((records, batch.offsets, room.map_err(unavailable)?))
-                    .await
-                    .map_err(unavailable)?;
+                let counted = bytes.min(QUEUED_BYTES_MAX / 2) as u32;
+                let permit = queue_bytes.clone().acquire_many_owned(counted).await;
+                let converted = Converted {
+                    records,
+                    offsets: batch.offsets,
+                    permit: permit.map_err(unavailable)?,
+                };
+                queue.send(converted).await.map_err(unavailable)?;
             }
 
             self.task.runtime().tasks.yield_now().await;
@@ -273,7 +273,11 @@ impl Reader<'_> {
             )));
         }
 
-        let (key, value, headers) = self.codec.encode(&record).await?;
+        let Encoded {
+            key,
+            value,
+            headers,
+        } = self.codec.encode(&record).await?;
         let now = || self.task.runtime().clock.wall();
         let payload = Payload {
             timestamp: record.timestamp.map_or_else(now, Timestamp),
@@ -285,9 +289,10 @@ impl Reader<'_> {
         // the producer would refuse it too, but fail the transaction with it
         let size = payload.size_max();
         if size > self.record_bytes_max {
-            let most = self.record_bytes_max;
-            let reason =
-                format!("it has {size} bytes, but producer.override.max.request.size is {most}");
+            let size_max = self.record_bytes_max;
+            let reason = format!(
+                "it has {size} bytes, but producer.override.max.request.size is {size_max}"
+            );
             return Err(unsendable(Error::Data(reason)));
         }
 
@@ -301,16 +306,12 @@ impl Reader<'_> {
     async fn add_topic(&mut self, name: &Arc<str>) -> Result<TopicName> {
         let topic = TopicName::new(name).map_err(|error| Error::Data(error.to_string()))?;
         if let Some(creation) = &self.creation {
-            let client = &self.admin;
-            if find_topic(client, &topic)
-                .await
-                .map_err(Failure::into_error)?
-                .is_none()
-            {
-                let new = creation
+            let existing = find_topic(&self.admin, &topic).await;
+            if existing.map_err(Failure::into_error)?.is_none() {
+                let new_topic = creation
                     .topic(name)
                     .map_err(|error| Error::Fatal(format!("In topic.creation, {error}")))?;
-                ensure_topic(client, new).await?;
+                ensure_topic(&self.admin, new_topic).await?;
             }
         }
 

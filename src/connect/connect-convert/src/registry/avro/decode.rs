@@ -10,12 +10,12 @@ use crate::model::{Budget, in_field, integer_as, refuse};
 
 /// The value of the type `id` that `bytes` start with.
 pub fn decode(types: &Types, id: TypeId, bytes: &[u8]) -> Result<Value> {
-    Decoder {
+    let mut decoder = Decoder {
         types,
         input: Input(bytes),
         budget: Budget::default(),
-    }
-    .value(id, 0)
+    };
+    decoder.value(id, 0)
 }
 
 struct Decoder<'a> {
@@ -38,14 +38,18 @@ impl Decoder<'_> {
         Ok(Value::String(text.to_owned()))
     }
 
+    /// The items of an array or map, which come in blocks up to an empty one.
     fn blocks<T>(&mut self, mut item: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
         let mut items = Vec::new();
-        while let count @ 1.. = self.input.block().map_err(damaged)? {
+        loop {
+            let count = self.input.block().map_err(damaged)?;
+            if count == 0 {
+                return Ok(items);
+            }
             for _ in 0..count {
                 items.push(item(self)?);
             }
         }
-        Ok(items)
     }
 
     fn primitive(&mut self, kind: &Type) -> Result<Value> {
@@ -80,9 +84,10 @@ impl Decoder<'_> {
         }
 
         Ok(match &types.avro[id].kind {
-            Kind::Fixed(size) => Value::Bytes(Bytes::copy_from_slice(
-                self.input.take(*size).map_err(damaged)?,
-            )),
+            Kind::Fixed(size) => {
+                let bytes = self.input.take(*size).map_err(damaged)?;
+                Value::Bytes(Bytes::copy_from_slice(bytes))
+            }
             Kind::Enum { symbols, .. } => {
                 let symbol = self.input.choice(symbols).map_err(damaged)?;
                 self.budget.spend(symbol.len())?;
@@ -101,13 +106,12 @@ impl Decoder<'_> {
             Kind::Record { fields, .. } => {
                 let mut values = Vec::with_capacity(fields.len());
                 for field in fields {
-                    values.push(
-                        self.value(field.of, depth)
-                            .map_err(|error| in_field(&field.name, error))?,
-                    );
+                    let value = self.value(field.of, depth);
+                    values.push(value.map_err(|error| in_field(&field.name, error))?);
                 }
 
                 if mapping.is_anything {
+                    // Only the field of the value's type is set.
                     values
                         .into_iter()
                         .find(|value| *value != Value::Null)
@@ -130,15 +134,14 @@ impl Decoder<'_> {
 
         // A struct with one field for each branch.
         self.budget.spend(branches.len() * size_of::<Value>())?;
-        let field = |branch| {
+        let mut fields = Vec::with_capacity(branches.len());
+        for branch in self.types.avro.without_null(branches) {
             if branch == chosen {
-                std::mem::take(&mut value)
+                fields.push(std::mem::take(&mut value));
             } else {
-                Value::Null
+                fields.push(Value::Null);
             }
-        };
-        Ok(Value::Struct(
-            self.types.avro.without_null(branches).map(field).collect(),
-        ))
+        }
+        Ok(Value::Struct(fields))
     }
 }

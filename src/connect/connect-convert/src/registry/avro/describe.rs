@@ -34,31 +34,29 @@ pub fn describe(schema: Option<&Schema>, config: &Config) -> Result<(String, Opt
     Ok((json.to_text(), is_record.then(|| describer.name(schema))))
 }
 
+/// The record for data without a schema: one optional field for each type.
 fn anything() -> Text {
     let field = |name: &str, of: Text| Json::Object(Vec::new()).with("name", name).with("type", of);
     let optional =
         |name, of| field(name, Json::Array(vec!["null".into(), of])).with("default", Json::Null);
     let array = |items: Text| Json::of_type("array").with("items", items);
 
-    let entry = named("record", MAP_ENTRY).with(
-        "fields",
-        Json::Array(vec![
-            field("key", ANYTHING.into()),
-            field("value", ANYTHING.into()),
-        ]),
-    );
+    let entry_fields = vec![
+        field("key", ANYTHING.into()),
+        field("value", ANYTHING.into()),
+    ];
+    let entry = named("record", MAP_ENTRY).with("fields", Json::Array(entry_fields));
 
     let primitives = [
         "boolean", "bytes", "double", "float", "int", "long", "string",
     ];
-    let fields = (primitives
-        .into_iter()
-        .map(|name| optional(name, name.into())))
-    .chain([
-        optional("array", array(ANYTHING.into())),
-        optional("map", array(entry)),
-    ]);
-    named("record", ANYTHING).with("fields", Json::Array(fields.collect()))
+    let mut fields = Vec::new();
+    for name in primitives {
+        fields.push(optional(name, name.into()));
+    }
+    fields.push(optional("array", array(ANYTHING.into())));
+    fields.push(optional("map", array(entry)));
+    named("record", ANYTHING).with("fields", Json::Array(fields))
 }
 
 fn named(kind: &str, full: &str) -> Text {
@@ -79,23 +77,21 @@ struct Describer<'a> {
 }
 
 impl<'a> Describer<'a> {
+    /// The full Avro name. Types without a name are numbered in the order of their first use.
     fn name(&mut self, schema: &'a Schema) -> String {
         if let Some(name) = &schema.name {
-            return name
+            let parts: Vec<_> = name
                 .split('.')
                 .map(|part| identifier(part, self.scrubs))
-                .collect::<Vec<_>>()
-                .join(".");
+                .collect();
+            return parts.join(".");
         }
 
-        let index = self
-            .unnamed
-            .iter()
-            .position(|known| **known == schema.kind)
-            .unwrap_or_else(|| {
-                self.unnamed.push(&schema.kind);
-                self.unnamed.len() - 1
-            });
+        let known = self.unnamed.iter().position(|kind| **kind == schema.kind);
+        let index = known.unwrap_or(self.unnamed.len());
+        if known.is_none() {
+            self.unnamed.push(&schema.kind);
+        }
 
         if index == 0 {
             UNNAMED.to_owned()
@@ -114,6 +110,7 @@ impl<'a> Describer<'a> {
         }
     }
 
+    /// The type of `schema`, as a union with null if it is optional.
     fn any(&mut self, schema: &'a Schema) -> Result<Text> {
         let mut branches = match schema.name.as_deref() {
             Some(UNION) => schema
@@ -137,62 +134,63 @@ impl<'a> Describer<'a> {
         keys.kind == Type::String && (!keys.optional || self.allows_optional_keys)
     }
 
+    /// The type of `schema` without null.
     fn required(&mut self, schema: &'a Schema) -> Result<Text> {
-        let size = schema
-            .parameter(FIXED_SIZE)
-            .and_then(|size| size.parse::<i32>().ok())
-            .filter(|_| schema.name.is_some());
-
-        let json = match (
-            &schema.kind,
-            schema.parameter(ENUM).filter(|_| self.has_enums),
-        ) {
-            (Type::Int8 | Type::Int16 | Type::Int32, _) => Json::of_type("int"),
-            (Type::Int64, _) => Json::of_type("long"),
-            (Type::Float32, _) => Json::of_type("float"),
-            (Type::Float64, _) => Json::of_type("double"),
-            (Type::Boolean, _) => Json::of_type("boolean"),
-            (Type::String, Some(name)) if !self.define(name, &schema.kind)? => name.into(),
-            (Type::String, Some(name)) => named("enum", name)
-                .with_some(
-                    "doc",
-                    schema.parameter(&format!("{ENUM_DOC}{}", simple_name(name))),
-                )
-                .with(
-                    "symbols",
-                    Json::Array(
-                        symbols(schema, ENUM)
-                            .map(|(symbol, _)| symbol.into())
-                            .collect(),
-                    ),
-                )
-                .with_some(
-                    "default",
-                    schema.parameter(&format!("{ENUM_DEFAULT}{}", simple_name(name))),
-                ),
-            (Type::String, None) => Json::of_type("string"),
-            // all decimals have one name, so two of different sizes could not both be fixed
-            (Type::Bytes, _) if size.is_none() || Logical::of(schema).is_some() => {
-                Json::of_type("bytes")
-            }
-            (Type::Bytes, _) => match self.name(schema) {
-                name if self.define(&name, &schema.kind)? => {
-                    named("fixed", &name).with_some("size", size)
-                }
-                name => name.as_str().into(),
+        let json = match &schema.kind {
+            Type::Int8 | Type::Int16 | Type::Int32 => Json::of_type("int"),
+            Type::Int64 => Json::of_type("long"),
+            Type::Float32 => Json::of_type("float"),
+            Type::Float64 => Json::of_type("double"),
+            Type::Boolean => Json::of_type("boolean"),
+            Type::String => match schema.parameter(ENUM) {
+                Some(name) if self.has_enums => self.enumeration(schema, name)?,
+                _ => Json::of_type("string"),
             },
-            (Type::Array(items), _) => Json::of_type("array").with("items", self.any(items)?),
-            (Type::Map(keys, values), _) if self.is_avro_map(keys) => {
+            Type::Bytes => self.bytes(schema)?,
+            Type::Array(items) => Json::of_type("array").with("items", self.any(items)?),
+            Type::Map(keys, values) if self.is_avro_map(keys) => {
                 Json::of_type("map").with("values", self.any(values)?)
             }
-            (Type::Map(keys, values), _) => {
+            Type::Map(keys, values) => {
                 Json::of_type("array").with("items", self.entry(schema, keys, values)?)
             }
-            (Type::Struct(_), _) => self.record(schema)?,
+            Type::Struct(_) => self.record(schema)?,
         };
         self.with_properties(json, schema)
     }
 
+    fn enumeration(&mut self, schema: &'a Schema, name: &str) -> Result<Text> {
+        if !self.define(name, &schema.kind)? {
+            return Ok(name.into());
+        }
+
+        let doc = schema.parameter(&format!("{ENUM_DOC}{}", simple_name(name)));
+        let default = schema.parameter(&format!("{ENUM_DEFAULT}{}", simple_name(name)));
+        let symbols = symbols(schema, ENUM).map(|(symbol, _)| symbol.into());
+        Ok(named("enum", name)
+            .with_some("doc", doc)
+            .with("symbols", Json::Array(symbols.collect()))
+            .with_some("default", default))
+    }
+
+    /// `fixed` if the schema has a name and a size, and otherwise `bytes`.
+    fn bytes(&mut self, schema: &'a Schema) -> Result<Text> {
+        let size = schema
+            .parameter(FIXED_SIZE)
+            .and_then(|size| size.parse::<i32>().ok());
+        // All decimals have one name, so two of different sizes could not both be fixed.
+        if size.is_none() || schema.name.is_none() || Logical::of(schema).is_some() {
+            return Ok(Json::of_type("bytes"));
+        }
+
+        let name = self.name(schema);
+        if !self.define(&name, &schema.kind)? {
+            return Ok(name.as_str().into());
+        }
+        Ok(named("fixed", &name).with_some("size", size))
+    }
+
+    /// The record of a key and a value, for a map that is written as an array.
     fn entry(&mut self, map: &'a Schema, keys: &'a Schema, values: &'a Schema) -> Result<Text> {
         let name = if map.name.is_some() {
             self.name(map)
@@ -220,14 +218,15 @@ impl<'a> Describer<'a> {
         }
 
         let docs: BTreeMap<_, _> = symbols(schema, FIELD_DOC.trim_end_matches('.')).collect();
-        let fields = schema
-            .fields()
-            .iter()
-            .map(|field| self.field(&field.name, &field.schema, docs.get(&*field.name).copied()));
-        let fields = Json::Array(fields.collect::<Result<_>>()?);
+        let mut fields = Vec::new();
+        for field in schema.fields() {
+            let doc = docs.get(&*field.name).copied();
+            fields.push(self.field(&field.name, &field.schema, doc)?);
+        }
+
         Ok(named("record", &name)
             .with_some("doc", schema.parameter(RECORD_DOC))
-            .with("fields", fields))
+            .with("fields", Json::Array(fields)))
     }
 
     fn field(&mut self, name: &str, schema: &'a Schema, doc: Option<&str>) -> Result<Text> {
@@ -256,29 +255,22 @@ impl<'a> Describer<'a> {
         }
 
         if self.has_metadata {
-            let parameters: Vec<_> = schema
-                .parameters
-                .iter()
-                .filter(|(name, _)| name != FIELD_DEFAULT)
-                .cloned()
-                .collect();
-            let default = schema
-                .default
-                .as_ref()
-                .filter(|_| schema.parameter(FIELD_DEFAULT).is_none());
-
+            let mut parameters = schema.parameters.clone();
+            parameters.retain(|(name, _)| name != FIELD_DEFAULT);
+            let default = match &schema.default {
+                Some(default) if schema.parameter(FIELD_DEFAULT).is_none() => {
+                    Some(self.default(schema, default)?)
+                }
+                _ => None,
+            };
             let narrow = matches!(schema.kind, Type::Int8 | Type::Int16)
                 .then(|| crate::model::type_name(&schema.kind));
+
             json = json
                 .with_some("connect.doc", schema.doc.as_deref())
                 .with_some("connect.version", schema.version)
                 .with_some("connect.parameters", Json::of_parameters(&parameters))
-                .with_some(
-                    "connect.default",
-                    default
-                        .map(|default| self.default(schema, default))
-                        .transpose()?,
-                )
+                .with_some("connect.default", default)
                 .with_some("connect.name", schema.name.as_deref())
                 .with_some("connect.type", narrow);
         }
@@ -289,32 +281,31 @@ impl<'a> Describer<'a> {
             Logical::Time => "time-millis",
             Logical::Timestamp => "timestamp-millis",
         });
-        let own = schema
-            .parameters
-            .iter()
-            .filter(|(name, _)| name.starts_with("avro"));
-        Ok(own.fold(
-            json.with_some("logicalType", logical),
-            |json, (name, value)| json.with(name, value.as_str()),
-        ))
+        json = json.with_some("logicalType", logical);
+
+        for (name, value) in &schema.parameters {
+            if name.starts_with("avro") {
+                json = json.with(name, value.as_str());
+            }
+        }
+        Ok(json)
     }
 
+    /// `value` as Avro's schemas spell a default.
     fn default(&self, schema: &Schema, value: &Value) -> Result<Text> {
         Ok(match (&schema.kind, value) {
             (_, Value::Bytes(bytes)) => {
                 Json::String(bytes.iter().map(|byte| char::from(*byte)).collect())
             }
-            (Type::Array(of), Value::Array(items)) => Json::Array(
-                items
-                    .iter()
-                    .map(|item| self.default(of, item))
-                    .collect::<Result<_>>()?,
-            ),
-            (Type::Map(keys, of), Value::Map(entries)) => {
+            (Type::Array(item_schema), Value::Array(items)) => {
+                let items = items.iter().map(|item| self.default(item_schema, item));
+                Json::Array(items.collect::<Result<_>>()?)
+            }
+            (Type::Map(keys, values), Value::Map(entries)) => {
                 let mut members = Vec::new();
                 let mut records = Vec::new();
                 for (key, value) in entries {
-                    match (self.default(keys, key)?, self.default(of, value)?) {
+                    match (self.default(keys, key)?, self.default(values, value)?) {
                         (Json::String(key), value) if self.is_avro_map(keys) => {
                             members.push((key, value))
                         }
@@ -335,10 +326,8 @@ impl<'a> Describer<'a> {
                 let mut members = Vec::new();
                 for (field, value) in fields.iter().zip(values) {
                     let name = identifier(&field.name, self.scrubs).into_owned();
-                    members.push((
-                        name.into(),
-                        self.default(&field.schema, or_default(&field.schema, value))?,
-                    ));
+                    let value = self.default(&field.schema, or_default(&field.schema, value))?;
+                    members.push((name.into(), value));
                 }
 
                 match schema.name.as_deref() {

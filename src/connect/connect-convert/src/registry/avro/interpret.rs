@@ -25,12 +25,16 @@ pub fn interpret(types: &Types, version: Option<i32>, config: &Config) -> Result
         unfolding: Unfolding::default(),
     };
     let root = types.avro.root();
-    let schema = interpreter.schema(root, None)?;
-    let is_nullable = matches!(&types.avro[root].kind, Kind::Union(branches) if types.avro.only_branch(branches).is_some());
-    Ok(Schema {
-        version: schema.version.or(version.filter(|_| !is_nullable)),
-        ..schema
-    })
+    let mut schema = interpreter.schema(root, None)?;
+
+    let is_nullable = match &types.avro[root].kind {
+        Kind::Union(branches) => types.avro.only_branch(branches).is_some(),
+        _ => false,
+    };
+    if !is_nullable {
+        schema.version = schema.version.or(version);
+    }
+    Ok(schema)
 }
 
 struct Interpreter<'a> {
@@ -63,9 +67,8 @@ impl Interpreter<'_> {
 
         // Confluent's converter also ignores a default that does not fit
         let mut bytes = Vec::new();
-        if default
-            .or(own_default.as_ref())
-            .is_some_and(|default| write_default(self.types, id, default, 0, &mut bytes).is_ok())
+        if let Some(default) = default.or(own_default.as_ref())
+            && write_default(self.types, id, default, 0, &mut bytes).is_ok()
         {
             schema.default = decode(self.types, id, &bytes)
                 .ok()
@@ -81,6 +84,7 @@ impl Interpreter<'_> {
         self.schema(id, None).map(Arc::new)
     }
 
+    /// The schema of a type, without what its properties add.
     fn plain(&mut self, id: TypeId) -> Result<Schema> {
         let types = self.types;
         let node = &types.avro[id];
@@ -148,10 +152,8 @@ impl Interpreter<'_> {
     fn record(&mut self, node: &avro::Type) -> Result<Schema> {
         let mut fields = Vec::new();
         for field in node.fields() {
-            fields.push(Field::new(
-                &field.name,
-                self.schema(field.of, field.default_value().as_ref())?,
-            ));
+            let schema = self.schema(field.of, field.default_value().as_ref())?;
+            fields.push(Field::new(&field.name, schema));
         }
         let mut schema = Schema::new(Type::Struct(fields));
 
@@ -173,21 +175,20 @@ impl Interpreter<'_> {
 
     fn add_properties(&self, node: &avro::Type, schema: &mut Schema) {
         let properties = node.properties();
-        let parameters = properties
-            .get("connect.parameters")
-            .filter(|_| self.has_metadata);
+        let mut parameters: &[_] = &[];
+        schema.doc = None;
+        if self.has_metadata {
+            parameters = properties
+                .get("connect.parameters")
+                .map_or(&[][..], Json::members);
+            schema.doc = properties.text("connect.doc").map(str::to_owned);
+        }
+
         let own = properties
             .members()
             .iter()
             .filter(|(name, _)| name.starts_with("avro"));
-        set_parameters(
-            schema,
-            parameters.map_or(&[][..], Json::members).iter().chain(own),
-        );
-        schema.doc = properties
-            .text("connect.doc")
-            .filter(|_| self.has_metadata)
-            .map(str::to_owned);
+        set_parameters(schema, parameters.iter().chain(own));
         schema.version = properties.int("connect.version").or(schema.version);
 
         let name = properties.text("connect.name").unwrap_or(&node.name);
@@ -199,10 +200,10 @@ impl Interpreter<'_> {
 
 fn bytes(node: &avro::Type, scale: Option<i32>) -> Schema {
     let mut schema = scale.map_or_else(|| Schema::new(Type::Bytes), Schema::decimal);
-    let precision = node
-        .number::<i32>("precision")
-        .filter(|precision| *precision != DEFAULT_PRECISION);
-    if let (Some(_), Some(precision)) = (scale, precision) {
+    if scale.is_some()
+        && let Some(precision) = node.number::<i32>("precision")
+        && precision != DEFAULT_PRECISION
+    {
         schema = schema.with_parameter(PRECISION, precision.to_string());
     }
 

@@ -48,13 +48,12 @@ impl Reader for AvroReader {
             _ => decode(&self.types, root, payload)?,
         };
 
-        Ok(if value == Value::Null {
-            Data::default()
-        } else {
-            Data {
-                schema: self.schema.clone(),
-                value,
-            }
+        if value == Value::Null {
+            return Ok(Data::default());
+        }
+        Ok(Data {
+            schema: self.schema.clone(),
+            value,
         })
     }
 }

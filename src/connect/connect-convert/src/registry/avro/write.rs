@@ -95,17 +95,16 @@ impl AvroWriter {
                     }
                 })
             }
-            (_, Value::Bytes(unscaled)) => match (schema.and_then(Logical::of), mapping.scale) {
-                (Some(Logical::Decimal(own)), Some(scale)) if own != scale => {
-                    let rescaled = Value::Bytes(
-                        Decimal::from_bytes(unscaled, own)?
-                            .rescaled(scale)?
-                            .to_bytes(),
-                    );
-                    single(types, id, &rescaled, out)
+            (_, Value::Bytes(unscaled)) => {
+                if let Some(Logical::Decimal(own_scale)) = schema.and_then(Logical::of)
+                    && let Some(scale) = mapping.scale
+                    && own_scale != scale
+                {
+                    let rescaled = Decimal::from_bytes(unscaled, own_scale)?.rescaled(scale)?;
+                    return single(types, id, &Value::Bytes(rescaled.to_bytes()), out);
                 }
-                _ => single(types, id, value, out),
-            },
+                single(types, id, value, out)
+            }
             _ => single(types, id, value, out),
         }
     }
@@ -117,8 +116,12 @@ impl AvroWriter {
         mut value: &Value,
         out: &mut Vec<u8>,
     ) -> Result<()> {
+        // A struct that stands for a union is written as its one field that is set.
         let mut wanted = schema.and_then(|schema| schema.name.as_deref());
-        if let (Some(UNION), Some(union), Value::Struct(values)) = (wanted, schema, value) {
+        if wanted == Some(UNION)
+            && let Some(union) = schema
+            && let Value::Struct(values) = value
+        {
             let chosen = union
                 .fields()
                 .iter()
@@ -129,15 +132,22 @@ impl AvroWriter {
             value = chosen.map_or(&Value::Null, |(_, value)| value);
         }
 
-        let node = |index: &usize| &self.types.avro[branches[*index]];
-        let is_wanted = |index: &usize| {
-            wanted.is_some_and(|name| simple_name(name) == node(index).simple_label())
-        };
-        let fitting =
-            (0..branches.len()).filter_map(|index| Some((fit(node(&index), value)?, index)));
-        let Some((_, index)) =
-            fitting.min_by_key(|(rank, index)| (branches.len() > 2 && !is_wanted(index), *rank))
-        else {
+        // The branch with the wanted name wins, then the one that fits best, then the first.
+        let mut best = None;
+        for (index, branch) in branches.iter().enumerate() {
+            let node = &self.types.avro[*branch];
+            let Some(rank) = fit(node, value) else {
+                continue;
+            };
+
+            let has_other_name = branches.len() > 2
+                && wanted.is_none_or(|name| simple_name(name) != node.simple_label());
+            let order = (has_other_name, rank);
+            if best.is_none_or(|(best_order, _)| order < best_order) {
+                best = Some((order, index));
+            }
+        }
+        let Some((_, index)) = best else {
             refuse!(
                 "no branch of the Avro union fits a value that is {}",
                 value_name(value)
@@ -156,36 +166,8 @@ impl AvroWriter {
         value: &Value,
         out: &mut Vec<u8>,
     ) -> Result<()> {
-        let fields = schema.map_or(&[][..], Schema::fields);
         for (index, member) in members.iter().enumerate() {
-            let is_named = |name: &str| {
-                name == member.name || (self.scrubs && identifier(name, true) == member.name)
-            };
-            let found = match value {
-                Value::Struct(values) => {
-                    let position = [index].into_iter().chain(0..fields.len());
-                    let mut pairs = position
-                        .filter_map(|position| fields.get(position).zip(values.get(position)));
-                    pairs
-                        .find(|(field, _)| is_named(&field.name))
-                        .map(|(field, value)| {
-                            let fills = self.fills_defaults || !field.schema.optional;
-                            (
-                                Some(&*field.schema),
-                                if fills {
-                                    or_default(&field.schema, value)
-                                } else {
-                                    value
-                                },
-                            )
-                        })
-                }
-                Value::Map(entries) => (entries.iter())
-                    .find(|(key, _)| matches!(key, Value::String(key) if is_named(key)))
-                    .map(|(_, value)| (entry_schemas(schema).1, value)),
-                _ => None,
-            };
-
+            let found = self.find_field(&member.name, index, schema, value);
             let written = match (found, &defaults[index]) {
                 (Some((schema, value)), _) => self.value(member.of, schema, value, out),
                 (None, Some(default)) => write_default(&self.types, member.of, default, 0, out),
@@ -195,6 +177,43 @@ impl AvroWriter {
         }
 
         Ok(())
+    }
+
+    /// The schema and the value that a struct or map has for the Avro field `name`, which is at
+    /// `index` in its record.
+    fn find_field<'v>(
+        &self,
+        name: &str,
+        index: usize,
+        schema: Option<&'v Schema>,
+        value: &'v Value,
+    ) -> Option<(Option<&'v Schema>, &'v Value)> {
+        let is_named = |own: &str| own == name || (self.scrubs && identifier(own, true) == name);
+
+        match value {
+            Value::Struct(values) => {
+                // Most often the field is at the same position in both schemas.
+                let mut pairs = schema?.fields().iter().zip(values);
+                let (field, value) = match pairs.clone().nth(index) {
+                    Some((field, value)) if is_named(&field.name) => (field, value),
+                    _ => pairs.find(|(field, _)| is_named(&field.name))?,
+                };
+
+                if self.fills_defaults || !field.schema.optional {
+                    Some((Some(&*field.schema), or_default(&field.schema, value)))
+                } else {
+                    Some((Some(&*field.schema), value))
+                }
+            }
+            Value::Map(entries) => {
+                let (_, value) = entries
+                    .iter()
+                    .find(|(key, _)| matches!(key, Value::String(key) if is_named(key)))?;
+                let (_, value_schema) = entry_schemas(schema);
+                Some((value_schema, value))
+            }
+            _ => None,
+        }
     }
 
     /// All fields are null, except for the one of the value's type.
@@ -208,27 +227,21 @@ impl AvroWriter {
             _ => value_name(value),
         };
 
-        members
-            .iter()
-            .try_for_each(|member| match &self.types.avro[member.of].kind {
-                Kind::Union(branches)
-                    if branches
-                        .iter()
-                        .all(|branch| !self.types.mapping(*branch).is_anything) =>
-                {
-                    self.union(
-                        branches,
-                        None,
-                        if member.name == name {
-                            value
-                        } else {
-                            &Value::Null
-                        },
-                        out,
-                    )
-                }
+        let is_anything = |branch: &TypeId| self.types.mapping(*branch).is_anything;
+        for member in members {
+            let branches = match &self.types.avro[member.of].kind {
+                Kind::Union(branches) if !branches.iter().any(is_anything) => branches,
                 _ => refuse!("the record `Anything` is not that of Confluent's converter"),
-            })
+            };
+
+            let value = if member.name == name {
+                value
+            } else {
+                &Value::Null
+            };
+            self.union(branches, None, value, out)?;
+        }
+        Ok(())
     }
 }
 
@@ -292,12 +305,11 @@ fn single(types: &Types, id: TypeId, value: &Value, out: &mut Vec<u8>) -> Result
         (Kind::Fixed(size @ ..=1024), Value::Bytes(own), _)
             if mapping.scale.is_some() && own.len() < *size =>
         {
-            let sign = if own.first().is_some_and(|first| *first >= 0x80) {
-                0xff
-            } else {
-                0
-            };
-            out.extend(std::iter::repeat_n(sign, size - own.len()).chain(own.iter().copied()));
+            // A decimal is padded at the front with its sign.
+            let is_negative = own.first().is_some_and(|first| *first >= 0x80);
+            let padding = if is_negative { 0xff } else { 0 };
+            out.extend(std::iter::repeat_n(padding, size - own.len()));
+            out.extend_from_slice(own);
         }
         _ => return Err(unfit(node, value)),
     }
@@ -337,11 +349,8 @@ pub fn write_default(
             for (field, default) in fields.iter().zip(&types.mapping(id).defaults) {
                 let before = out.len();
                 let given = json.get(&field.name);
-                nested(
-                    field.of,
-                    given.or(default.as_ref()).unwrap_or(&Json::Null),
-                    out,
-                )?;
+                let value = given.or(default.as_ref()).unwrap_or(&Json::Null);
+                nested(field.of, value, out)?;
 
                 // Only fields that take bytes may be missing, which limits the time too.
                 if given.is_none() && out.len() == before {
@@ -351,24 +360,20 @@ pub fn write_default(
 
             Ok(())
         }
-        (Kind::Bytes | Kind::Fixed(_), Json::String(text)) => single(
-            types,
-            id,
-            &Value::Bytes(text.chars().map(|next| next as u8).collect()),
-            out,
-        ),
+        (Kind::Bytes | Kind::Fixed(_), Json::String(text)) => {
+            let bytes = text.chars().map(|character| character as u8).collect();
+            single(types, id, &Value::Bytes(bytes), out)
+        }
         (Kind::Enum { .. }, Json::String(text)) => {
             single(types, id, &Value::String(text.to_string()), out)
         }
         (Kind::Null, Json::Null) => Ok(()),
-        _ => match &types.mapping(id).primitive {
-            Some(primitive) => single(
-                types,
-                id,
-                &read_primitive(&Schema::new(primitive.clone()), json)?,
-                out,
-            ),
-            None => refuse!("the default does not fit the Avro type {}", node.label()),
-        },
+        _ => {
+            let Some(primitive) = &types.mapping(id).primitive else {
+                refuse!("the default does not fit the Avro type {}", node.label());
+            };
+            let value = read_primitive(&Schema::new(primitive.clone()), json)?;
+            single(types, id, &value, out)
+        }
     }
 }

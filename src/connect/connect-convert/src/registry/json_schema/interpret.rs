@@ -17,13 +17,12 @@ pub fn interpret(
     style: Style,
     config: &Config,
 ) -> Result<Schema> {
-    let texts = referenced
-        .iter()
-        .map(|(address, text)| (&**address, &**text))
-        .chain([("", text)]);
-    let documents = texts
-        .map(|(address, text)| Ok((address, json::parse(text)?)))
-        .collect::<Result<BTreeMap<_, _>>>()?;
+    let mut documents = BTreeMap::new();
+    for (address, text) in referenced {
+        documents.insert(address.as_str(), json::parse(text)?);
+    }
+    documents.insert("", json::parse(text)?);
+
     let mut interpreter = Interpreter {
         documents: &documents,
         style,
@@ -48,11 +47,48 @@ fn list<'a, 'b>(json: &'a Json<'b>, key: &str) -> &'a [Json<'b>] {
     }
 }
 
+/// The part of `document` that a JSON pointer names.
+fn pointed_to<'a, 'b>(document: &'a Json<'b>, pointer: &str) -> Option<&'a Json<'b>> {
+    if !pointer.is_empty() && !pointer.starts_with('/') {
+        return None;
+    }
+
+    let mut json = document;
+    for step in pointer.split('/').skip(1) {
+        json = match json {
+            Json::Array(items) => items.get(step.parse::<usize>().ok()?)?,
+            _ => Json::get(json, &step.replace("~1", "/").replace("~0", "~"))?,
+        };
+    }
+    Some(json)
+}
+
+/// The schema of an `enum` or `const` that has only strings, and perhaps null.
+fn enumeration(json: &Json) -> Option<Schema> {
+    let symbols = json
+        .get("const")
+        .map_or(list(json, "enum"), std::slice::from_ref);
+    let is_string = |symbol: &Json| symbol.as_str().is_some();
+    let is_string_or_null = |symbol: &Json| is_string(symbol) || *symbol == Json::Null;
+    if !symbols.iter().any(is_string) || !symbols.iter().all(is_string_or_null) {
+        return None;
+    }
+
+    let mut schema = Schema::new(Type::String).with_parameter(ENUM, "");
+    schema.optional = symbols.contains(&Json::Null);
+    for symbol in symbols {
+        let symbol = symbol.as_str().unwrap_or(NULL_SYMBOL);
+        schema = schema.with_parameter(format!("{ENUM}.{symbol}"), symbol);
+    }
+    Some(schema)
+}
+
 impl<'a> Interpreter<'a> {
     /// `base` is the address of the document that has the reference.
     fn follow(&mut self, base: &str, reference: &str) -> Result<Schema> {
         let (address, pointer) = reference.split_once('#').unwrap_or((reference, ""));
         let address = if address.is_empty() { base } else { address };
+
         let by_id = || {
             self.documents
                 .iter()
@@ -63,25 +99,16 @@ impl<'a> Interpreter<'a> {
                 "the reference `{reference}` is not a known address with a JSON pointer"
             ))
         };
+
         let (address, document) = self
             .documents
             .get_key_value(address)
             .or_else(by_id)
             .ok_or_else(unknown)?;
-        let step = |json: &'a Json<'a>, step: &str| match json {
-            Json::Array(items) => items.get(step.parse::<usize>().ok()?),
-            _ => Json::get(json, &step.replace("~1", "/").replace("~0", "~")),
-        };
-        let is_pointer = pointer.is_empty() || pointer.starts_with('/');
-        let target = pointer
-            .split('/')
-            .skip(1)
-            .try_fold(document, step)
-            .filter(|_| is_pointer)
-            .ok_or_else(unknown)?;
+        let target = pointed_to(document, pointer).ok_or_else(unknown)?;
+
         let name = format!("{address}#{pointer}");
         self.unfolding.enter(&name)?;
-
         let schema = self.schema(address, target)?;
         self.unfolding.leave(&name, 0)?;
         Ok(schema)
@@ -97,11 +124,8 @@ impl<'a> Interpreter<'a> {
         schema.name = schema.name.or(json.text("title").map(str::to_owned));
         schema.doc = json.text("description").map(str::to_owned).or(schema.doc);
         schema.version = json.int("connect.version").or(schema.version);
-        set_parameters(
-            &mut schema,
-            json.get("connect.parameters")
-                .map_or(&[][..], Json::members),
-        );
+        let parameters = json.get("connect.parameters");
+        set_parameters(&mut schema, parameters.map_or(&[][..], Json::members));
 
         if let Some(default) = json.get("default") {
             let default = Reader::new(self.style).read(Some(&schema), default);
@@ -112,67 +136,44 @@ impl<'a> Interpreter<'a> {
         Ok(schema)
     }
 
+    /// The schema without its name, description, default and parameters.
     fn shape(&mut self, base: &str, json: &Json) -> Result<Schema> {
-        let branches = [list(json, "oneOf"), list(json, "anyOf")]
-            .into_iter()
-            .find(|branches| !branches.is_empty());
+        let branches = match list(json, "oneOf") {
+            [] => list(json, "anyOf"),
+            branches => branches,
+        };
         let has_parts = json.get("properties").is_some() || json.get("allOf").is_some();
-        if let Some(branches) = branches
-            .filter(|_| !has_parts && json.get("type").is_none_or(|name| *name == "object".into()))
-        {
-            let present = branches
-                .iter()
-                .filter(|branch| branch.text("type") != Some("null"));
-            return Ok(union(
-                present
-                    .map(|branch| self.schema(base, branch))
-                    .collect::<Result<_>>()?,
-                branches.len(),
-            ));
-        }
-
-        let names = json.get("type").map_or(&[][..], |one| {
-            if let Json::Array(all) = one {
-                all
-            } else {
-                std::slice::from_ref(one)
+        let allows_object = json.get("type").is_none_or(|name| *name == "object".into());
+        if !branches.is_empty() && !has_parts && allows_object {
+            let mut present = Vec::new();
+            for branch in branches {
+                if branch.text("type") != Some("null") {
+                    present.push(self.schema(base, branch)?);
+                }
             }
-        });
-
-        let symbols = json
-            .get("const")
-            .map_or(list(json, "enum"), std::slice::from_ref);
-        if symbols.iter().any(|symbol| symbol.as_str().is_some())
-            && symbols
-                .iter()
-                .all(|symbol| symbol.as_str().is_some() || *symbol == Json::Null)
-        {
-            let plain = Schema {
-                optional: symbols.contains(&Json::Null),
-                ..Schema::new(Type::String).with_parameter(ENUM, "")
-            };
-            let symbols = symbols
-                .iter()
-                .map(|symbol| symbol.as_str().unwrap_or(NULL_SYMBOL));
-            return Ok(symbols.fold(plain, |schema, symbol| {
-                schema.with_parameter(format!("{ENUM}.{symbol}"), symbol)
-            }));
+            return Ok(union(present, branches.len()));
         }
 
+        if let Some(schema) = enumeration(json) {
+            return Ok(schema);
+        }
+
+        let names = match json.get("type") {
+            Some(Json::Array(names)) => &names[..],
+            Some(name) => std::slice::from_ref(name),
+            None => &[],
+        };
         if names.is_empty() {
             return self.typed(base, if has_parts { "object" } else { "" }, json);
         }
 
-        let present = names
-            .iter()
-            .filter_map(Json::as_str)
-            .filter(|name| *name != "null");
-        Ok(union(
-            present
-                .map(|name| self.typed(base, name, json))
-                .collect::<Result<_>>()?,
-            names.len(),
-        ))
+        let mut present = Vec::new();
+        for name in names.iter().filter_map(Json::as_str) {
+            if name != "null" {
+                present.push(self.typed(base, name, json)?);
+            }
+        }
+        Ok(union(present, names.len()))
     }
 
     fn typed(&mut self, base: &str, name: &str, json: &Json) -> Result<Schema> {
@@ -247,14 +248,13 @@ impl<'a> Interpreter<'a> {
         fields.retain(|field| names.insert(field.name.clone()));
 
         // a struct without fields would drop all that such an object holds
-        if let Some(values) = json
-            .get("additionalProperties")
-            .filter(|values| fields.is_empty() && is_typed(values))
+        if fields.is_empty()
+            && let Some(values) = json.get("additionalProperties")
+            && is_typed(&values)
         {
-            return Ok(Schema::new(Type::Map(
-                crate::model::required(Type::String),
-                Arc::new(self.schema(base, values)?),
-            )));
+            let keys = crate::model::required(Type::String);
+            let values = Arc::new(self.schema(base, values)?);
+            return Ok(Schema::new(Type::Map(keys, values)));
         }
 
         Ok(Schema::new(Type::Struct(fields)))
@@ -273,14 +273,15 @@ fn union(mut branches: Vec<Schema>, count: usize) -> Schema {
         };
     }
 
-    let field = |(index, branch): (usize, Schema)| {
-        Field::new(format!("{ONE_OF}.field.{index}"), branch.or_null())
-    };
+    let mut fields = Vec::new();
+    for (index, branch) in branches.into_iter().enumerate() {
+        fields.push(Field::new(
+            format!("{ONE_OF}.field.{index}"),
+            branch.or_null(),
+        ));
+    }
     Schema {
         optional,
-        ..Schema::new(Type::Struct(
-            branches.into_iter().enumerate().map(field).collect(),
-        ))
-        .named(ONE_OF)
+        ..Schema::new(Type::Struct(fields)).named(ONE_OF)
     }
 }

@@ -38,17 +38,20 @@ pub fn describe(schema: &Arc<Schema>, config: &Config) -> Result<String> {
 
 struct Describer {
     style: Style,
+    /// Whether objects allow further properties.
     is_open: bool,
 }
 
 impl Describer {
     fn any(&self, schema: &Arc<Schema>) -> Result<Json<'static>> {
         let mut branches = match schema.name.as_deref() {
-            Some(ONE_OF) => (schema.fields().iter().zip(0..))
-                .map(|(field, index)| {
-                    Ok(self.required(&field.schema)?.with("connect.index", index))
-                })
-                .collect::<Result<_>>()?,
+            Some(ONE_OF) => {
+                let mut branches = Vec::new();
+                for (field, index) in schema.fields().iter().zip(0..) {
+                    branches.push(self.required(&field.schema)?.with("connect.index", index));
+                }
+                branches
+            }
             _ if schema.optional => vec![self.required(schema)?],
             _ => return self.required(schema),
         };
@@ -63,17 +66,17 @@ impl Describer {
         &self,
         fields: impl Iterator<Item = (&'a str, &'a Arc<Schema>)>,
     ) -> Result<Json<'static>> {
-        let property = |((name, schema), index): ((&str, _), i32)| {
-            Ok((
-                name.to_owned().into(),
-                self.any(schema)?.with("connect.index", index),
-            ))
-        };
-        let properties: Vec<_> = fields.zip(0..).map(property).collect::<Result<_>>()?;
-        Ok(Json::of_type("object").with_some(
-            "properties",
-            (!properties.is_empty()).then_some(Json::Object(properties)),
-        ))
+        let mut properties = Vec::new();
+        for ((name, schema), index) in fields.zip(0_i32..) {
+            let property = self.any(schema)?.with("connect.index", index);
+            properties.push((name.to_owned().into(), property));
+        }
+
+        let object = Json::of_type("object");
+        if properties.is_empty() {
+            return Ok(object);
+        }
+        Ok(object.with("properties", Json::Object(properties)))
     }
 
     fn required(&self, schema: &Arc<Schema>) -> Result<Json<'static>> {
@@ -83,18 +86,11 @@ impl Describer {
             Type::Float32 | Type::Float64 => typed("number"),
             Type::Boolean => Json::of_type("boolean"),
             Type::String if schema.parameter(ENUM).is_some() => {
-                let symbol = |(symbol, _)| {
-                    if symbol == NULL_SYMBOL {
-                        Json::Null
-                    } else {
-                        Json::from(symbol)
-                    }
-                };
-
-                Json::Object(vec![(
-                    "enum".into(),
-                    Json::Array(symbols(schema, ENUM).map(symbol).collect()),
-                )])
+                let symbols = symbols(schema, ENUM).map(|(symbol, _)| match symbol {
+                    NULL_SYMBOL => Json::Null,
+                    _ => Json::from(symbol),
+                });
+                Json::Object(vec![("enum".into(), Json::Array(symbols.collect()))])
             }
             Type::String => Json::of_type("string"),
             Type::Bytes if self.style.numeric_decimals && Logical::of(schema).is_some() => {
@@ -105,21 +101,23 @@ impl Describer {
             Type::Map(keys, values) if self.style.is_object(keys) => {
                 typed("object").with("additionalProperties", self.any(values)?)
             }
-            Type::Map(keys, values) => typed("array").with(
-                "items",
-                self.object([("key", keys), ("value", values)].into_iter())?,
-            ),
-            Type::Struct(fields) => (self
-                .object(fields.iter().map(|field| (&*field.name, &field.schema)))?)
-            .with_some("additionalProperties", (!self.is_open).then_some(false)),
+            Type::Map(keys, values) => {
+                let entry = self.object([("key", keys), ("value", values)].into_iter())?;
+                typed("array").with("items", entry)
+            }
+            Type::Struct(fields) => {
+                let fields = fields.iter().map(|field| (&*field.name, &field.schema));
+                let object = self.object(fields)?;
+                if self.is_open {
+                    object
+                } else {
+                    object.with("additionalProperties", false)
+                }
+            }
         };
 
-        let parameters: Vec<_> = schema
-            .parameters
-            .iter()
-            .filter(|(name, _)| !name.starts_with(NAMESPACE))
-            .cloned()
-            .collect();
+        let mut parameters = schema.parameters.clone();
+        parameters.retain(|(name, _)| !name.starts_with(NAMESPACE));
         let default = schema
             .default
             .as_ref()
@@ -138,11 +136,8 @@ struct Validator(Option<milena_schema::Schema>);
 
 impl Validator {
     fn new(schema: &milena_schema::Schema, config: &Config) -> Validator {
-        Validator(
-            config
-                .flag("json.fail.invalid.schema")
-                .then(|| schema.clone()),
-        )
+        let validates = config.flag("json.fail.invalid.schema");
+        Validator(validates.then(|| schema.clone()))
     }
 
     fn check(&self, payload: &[u8]) -> Result<()> {
@@ -164,9 +159,8 @@ impl JsonWriter {
         schema: Option<&Arc<Schema>>,
         config: &Config,
     ) -> JsonWriter {
-        let plan = schema.map(|schema| Plan::new(schema, style(config)));
         JsonWriter {
-            plan,
+            plan: schema.map(|schema| Plan::new(schema, style(config))),
             validator: Validator::new(registered, config),
         }
     }
@@ -224,8 +218,8 @@ impl Reader for JsonReader {
 
     fn read(&mut self, payload: &[u8]) -> Result<Data> {
         self.validator.check(payload)?;
-        let value = json::Reader::new(self.style)
-            .read(Some(&self.schema), &json::parse(utf8(payload)?)?)?;
+        let document = json::parse(utf8(payload)?)?;
+        let value = json::Reader::new(self.style).read(Some(&self.schema), &document)?;
         Ok(Data::new(&self.schema, value))
     }
 }

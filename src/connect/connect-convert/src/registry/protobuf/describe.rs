@@ -25,22 +25,7 @@ const WRAPPER_OPTIONS: [&str; 7] = [
 /// The text of the file, and the full name of the message.
 pub fn describe(schema: &Schema, config: &Config) -> Result<(String, Option<String>)> {
     if !matches!(schema.kind, Type::Struct(_)) {
-        let (Some(wrapper), None) = (scalar(schema).and_then(wrapper), Logical::of(schema)) else {
-            refuse!(
-                "a Protobuf record must be a struct or a primitive value without a logical type"
-            );
-        };
-
-        let options = WRAPPER_OPTIONS
-            .map(|option| format!("option {option};\n"))
-            .concat();
-        let messages = WRAPPERS
-            .map(|(name, of)| format!("message {name} {{ {of} value = 1; }}\n"))
-            .concat();
-        return Ok((
-            format!("syntax = \"proto3\";\npackage google.protobuf;\n{options}{messages}"),
-            Some(wrapper),
-        ));
+        return describe_wrapper(schema);
     }
 
     let mut file = File {
@@ -51,42 +36,48 @@ pub fn describe(schema: &Schema, config: &Config) -> Result<(String, Option<Stri
         unnamed: 0,
     };
 
-    let mut parts = schema
-        .name
-        .as_deref()
-        .unwrap_or("")
-        .rsplit('.')
-        .skip(1)
-        .map(|part| file.checked(part));
-    let package = parts.try_fold(String::new(), |inner, part| {
-        part.map(|part| format!("{part}.{inner}"))
-    })?;
+    // The package is the name without its last part. It ends with a dot, unless it is empty.
+    let full_name = schema.name.as_deref().unwrap_or("");
+    let mut package = String::new();
+    for part in full_name.rsplit('.').skip(1) {
+        package = format!("{}.{package}", file.checked(part)?);
+    }
 
     let name = file.simple_name(schema.name.as_deref())?;
-    let message = file.message(
-        &name,
-        schema
-            .fields()
-            .iter()
-            .map(|field| (&*field.name, &*field.schema)),
-        true,
-    )?;
-
-    let declaration = package
-        .strip_suffix('.')
-        .map(|package| format!("package {package};\n"))
-        .unwrap_or_default();
-    let imports: String = file
-        .imports
+    let fields = schema
+        .fields()
         .iter()
-        .map(|import| format!("import \"{import}.proto\";\n"))
-        .collect();
-    Ok((
-        format!("syntax = \"proto3\";\n{declaration}{imports}{message}"),
-        Some(package + &name),
-    ))
+        .map(|field| (&*field.name, &*field.schema));
+    let message = file.message(&name, fields, true)?;
+
+    let mut text = "syntax = \"proto3\";\n".to_owned();
+    if let Some(package) = package.strip_suffix('.') {
+        text += &format!("package {package};\n");
+    }
+    for import in &file.imports {
+        text += &format!("import \"{import}.proto\";\n");
+    }
+    text += &message;
+    Ok((text, Some(package + &name)))
 }
 
+/// A primitive value is written as a message of `google/protobuf/wrappers.proto`.
+fn describe_wrapper(schema: &Schema) -> Result<(String, Option<String>)> {
+    let (Some(wrapper), None) = (scalar(schema).and_then(wrapper), Logical::of(schema)) else {
+        refuse!("a Protobuf record must be a struct or a primitive value without a logical type");
+    };
+
+    let mut text = "syntax = \"proto3\";\npackage google.protobuf;\n".to_owned();
+    for option in WRAPPER_OPTIONS {
+        text += &format!("option {option};\n");
+    }
+    for (name, value_type) in WRAPPERS {
+        text += &format!("message {name} {{ {value_type} value = 1; }}\n");
+    }
+    Ok((text, Some(wrapper)))
+}
+
+/// The name of the Protobuf type, unless that is a container.
 fn scalar(schema: &Schema) -> Option<&str> {
     const KINDS: [&str; 8] = [
         "sint32", "sfixed32", "uint32", "fixed32", "uint64", "sint64", "fixed64", "sfixed64",
@@ -104,6 +95,7 @@ fn scalar(schema: &Schema) -> Option<&str> {
     })
 }
 
+/// The full name of the wrapper message for a scalar type.
 fn wrapper(scalar: &str) -> Option<String> {
     let plain = scalar
         .replace("sfixed", "int")
@@ -148,12 +140,11 @@ impl File {
         let is_plain = name
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-        if !is_plain
-            || name
-                .bytes()
-                .next()
-                .is_none_or(|first| first.is_ascii_digit())
-        {
+        let has_valid_start = name
+            .bytes()
+            .next()
+            .is_some_and(|first| !first.is_ascii_digit());
+        if !is_plain || !has_valid_start {
             refuse!("`{name}` is not a valid name in Protobuf; set `{SCRUB}`");
         }
 
@@ -177,6 +168,7 @@ impl File {
         name.to_owned()
     }
 
+    /// The text of a message. `is_struct` is false for the entry of a map.
     fn message<'a>(
         &mut self,
         name: &str,
@@ -186,16 +178,17 @@ impl File {
         let mut body = String::new();
         let mut nested = Nested::default();
 
+        // A field that was read from Protobuf keeps its number. The others are counted from 1.
         let mut counted = 0;
         let mut tag = |schema: &Schema| {
-            schema
-                .parameter(TAG)
-                .and_then(|tag| tag.parse().ok())
-                .filter(|_| is_struct)
-                .unwrap_or_else(|| {
-                    counted += 1;
-                    counted
-                })
+            if is_struct
+                && let Some(tag) = schema.parameter(TAG)
+                && let Ok(tag) = tag.parse()
+            {
+                return tag;
+            }
+            counted += 1;
+            counted
         };
 
         for (name, schema) in fields {
@@ -206,20 +199,15 @@ impl File {
                     _ if self.marks_optional && schema.optional && is_struct => "optional ",
                     _ => "",
                 };
-                body += &(label.to_owned()
-                    + &self.field(name, schema, number, self.wraps_optional, &mut nested)?);
+                body += label;
+                body += &self.field(name, schema, number, self.wraps_optional, &mut nested)?;
                 continue;
             };
 
             body += &format!("oneof {} {{\n", self.simple_name(Some(union))?);
             for field in schema.fields() {
-                body += &self.field(
-                    &field.name,
-                    &field.schema,
-                    tag(&field.schema),
-                    false,
-                    &mut nested,
-                )?;
+                let number = tag(&field.schema);
+                body += &self.field(&field.name, &field.schema, number, false, &mut nested)?;
             }
 
             body += "}\n";
@@ -244,7 +232,7 @@ impl File {
         };
 
         let mut parameters = Vec::new();
-        let of = match (Logical::of(schema), scalar(schema)) {
+        let field_type = match (Logical::of(schema), scalar(schema)) {
             (Some(Logical::Decimal(scale)), _) => {
                 let precision = schema
                     .parameter(PRECISION)
@@ -261,9 +249,13 @@ impl File {
                     parameters.push(("connect.type", type_name(&schema.kind).to_owned()));
                 }
 
-                match wrapper(scalar).filter(|_| wraps && schema.optional) {
-                    Some(wrapper) => self.import("google/protobuf/wrappers", &wrapper),
-                    None => scalar.to_owned(),
+                if wraps
+                    && schema.optional
+                    && let Some(wrapper) = wrapper(scalar)
+                {
+                    self.import("google/protobuf/wrappers", &wrapper)
+                } else {
+                    scalar.to_owned()
                 }
             }
             _ => self.declare(&name, schema, nested)?,
@@ -282,7 +274,7 @@ impl File {
                 parameters.join(", ")
             )
         };
-        Ok(format!("{of} {name} = {tag}{options};\n"))
+        Ok(format!("{field_type} {name} = {tag}{options};\n"))
     }
 
     /// Adds the message or enum of a field, and returns its name.
@@ -308,28 +300,26 @@ impl File {
             return Ok(name);
         }
 
-        nested.text += &match &schema.kind {
-            Type::Map(keys, values) => self.message(
-                &name,
-                [("key", &**keys), ("value", values)].into_iter(),
-                false,
-            )?,
-            Type::Struct(fields) => self.message(
-                &name,
-                fields.iter().map(|field| (&*field.name, &*field.schema)),
-                true,
-            )?,
+        let text = match &schema.kind {
+            Type::Map(keys, values) => {
+                let fields = [("key", &**keys), ("value", &**values)];
+                self.message(&name, fields.into_iter(), false)?
+            }
+            Type::Struct(fields) => {
+                let fields = fields.iter().map(|field| (&*field.name, &*field.schema));
+                self.message(&name, fields, true)?
+            }
             _ => {
-                let numbered = symbols(schema, ENUM)
-                    .filter_map(|(symbol, number)| Some((symbol, number.parse::<i32>().ok()?)));
-                let values = numbered
-                    .map(|(symbol, number)| Ok(format!("{} = {number};\n", self.checked(symbol)?)));
-                format!(
-                    "enum {name} {{\n{}}}\n",
-                    values.collect::<Result<String>>()?
-                )
+                let mut values = String::new();
+                for (symbol, number) in symbols(schema, ENUM) {
+                    if let Ok(number) = number.parse::<i32>() {
+                        values += &format!("{} = {number};\n", self.checked(symbol)?);
+                    }
+                }
+                format!("enum {name} {{\n{values}}}\n")
             }
         };
+        nested.text += &text;
 
         Ok(name)
     }

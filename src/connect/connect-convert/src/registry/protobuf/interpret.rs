@@ -39,21 +39,19 @@ pub fn unions(message: &MessageDescriptor) -> impl Iterator<Item = OneofDescript
     message.oneofs().filter(|oneof| !oneof.is_synthetic())
 }
 
-/// In the order of the file.
+/// The fields outside of [`unions`], in the order of the file.
 pub fn plain_fields(message: &MessageDescriptor) -> Vec<FieldDescriptor> {
-    let declared = message
-        .descriptor_proto()
-        .field
-        .iter()
-        .filter_map(|field| message.get_field_by_name(field.name()));
-
-    declared
-        .filter(|field| {
-            field
+    let mut fields = Vec::new();
+    for declared in &message.descriptor_proto().field {
+        if let Some(field) = message.get_field_by_name(declared.name())
+            && field
                 .containing_oneof()
                 .is_none_or(|oneof| oneof.is_synthetic())
-        })
-        .collect()
+        {
+            fields.push(field);
+        }
+    }
+    fields
 }
 
 /// The `endless` types are written out only where `outline` has a message. Elsewhere they are
@@ -64,12 +62,12 @@ pub fn interpret(
     endless: &BTreeSet<String>,
     outline: &Outline,
 ) -> Result<Schema> {
-    Interpreter {
+    let mut interpreter = Interpreter {
         options,
         endless,
         unfolding: Unfolding::default(),
-    }
-    .message(message, Some(outline))
+    };
+    interpreter.message(message, Some(outline))
 }
 
 struct Interpreter<'e> {
@@ -107,24 +105,20 @@ impl Interpreter<'_> {
         self.unfolding.enter("")?;
         let mut fields = Vec::new();
         for (index, oneof) in unions(message).enumerate() {
-            let members = oneof.fields().map(|field| {
-                Ok(Field::new(
-                    field.name(),
-                    self.field(&field, outline)?.or_null(),
-                ))
-            });
-            let schema = Schema::new(Type::Struct(members.collect::<Result<_>>()?));
+            let mut members = Vec::new();
+            for field in oneof.fields() {
+                let schema = self.field(&field, outline)?.or_null();
+                members.push(Field::new(field.name(), schema));
+            }
+            let union_name = format!("{UNION}{}", self.name(oneof.full_name()));
+            let schema = Schema::new(Type::Struct(members)).named(union_name);
+
             let name = if self.options.numbers_unions {
                 format!("{}_{index}", oneof.name())
             } else {
                 oneof.name().into()
             };
-            fields.push(Field::new(
-                name,
-                schema
-                    .named(format!("{UNION}{}", self.name(oneof.full_name())))
-                    .or_null(),
-            ));
+            fields.push(Field::new(name, schema.or_null()));
         }
 
         for field in plain_fields(message) {
@@ -139,123 +133,113 @@ impl Interpreter<'_> {
     /// `parent` is the outline of the message that has the field.
     fn field(&mut self, field: &FieldDescriptor, parent: Option<&Outline>) -> Result<Schema> {
         self.unfolding.enter("")?;
-        let mut schema = self.single(
-            field,
-            parent.and_then(|parent| parent.field(field.number())),
-        )?;
+        let outline = parent.and_then(|parent| parent.field(field.number()));
+        let mut schema = self.single(field, outline)?;
         let bytes = own_weight(&schema);
         if field.is_list() && !matches!(schema.kind, Type::Map(..)) {
             schema = Schema::new(Type::Array(Arc::new(schema.or_null()))).or_null();
         }
 
-        let Options {
-            marks_optional,
-            wraps_optional,
-            ..
-        } = self.options;
-        schema.optional |= field.supports_presence() || !(marks_optional || wraps_optional);
+        let keeps_null = self.options.marks_optional || self.options.wraps_optional;
+        schema.optional |= field.supports_presence() || !keeps_null;
         self.unfolding.leave("", bytes)?;
         Ok(schema.with_parameter(TAG, field.number().to_string()))
     }
 
+    /// The schema of one value of `field`, which may be a list.
     fn single(&mut self, field: &FieldDescriptor, outline: Option<&Outline>) -> Result<Schema> {
         let kind = field.kind();
-        let schema = match &kind {
-            Kind::Enum(of) => {
-                let plain = Schema::new(Type::String)
-                    .named(self.name(of.full_name()))
-                    .with_parameter(ENUM, of.name());
-                let values = of.enum_descriptor_proto().value.iter();
-                values.fold(plain, |schema, value| {
-                    schema.with_parameter(
-                        format!("{ENUM}.{}", value.name()),
-                        value.number().to_string(),
-                    )
-                })
+        match &kind {
+            Kind::Enum(descriptor) => {
+                let mut schema = Schema::new(Type::String)
+                    .named(self.name(descriptor.full_name()))
+                    .with_parameter(ENUM, descriptor.name());
+                for value in &descriptor.enum_descriptor_proto().value {
+                    let parameter = format!("{ENUM}.{}", value.name());
+                    schema = schema.with_parameter(parameter, value.number().to_string());
+                }
+                Ok(schema.or_null())
             }
-            Kind::Message(of) => self.nested(field, of, outline)?,
+            Kind::Message(descriptor) => Ok(self.nested(field, descriptor, outline)?.or_null()),
             _ => {
-                let schema = Schema::new(
-                    match (&kind, field_parameter(field, "connect.type").as_deref()) {
-                        (Kind::Int32, Some("int8")) => Type::Int8,
-                        (Kind::Int32, Some("int16")) => Type::Int16,
-                        _ => scalar(&kind).unwrap_or(Type::Bytes),
-                    },
-                );
+                let connect_type = field_parameter(field, "connect.type");
+                let mut schema = Schema::new(match (&kind, connect_type.as_deref()) {
+                    (Kind::Int32, Some("int8")) => Type::Int8,
+                    (Kind::Int32, Some("int16")) => Type::Int16,
+                    _ => scalar(&kind).unwrap_or(Type::Bytes),
+                });
+
+                // The parameter keeps the encoding of an integer such as `sint32`.
                 let is_special = matches!(schema.kind, Type::Int32 | Type::Int64)
                     && !matches!(kind, Kind::Int32 | Kind::Int64);
-                return Ok(if is_special {
-                    schema.with_parameter(TYPE, format!("{kind:?}"))
-                } else {
-                    schema
-                });
+                if is_special {
+                    schema = schema.with_parameter(TYPE, format!("{kind:?}"));
+                }
+                Ok(schema)
             }
-        };
-        Ok(schema.or_null())
+        }
     }
 
+    /// The schema of a field whose type is `message`: a logical type, a map or a struct.
     fn nested(
         &mut self,
         field: &FieldDescriptor,
-        of: &MessageDescriptor,
+        message: &MessageDescriptor,
         outline: Option<&Outline>,
     ) -> Result<Schema> {
-        let entry: Vec<_> = of.fields().take(3).collect();
-        Ok(
-            match (
-                of.full_name(),
-                &entry[..],
-                of.full_name().strip_suffix("Entry"),
-            ) {
-                (DECIMAL, ..) => {
-                    let schema = Schema::decimal(
-                        field_parameter(field, "scale")
-                            .and_then(|scale| scale.parse().ok())
-                            .unwrap_or(0),
-                    );
-                    field_parameter(field, "precision")
-                        .into_iter()
-                        .fold(schema, |schema, digits| {
-                            schema.with_parameter(PRECISION, digits)
-                        })
-                }
-                (DATE, ..) => Logical::Date.schema(),
-                (TIME, ..) => Logical::Time.schema(),
-                (TIMESTAMP, ..) => Logical::Timestamp.schema(),
-                (_, [key, value], Some(name))
-                    if (field.is_list() || field.is_map())
-                        && (key.name(), value.name()) == ("key", "value") =>
-                {
-                    // an entry whose value is a list of the same entries would never end
-                    let is_list = |part: &FieldDescriptor| part.is_list() || part.is_map();
-                    if outline.is_none()
-                        && self.endless.contains(of.full_name())
-                        && (is_list(key) || is_list(value))
-                    {
-                        return self.message(of, None);
-                    }
+        match message.full_name() {
+            DECIMAL => return Ok(decimal(field)),
+            DATE => return Ok(Logical::Date.schema()),
+            TIME => return Ok(Logical::Time.schema()),
+            TIMESTAMP => return Ok(Logical::Timestamp.schema()),
+            _ => {}
+        }
 
-                    let kind = Type::Map(
-                        Arc::new(self.field(key, outline)?),
-                        Arc::new(self.field(value, outline)?),
-                    );
-                    Schema::new(kind).named(snake_case(self.name(name)))
-                }
-                _ => self.message(of, outline)?,
-            },
-        )
+        let is_repeated = |field: &FieldDescriptor| field.is_list() || field.is_map();
+        let parts: Vec<_> = message.fields().take(3).collect();
+        if is_repeated(field)
+            && let Some(name) = message.full_name().strip_suffix("Entry")
+            && let [key, value] = &parts[..]
+            && key.name() == "key"
+            && value.name() == "value"
+        {
+            // An entry whose value is a list of the same entries would never end.
+            let is_endless = outline.is_none() && self.endless.contains(message.full_name());
+            if is_endless && (is_repeated(key) || is_repeated(value)) {
+                return self.message(message, None);
+            }
+
+            let keys = Arc::new(self.field(key, outline)?);
+            let values = Arc::new(self.field(value, outline)?);
+            return Ok(Schema::new(Type::Map(keys, values)).named(snake_case(self.name(name))));
+        }
+
+        self.message(message, outline)
+    }
+}
+
+fn decimal(field: &FieldDescriptor) -> Schema {
+    let scale = field_parameter(field, "scale").and_then(|scale| scale.parse().ok());
+    let schema = Schema::decimal(scale.unwrap_or(0));
+    match field_parameter(field, "precision") {
+        Some(digits) => schema.with_parameter(PRECISION, digits),
+        None => schema,
     }
 }
 
 /// Only the part after the last dot changes.
 fn snake_case(name: &str) -> String {
     let start = name.rfind('.').map_or(0, |dot| dot + 1);
-    let letter = |(index, next): (usize, char)| match next.is_ascii_uppercase() && index >= start {
-        true if index > start => format!("_{}", next.to_ascii_lowercase()),
-        true => next.to_ascii_lowercase().to_string(),
-        false => next.to_string(),
-    };
-    name.char_indices().map(letter).collect()
+    let (package, simple) = name.split_at(start);
+
+    let mut result = package.to_owned();
+    for (index, character) in simple.char_indices() {
+        if index > 0 && character.is_ascii_uppercase() {
+            result.push('_');
+        }
+        result.push(character.to_ascii_lowercase());
+    }
+    result
 }
 
 fn scalar(kind: &Kind) -> Option<Type> {

@@ -48,37 +48,39 @@ impl ProtobufReader {
     }
 
     fn schema(&mut self, record: &DynamicMessage) -> Result<Arc<Schema>> {
-        let of = record.descriptor();
-        let known = self.schemas.get(of.full_name());
+        let descriptor = record.descriptor();
+        let known = self.schemas.get(descriptor.full_name());
         let endless = match known {
             Some(known) => known.endless.clone(),
-            None => Arc::new(endless_types(&of)?),
+            None => Arc::new(endless_types(&descriptor)?),
         };
         let outline = if endless.is_empty() {
             Outline::default()
         } else {
             Outline::of(record)
         };
-        if let Some(known) = known.filter(|known| known.outline == outline) {
+        if let Some(known) = known
+            && known.outline == outline
+        {
             return Ok(known.schema.clone());
         }
 
-        let schema = interpret(&of, self.options, &endless, &outline)?;
+        let schema = interpret(&descriptor, self.options, &endless, &outline)?;
         let schema = Arc::new(Schema {
             version: self.version,
             ..schema
         });
+
         if self.schemas.len() >= SCHEMAS_MAX {
             self.schemas.clear();
         }
-        self.schemas.insert(
-            of.full_name().to_owned(),
-            Known {
-                schema: schema.clone(),
-                endless,
-                outline,
-            },
-        );
+        let known = Known {
+            schema: schema.clone(),
+            endless,
+            outline,
+        };
+        self.schemas
+            .insert(descriptor.full_name().to_owned(), known);
         Ok(schema)
     }
 }
@@ -92,17 +94,16 @@ impl Reader for ProtobufReader {
     }
 
     fn read(&mut self, mut payload: &[u8]) -> Result<Data> {
-        let of = self
+        let descriptor = self
             .file
             .message(&mut payload)
             .map_err(|error| Error::Data(error.to_string()))?;
-        let decoded =
-            DynamicMessage::decode(of, payload).map_err(|error| Error::Data(error.to_string()))?;
+        let decoded = DynamicMessage::decode(descriptor, payload)
+            .map_err(|error| Error::Data(error.to_string()))?;
+
         let schema = self.schema(&decoded)?;
-        Ok(Data::new(
-            &schema,
-            message(&schema, &decoded, &mut Budget::default())?,
-        ))
+        let value = message(&schema, &decoded, &mut Budget::default())?;
+        Ok(Data::new(&schema, value))
     }
 }
 
@@ -111,27 +112,28 @@ fn message(schema: &Schema, message: &DynamicMessage, budget: &mut Budget) -> Re
         return logical_value(logical, message);
     }
 
-    let of = message.descriptor();
+    let descriptor = message.descriptor();
     let Type::Struct(fields) = &schema.kind else {
-        // a wrapper
-        return of
-            .get_field(1)
-            .map_or(Ok(Value::Null), |own| field(schema, message, &own, budget));
+        // The message is a wrapper, and stands for its only field.
+        return match descriptor.get_field(1) {
+            Some(inner) => field(schema, message, &inner, budget),
+            None => Ok(Value::Null),
+        };
     };
 
-    let named = |target: &Field, own: FieldDescriptor, budget: &mut Budget| {
-        field(&target.schema, message, &own, budget).map_err(|error| in_field(&target.name, error))
+    let read_field = |target: &Field, source: FieldDescriptor, budget: &mut Budget| {
+        field(&target.schema, message, &source, budget)
+            .map_err(|error| in_field(&target.name, error))
     };
 
-    let (mut fields, mut values) = (fields.iter(), Vec::with_capacity(fields.len()));
-    for (oneof, union) in unions(&of).zip(&mut fields) {
-        let members = union
-            .schema
-            .fields()
-            .iter()
-            .zip(oneof.fields())
-            .map(|(target, own)| named(target, own, budget));
-        let members: Vec<_> = members.collect::<Result<_>>()?;
+    let mut values = Vec::with_capacity(fields.len());
+    let mut targets = fields.iter();
+    for (oneof, union) in unions(&descriptor).zip(&mut targets) {
+        let mut members = Vec::new();
+        for (target, source) in union.schema.fields().iter().zip(oneof.fields()) {
+            members.push(read_field(target, source, budget)?);
+        }
+
         values.push(if members.iter().all(|member| *member == Value::Null) {
             Value::Null
         } else {
@@ -139,8 +141,8 @@ fn message(schema: &Schema, message: &DynamicMessage, budget: &mut Budget) -> Re
         });
     }
 
-    for (own, target) in plain_fields(&of).into_iter().zip(fields) {
-        values.push(named(target, own, budget)?);
+    for (source, target) in plain_fields(&descriptor).into_iter().zip(targets) {
+        values.push(read_field(target, source, budget)?);
     }
 
     Ok(Value::Struct(values))
@@ -160,51 +162,47 @@ fn field(
     value(schema, &field.kind(), &message.get_field(field), budget)
 }
 
-fn value(schema: &Schema, kind: &Kind, own: &Proto, budget: &mut Budget) -> Result<Value> {
-    Ok(match (own, &schema.kind, kind) {
-        (Proto::List(items), Type::Array(of), _) => Value::Array(
-            items
-                .iter()
-                .map(|item| value(of, kind, item, budget))
-                .collect::<Result<_>>()?,
-        ),
-        (Proto::List(entries), Type::Map(keys, values), Kind::Message(of)) => {
+fn value(schema: &Schema, kind: &Kind, proto: &Proto, budget: &mut Budget) -> Result<Value> {
+    Ok(match (proto, &schema.kind, kind) {
+        (Proto::List(items), Type::Array(item_schema), _) => {
+            let mut values = Vec::with_capacity(items.len());
+            for item in items {
+                values.push(value(item_schema, kind, item, budget)?);
+            }
+            Value::Array(values)
+        }
+        (Proto::List(entries), Type::Map(keys, values), Kind::Message(entry_type)) => {
             let mut pairs = Vec::new();
             for entry in entries.iter().filter_map(Proto::as_message) {
-                let mut parts = of
-                    .fields()
-                    .zip([keys, values])
-                    .map(|(own, schema)| field(schema, entry, &own, budget));
-                let mut next = || parts.next().unwrap_or(Ok(Value::Null));
-                pairs.push((next()?, next()?));
+                let mut parts = entry_type.fields();
+                let mut read_part = |schema: &Schema| match parts.next() {
+                    Some(part) => field(schema, entry, &part, budget),
+                    None => Ok(Value::Null),
+                };
+                pairs.push((read_part(keys)?, read_part(values)?));
             }
 
             Value::Map(pairs)
         }
-        (Proto::Map(entries), Type::Map(keys, values), Kind::Message(of)) => {
-            let key_kind = of.map_entry_key_field().kind();
-            let value_kind = of.map_entry_value_field().kind();
+        (Proto::Map(entries), Type::Map(keys, values), Kind::Message(entry_type)) => {
+            let key_kind = entry_type.map_entry_key_field().kind();
+            let value_kind = entry_type.map_entry_value_field().kind();
 
-            // the library keeps them in hash order
-            let sorted =
-                entries
-                    .iter()
-                    .collect::<BTreeMap<_, _>>()
-                    .into_iter()
-                    .map(|(key, own)| {
-                        Ok((
-                            value(keys, &key_kind, &key.clone().into(), budget)?,
-                            value(values, &value_kind, own, budget)?,
-                        ))
-                    });
-            Value::Map(sorted.collect::<Result<_>>()?)
+            // The library keeps the entries in hash order, which differs from run to run.
+            let sorted: BTreeMap<_, _> = entries.iter().collect();
+            let mut pairs = Vec::with_capacity(sorted.len());
+            for (key, item) in sorted {
+                let key = value(keys, &key_kind, &key.clone().into(), budget)?;
+                pairs.push((key, value(values, &value_kind, item, budget)?));
+            }
+            Value::Map(pairs)
         }
         (Proto::Message(inner), ..) => message(schema, inner, budget)?,
-        (Proto::EnumNumber(number), _, Kind::Enum(of)) => {
-            let unknown = || format!("UNKNOWN_ENUM_VALUE_{}_{number}", of.name());
-            let symbol = of
-                .get_value(*number)
-                .map_or_else(unknown, |found| found.name().to_owned());
+        (Proto::EnumNumber(number), _, Kind::Enum(descriptor)) => {
+            let symbol = match descriptor.get_value(*number) {
+                Some(found) => found.name().to_owned(),
+                None => format!("UNKNOWN_ENUM_VALUE_{}_{number}", descriptor.name()),
+            };
             budget.spend(symbol.len())?;
             Value::String(symbol)
         }
@@ -223,14 +221,14 @@ fn value(schema: &Schema, kind: &Kind, own: &Proto, budget: &mut Budget) -> Resu
 }
 
 fn logical_value(logical: Logical, message: &DynamicMessage) -> Result<Value> {
-    let small = |number| {
+    let int32 = |number| {
         message
             .get_field_by_number(number)
             .and_then(|value| value.as_i32())
             .unwrap_or(0)
     };
     let first = message.get_field_by_number(1);
-    let part = |number| i64::from(small(number));
+    let part = |number| i64::from(int32(number));
 
     match logical {
         Logical::Decimal(scale) => {
@@ -238,26 +236,27 @@ fn logical_value(logical: Logical, message: &DynamicMessage) -> Result<Value> {
                 .as_ref()
                 .and_then(|value| value.as_bytes())
                 .filter(|bytes| !bytes.is_empty());
-            let decimal = Decimal::from_bytes(unscaled.map_or(&[0], |bytes| bytes), small(3))?;
+            let decimal = Decimal::from_bytes(unscaled.map_or(&[0], |bytes| bytes), int32(3))?;
             Ok(Value::Bytes(decimal.rescaled(scale)?.to_bytes()))
         }
-        Logical::Date if !(1..=12).contains(&part(2)) || !(1..=31).contains(&part(3)) => {
-            refuse!("the date lacks a valid month or day")
+        Logical::Date => {
+            let [year, month, day] = [1, 2, 3].map(part);
+            if !(1..=12).contains(&month) || !(1..=31).contains(&day) {
+                refuse!("the date lacks a valid month or day");
+            }
+            let days = Calendar::JulianGregorian.days_of(year, month, day);
+            integer_as(&Type::Int32, days)
         }
-        Logical::Date => integer_as(
-            &Type::Int32,
-            Calendar::JulianGregorian.days_of(part(1), part(2), part(3)),
-        ),
-        Logical::Time => integer_as(
-            &Type::Int32,
-            ((part(1) * 60 + part(2)) * 60 + part(3)) * 1000 + part(4) / 1_000_000,
-        ),
+        Logical::Time => {
+            let [hours, minutes, seconds, nanos] = [1, 2, 3, 4].map(part);
+            let millis = ((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos / 1_000_000;
+            integer_as(&Type::Int32, millis)
+        }
         Logical::Timestamp => {
             let seconds = first.and_then(|value| value.as_i64()).unwrap_or(0);
-            match seconds
-                .checked_mul(1000)
-                .and_then(|millis| millis.checked_add(part(2) / 1_000_000))
-            {
+            let nanos = part(2);
+            let millis = seconds.checked_mul(1000);
+            match millis.and_then(|millis| millis.checked_add(nanos / 1_000_000)) {
                 Some(millis) => Ok(Value::Int64(millis)),
                 None => refuse!("the timestamp is out of range"),
             }

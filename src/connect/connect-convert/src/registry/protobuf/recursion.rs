@@ -19,13 +19,12 @@ const MAP_VALUE: u32 = 2;
 pub fn endless_types(message: &MessageDescriptor) -> Result<BTreeSet<String>> {
     let mut is_endless = BTreeMap::new();
     visit(message, &mut is_endless, 0)?;
-    Ok(is_endless
-        .into_iter()
-        .filter(|(_, is_endless)| *is_endless)
-        .map(|(name, _)| name)
-        .collect())
+
+    is_endless.retain(|_, is_endless| *is_endless);
+    Ok(is_endless.into_keys().collect())
 }
 
+/// Returns whether `message` is endless, and notes that in `known` for each type that it meets.
 fn visit(
     message: &MessageDescriptor,
     known: &mut BTreeMap<String, bool>,

@@ -33,7 +33,12 @@ impl Writer for ProtobufWriter {
     }
 }
 
-type Part<'a> = (FieldDescriptor, Option<&'a Schema>, &'a Value);
+/// A field of a message, and what is written into it.
+struct Part<'a> {
+    field: FieldDescriptor,
+    schema: Option<&'a Schema>,
+    value: &'a Value,
+}
 
 impl ProtobufWriter {
     /// Writes the file's message `name`, or else its first.
@@ -42,10 +47,10 @@ impl ProtobufWriter {
         name: Option<&str>,
         config: &Config,
     ) -> Result<ProtobufWriter> {
-        let Some((message, prefix)) = schema
+        let found = schema
             .find_message(name)
-            .or_else(|| schema.find_message(None))
-        else {
+            .or_else(|| schema.find_message(None));
+        let Some((message, prefix)) = found else {
             refuse!("the record's message indexes name no message of the schema");
         };
 
@@ -59,74 +64,97 @@ impl ProtobufWriter {
 
     fn message(
         &self,
-        of: &MessageDescriptor,
+        message: &MessageDescriptor,
         schema: Option<&Schema>,
         value: &Value,
         out: &mut Vec<u8>,
     ) -> Result<()> {
-        let mut parts = Vec::new();
-        let owned = logical_parts(of.full_name(), schema.and_then(Logical::of), value)?;
+        let logical_values =
+            logical_parts(message.full_name(), schema.and_then(Logical::of), value)?;
 
-        match (value, schema) {
-            _ if !owned.is_empty() => parts.extend(
-                of.fields()
-                    .zip(&owned)
-                    .map(|(field, value)| (field, None, value)),
-            ),
-            (Value::Struct(values), Some(schema)) => self.collect(of, schema, values, &mut parts),
-            (Value::Map(entries), _) => {
-                parts.extend(entries.iter().filter_map(|(key, value)| match key {
-                    Value::String(name) => {
-                        Some((self.field_of(of, name)?, entry_schemas(schema).1, value))
-                    }
-                    _ => None,
-                }))
+        let mut parts = Vec::new();
+        if !logical_values.is_empty() {
+            for (field, value) in message.fields().zip(&logical_values) {
+                parts.push(Part {
+                    field,
+                    schema: None,
+                    value,
+                });
             }
-            _ if is_wrapper(of.full_name()) => {
-                parts.extend(of.fields().map(|field| (field, None, value)))
+        } else if let Value::Struct(values) = value
+            && let Some(schema) = schema
+        {
+            self.collect(message, schema, values, &mut parts);
+        } else if let Value::Map(entries) = value {
+            let (_, schema) = entry_schemas(schema);
+            for (key, value) in entries {
+                if let Value::String(name) = key
+                    && let Some(field) = self.field_of(message, name)
+                {
+                    parts.push(Part {
+                        field,
+                        schema,
+                        value,
+                    });
+                }
             }
-            _ => refuse!(
+        } else if is_wrapper(message.full_name()) {
+            for field in message.fields() {
+                parts.push(Part {
+                    field,
+                    schema: None,
+                    value,
+                });
+            }
+        } else {
+            refuse!(
                 "the Protobuf type is {}, but the value is {}",
-                of.full_name(),
+                message.full_name(),
                 value_name(value)
-            ),
+            );
         }
 
-        parts.sort_by_key(|(field, ..)| field.number());
-        parts.into_iter().try_for_each(|(field, schema, value)| {
-            self.field(&field, schema, value, out)
-                .map_err(|error| in_field(field.name(), error))
-        })
+        parts.sort_by_key(|part| part.field.number());
+        for part in parts {
+            self.field(&part.field, part.schema, part.value, out)
+                .map_err(|error| in_field(part.field.name(), error))?;
+        }
+        Ok(())
     }
 
-    fn field_of(&self, of: &MessageDescriptor, name: &str) -> Option<FieldDescriptor> {
-        of.get_field_by_name(&identifier(name, self.scrubs))
+    fn field_of(&self, message: &MessageDescriptor, name: &str) -> Option<FieldDescriptor> {
+        message.get_field_by_name(&identifier(name, self.scrubs))
     }
 
+    /// Adds the fields of a struct that are set. The members of a oneof are fields of the message
+    /// itself.
     fn collect<'a>(
         &self,
-        of: &MessageDescriptor,
+        message: &MessageDescriptor,
         schema: &'a Schema,
         values: &'a [Value],
         parts: &mut Vec<Part<'a>>,
     ) {
         for (field, value) in schema.fields().iter().zip(values) {
-            match (
-                union_name(&field.schema),
-                if self.fills_defaults {
-                    or_default(&field.schema, value)
-                } else {
-                    value
-                },
-            ) {
-                (_, Value::Null) => {}
-                (Some(_), Value::Struct(members)) => {
-                    self.collect(of, &field.schema, members, parts)
-                }
-                (_, value) => parts.extend(
-                    self.field_of(of, &field.name)
-                        .map(|own| (own, Some(&*field.schema), value)),
-                ),
+            let value = if self.fills_defaults {
+                or_default(&field.schema, value)
+            } else {
+                value
+            };
+            if matches!(value, Value::Null) {
+                continue;
+            }
+
+            if union_name(&field.schema).is_some()
+                && let Value::Struct(members) = value
+            {
+                self.collect(message, &field.schema, members, parts);
+            } else if let Some(target) = self.field_of(message, &field.name) {
+                parts.push(Part {
+                    field: target,
+                    schema: Some(&*field.schema),
+                    value,
+                });
             }
         }
     }
@@ -156,9 +184,9 @@ impl ProtobufWriter {
         match (value, &kind) {
             (Value::Null, _) => {}
             (Value::Array(items), _) if field.is_packed() => {
-                items
-                    .iter()
-                    .try_for_each(|item| self.single(&kind, None, item, &mut body).map(drop))?;
+                for item in items {
+                    self.single(&kind, None, item, &mut body)?;
+                }
                 if !items.is_empty() {
                     tagged(LengthDelimited, &body, out);
                 }
@@ -166,11 +194,8 @@ impl ProtobufWriter {
             (Value::Array(items), _) if is_repeated => {
                 for item in items {
                     body.clear();
-                    tagged(
-                        self.single(&kind, item_schema(schema), item, &mut body)?,
-                        &body,
-                        out,
-                    );
+                    let wire_type = self.single(&kind, item_schema(schema), item, &mut body)?;
+                    tagged(wire_type, &body, out);
                 }
             }
             (Value::Map(entries), Kind::Message(entry))
@@ -179,9 +204,8 @@ impl ProtobufWriter {
                 let (keys, values) = entry_schemas(schema);
                 for (key, value) in entries {
                     body.clear();
-                    for (field, (schema, value)) in
-                        entry.fields().zip([(keys, key), (values, value)])
-                    {
+                    let parts = [(keys, key), (values, value)];
+                    for (field, (schema, value)) in entry.fields().zip(parts) {
                         self.field(&field, schema, value, &mut body)?;
                     }
                     tagged(LengthDelimited, &body, out);
@@ -194,6 +218,7 @@ impl ProtobufWriter {
                 } else {
                     body.iter().all(|byte| *byte == 0)
                 };
+                // Protobuf leaves out a zero, unless a reader can tell it from a missing field.
                 if !is_zero || is_repeated || field.supports_presence() {
                     tagged(wire_type, &body, out);
                 }
@@ -216,14 +241,13 @@ impl ProtobufWriter {
             Ok(wire_type)
         };
 
-        let signed = |number| i32::try_from(number).is_ok();
-        let unsigned = |number| u32::try_from(number).is_ok();
+        let fits_i32 = |number| i32::try_from(number).is_ok();
+        let fits_u32 = |number| u32::try_from(number).is_ok();
         let number = match (kind, value, integer(value)) {
             (_, Value::Null, _) => refuse!("Protobuf has no null in arrays"),
-            (Kind::Message(of), ..) => {
-                return self
-                    .message(of, schema, value, out)
-                    .map(|()| LengthDelimited);
+            (Kind::Message(message), ..) => {
+                self.message(message, schema, value, out)?;
+                return Ok(LengthDelimited);
             }
             (Kind::String | Kind::Bytes, Value::String(text), _) => {
                 return put(LengthDelimited, text.as_bytes());
@@ -244,22 +268,25 @@ impl ProtobufWriter {
             (Kind::Fixed64 | Kind::Sfixed64, _, Some(number)) => {
                 return put(SixtyFourBit, &number.to_le_bytes());
             }
-            (Kind::Fixed32, _, Some(number)) if unsigned(number) => {
+            (Kind::Fixed32, _, Some(number)) if fits_u32(number) => {
                 return put(ThirtyTwoBit, &number.to_le_bytes()[..4]);
             }
-            (Kind::Sfixed32, _, Some(number)) if signed(number) => {
+            (Kind::Sfixed32, _, Some(number)) if fits_i32(number) => {
                 return put(ThirtyTwoBit, &number.to_le_bytes()[..4]);
             }
             (Kind::Bool, Value::Boolean(flag), _) => u64::from(*flag),
-            (Kind::Enum(of), Value::String(symbol), _) => match of.get_value_by_name(symbol) {
-                Some(found) => i64::from(found.number()) as u64,
-                None => refuse!("the value is not a symbol of the enum {}", of.full_name()),
-            },
+            (Kind::Enum(symbols), Value::String(symbol), _) => {
+                let Some(found) = symbols.get_value_by_name(symbol) else {
+                    let name = symbols.full_name();
+                    refuse!("the value is not a symbol of the enum {name}");
+                };
+                i64::from(found.number()) as u64
+            }
             (Kind::Int64 | Kind::Uint64, _, Some(number)) => number as u64,
-            (Kind::Int32 | Kind::Enum(_), _, Some(number)) if signed(number) => number as u64,
-            (Kind::Uint32, _, Some(number)) if unsigned(number) => number as u64,
+            (Kind::Int32 | Kind::Enum(_), _, Some(number)) if fits_i32(number) => number as u64,
+            (Kind::Uint32, _, Some(number)) if fits_u32(number) => number as u64,
             (Kind::Sint32 | Kind::Sint64, _, Some(number))
-                if *kind == Kind::Sint64 || signed(number) =>
+                if *kind == Kind::Sint64 || fits_i32(number) =>
             {
                 put_signed(number, out);
                 return Ok(Varint);
@@ -278,10 +305,8 @@ impl ProtobufWriter {
 fn logical_parts(message: &str, logical: Option<Logical>, value: &Value) -> Result<Vec<Value>> {
     let numbers = match (message, logical, value) {
         (DECIMAL, Some(Logical::Decimal(scale)), Value::Bytes(bytes)) => {
-            let precision = Decimal::from_bytes(bytes, 0)?
-                .to_string()
-                .trim_start_matches('-')
-                .len();
+            let unscaled = Decimal::from_bytes(bytes, 0)?.to_string();
+            let precision = unscaled.trim_start_matches('-').len();
             return Ok(vec![
                 value.clone(),
                 Value::Int64(precision as i64),
@@ -289,16 +314,17 @@ fn logical_parts(message: &str, logical: Option<Logical>, value: &Value) -> Resu
             ]);
         }
         (DATE, Some(Logical::Date), Value::Int32(days)) => {
-            <[i64; 3]>::from(Calendar::JulianGregorian.date_of((*days).into())).to_vec()
+            let (year, month, day) = Calendar::JulianGregorian.date_of((*days).into());
+            vec![year, month, day]
         }
-        (TIME, Some(Logical::Time), Value::Int32(millis)) => [
-            millis / 3_600_000,
-            millis / 60_000 % 60,
-            millis / 1000 % 60,
-            millis % 1000 * 1_000_000,
-        ]
-        .map(i64::from)
-        .to_vec(),
+        (TIME, Some(Logical::Time), Value::Int32(millis)) => {
+            let millis = i64::from(*millis);
+            let hours = millis / 3_600_000;
+            let minutes = millis / 60_000 % 60;
+            let seconds = millis / 1000 % 60;
+            let nanos = millis % 1000 * 1_000_000;
+            vec![hours, minutes, seconds, nanos]
+        }
         (TIMESTAMP, Some(Logical::Timestamp), Value::Int64(millis)) => {
             vec![millis.div_euclid(1000), millis.rem_euclid(1000) * 1_000_000]
         }

@@ -18,20 +18,19 @@ pub struct Expansion {
 impl Expansion {
     /// `None` if `text` is not an object or array that has a schema.
     pub fn expand(self, name: &str, text: &str) -> Option<Data> {
-        let json = json::parse(text)
-            .ok()
-            .filter(|_| text.starts_with(['{', '[']))?;
-        let schema = self
-            .schema(Some(name), &json, &mut Budget::default())
-            .ok()??;
-        Some(Data::new(
-            &schema,
-            Reader::new(Style::default())
-                .read(Some(&schema), &json)
-                .ok()?,
-        ))
+        if !text.starts_with(['{', '[']) {
+            return None;
+        }
+
+        let json = json::parse(text).ok()?;
+        let Ok(Some(schema)) = self.schema(Some(name), &json, &mut Budget::default()) else {
+            return None;
+        };
+        let value = Reader::new(Style::default()).read(Some(&schema), &json);
+        Some(Data::new(&schema, value.ok()?))
     }
 
+    /// `None` for a value that is left out. A struct is named after its path.
     fn schema(
         self,
         name: Option<&str>,
@@ -57,10 +56,9 @@ impl Expansion {
                 for (key, value) in members {
                     let path = name.map_or_else(|| key.to_string(), |name| format!("{name}.{key}"));
                     budget.spend(path.len())?;
-                    fields.extend(
-                        self.schema(Some(&path), value, budget)?
-                            .map(|schema| Field::new(&**key, schema)),
-                    );
+                    if let Some(schema) = self.schema(Some(&path), value, budget)? {
+                        fields.push(Field::new(&**key, schema));
+                    }
                 }
 
                 let schema = Schema {
@@ -84,7 +82,8 @@ impl Expansion {
         let mut present = items.iter().filter(|item| **item != Json::Null);
         let first = present.next().unwrap_or(&Json::Null);
         let is_object = matches!(first, Json::Object(_));
-        let Some(schema) = self.schema(name.filter(|_| is_object), first, budget)? else {
+        let first_name = if is_object { name } else { None };
+        let Some(schema) = self.schema(first_name, first, budget)? else {
             refuse!("the items of an array have no type");
         };
         if !is_object {
@@ -93,24 +92,22 @@ impl Expansion {
 
         let mut fields = schema.fields().to_vec();
         let mut are_equal = true;
-        let mut positions: BTreeMap<_, _> = fields
-            .iter()
-            .map(|field| field.name.clone())
-            .zip(0..)
-            .collect();
+        let mut positions = BTreeMap::new();
+        for (position, field) in fields.iter().enumerate() {
+            positions.insert(field.name.clone(), position);
+        }
 
         for item in present {
-            let Some(other) = self
-                .schema(name, item, budget)?
-                .filter(|other| *other != schema)
-            else {
-                continue;
+            let other = match self.schema(name, item, budget)? {
+                Some(other) if other != schema => other,
+                _ => continue,
             };
 
             are_equal = false;
             for field in other.fields() {
                 let position = *positions.entry(field.name.clone()).or_insert(fields.len());
                 match fields.get_mut(position) {
+                    // Bytes stand for null, whose type a later object may tell.
                     Some(known) if known.schema.kind == Type::Bytes => *known = field.clone(),
                     Some(_) => {}
                     None => fields.push(field.clone()),

@@ -11,12 +11,9 @@ use milena_connect_api::{Data, Schema, Value};
 
 /// The schema of `data`, if it is a change event.
 fn envelope(data: &Data) -> Option<&Arc<Schema>> {
-    data.schema.as_ref().filter(|schema| {
-        schema
-            .name
-            .as_ref()
-            .is_some_and(|name| name.ends_with(".Envelope"))
-    })
+    let schema = data.schema.as_ref()?;
+    let name = schema.name.as_ref()?;
+    name.ends_with(".Envelope").then_some(schema)
 }
 
 /// The schema and the value of a struct's field. The value is null if the struct is.
@@ -25,10 +22,11 @@ fn field<'a>(
     name: &str,
 ) -> Option<(&'a Arc<Schema>, &'a Value)> {
     let position = schema.position(name)?;
-    Some((&schema.fields()[position].schema, at(value, position)))
+    Some((&schema.fields()[position].schema, field_at(value, position)))
 }
 
-fn at(value: &Value, position: usize) -> &Value {
+/// The field at `position` of a struct, or null.
+fn field_at(value: &Value, position: usize) -> &Value {
     match value {
         Value::Struct(values) => values.get(position).unwrap_or(&Value::Null),
         _ => &Value::Null,

@@ -17,9 +17,9 @@ use crate::transform::{Build, Built, Definition, on_record};
 
 const PLACEMENT: &str = "table.fields.additional.placement";
 
-pub const EVENT_ROUTER: Definition = Definition(
-    "io.debezium.transforms.outbox.EventRouter",
-    &[
+pub const EVENT_ROUTER: Definition = Definition {
+    class: "io.debezium.transforms.outbox.EventRouter",
+    keys: &[
         Key::optional(
             "table.field.event.id",
             Text,
@@ -99,8 +99,8 @@ pub const EVENT_ROUTER: Definition = Definition(
         )
         .or("false"),
     ],
-    Build::Record(build),
-);
+    build: Build::Record(build),
+};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Place {
@@ -109,39 +109,51 @@ enum Place {
     Partition,
 }
 
-struct Outbox {
-    config: Config,
-    router: Router,
-    /// Columns, their places and their aliases.
-    additions: Vec<(String, Place, String)>,
-    expansion: Option<Expansion>,
+/// An entry of `table.fields.additional.placement`.
+struct Addition {
+    column: String,
+    place: Place,
+    alias: String,
 }
 
-fn build(config: &Config) -> Built {
-    let addition = |spec: &str| {
-        let wrong = || {
+impl Addition {
+    fn parse(spec: &str) -> std::result::Result<Addition, Invalid> {
+        let invalid = || {
             Invalid::new(
                 PLACEMENT,
                 "Expected column:header, column:envelope or column:partition, then :alias",
             )
         };
+
         let parts: Vec<_> = spec.split(':').map(str::trim).collect();
-        let (&[column @ alias, place] | &[column, place, alias]) = &parts[..] else {
-            return Err(wrong());
+        let (column, place, alias) = match parts[..] {
+            [column, place] => (column, place, column),
+            [column, place, alias] => (column, place, alias),
+            _ => return Err(invalid()),
+        };
+        let place = match place.to_ascii_lowercase().as_str() {
+            "header" => Place::Header,
+            "envelope" => Place::Envelope,
+            "partition" => Place::Partition,
+            _ => return Err(invalid()),
         };
 
-        let places = [
-            ("header", Place::Header),
-            ("envelope", Place::Envelope),
-            ("partition", Place::Partition),
-        ];
-        let (_, place) = places
-            .into_iter()
-            .find(|(name, _)| name.eq_ignore_ascii_case(place))
-            .ok_or_else(wrong)?;
-        Ok((column.to_owned(), place, alias.to_owned()))
-    };
+        Ok(Addition {
+            column: column.to_owned(),
+            place,
+            alias: alias.to_owned(),
+        })
+    }
+}
 
+struct Outbox {
+    config: Config,
+    router: Router,
+    additions: Vec<Addition>,
+    expansion: Option<Expansion>,
+}
+
+fn build(config: &Config) -> Built {
     let keeps = |key| !text(config, key).eq_ignore_ascii_case("ignore");
     let mut outbox = Outbox {
         config: config.clone(),
@@ -149,7 +161,7 @@ fn build(config: &Config) -> Built {
         additions: config
             .list(PLACEMENT)
             .into_iter()
-            .map(addition)
+            .map(Addition::parse)
             .collect::<std::result::Result<_, _>>()?,
         expansion: config.flag("table.expand.json.payload").then(|| Expansion {
             keeps_nulls: keeps("table.json.payload.null.behavior"),
@@ -176,6 +188,7 @@ fn int32(data: Data, what: &str) -> Result<Option<i32>> {
 }
 
 impl Outbox {
+    /// The column that the setting `key` names.
     fn configured(&self, row: Row, key: &str) -> Result<Data> {
         column(row, self.config.get(key).unwrap_or(""))
     }
@@ -213,21 +226,27 @@ impl Outbox {
         record.timestamp = self.timestamp(event, row)?;
         record.key = self.configured(row, "table.field.event.key")?;
         record.partition = None;
+        let id = self.configured(row, "table.field.event.id")?;
         record.headers.to_mut().push(Header {
             name: "id".into(),
-            value: self.configured(row, "table.field.event.id")?,
+            value: id,
         });
 
         let mut beside = Vec::new();
-        for (name, place, alias) in &self.additions {
-            match (column(row, name), place) {
-                (Err(_), _) if self.is("table.field.additional.missing", "ignore") => {}
-                (value, Place::Header) => record.headers.to_mut().push(Header {
-                    name: alias.clone(),
-                    value: value?,
-                }),
-                (value, Place::Envelope) => beside.push((alias.as_str(), value?)),
-                (value, Place::Partition) => record.partition = int32(value?, "partition")?,
+        for addition in &self.additions {
+            let value = match column(row, &addition.column) {
+                Ok(value) => value,
+                Err(_) if self.is("table.field.additional.missing", "ignore") => continue,
+                Err(error) => return Err(error),
+            };
+
+            match addition.place {
+                Place::Header => {
+                    let name = addition.alias.clone();
+                    record.headers.to_mut().push(Header { name, value });
+                }
+                Place::Envelope => beside.push((addition.alias.as_str(), value)),
+                Place::Partition => record.partition = int32(value, "partition")?,
             }
         }
 
@@ -240,10 +259,8 @@ impl Outbox {
     fn timestamp(&self, event: Row, row: Row) -> Result<Option<i64>> {
         if let Some(name) = self.config.get("table.field.event.timestamp") {
             let Data { schema, value } = column(row, name)?;
-            match (
-                schema.as_ref().and_then(|schema| schema.name.as_deref()),
-                value,
-            ) {
+            let type_name = schema.as_ref().and_then(|schema| schema.name.as_deref());
+            match (type_name, value) {
                 (_, Value::Null) => {}
                 (Some("io.debezium.time.Timestamp"), Value::Int64(time)) => return Ok(Some(time)),
                 (Some("io.debezium.time.MicroTimestamp"), Value::Int64(time)) => {
@@ -256,15 +273,13 @@ impl Outbox {
             }
         }
 
-        Ok(
-            if let Some((_, Value::Int64(time))) = field(event, "ts_ms") {
-                Some(*time)
-            } else {
-                None
-            },
-        )
+        match field(event, "ts_ms") {
+            Some((_, Value::Int64(time))) => Ok(Some(*time)),
+            _ => Ok(None),
+        }
     }
 
+    /// The payload, inside an envelope if columns are placed `beside` it.
     fn value(&self, row: Row, route: &str, beside: Vec<(&str, Data)>) -> Result<Data> {
         let name = self.config.get("table.field.event.payload").unwrap_or("");
         let mut payload = column(row, name)?;
@@ -278,27 +293,30 @@ impl Outbox {
             return Ok(Data::default());
         }
 
-        if !self
+        let has_envelope = self
             .additions
             .iter()
-            .any(|(_, place, _)| *place == Place::Envelope)
-        {
+            .any(|addition| addition.place == Place::Envelope);
+        if !has_envelope {
             return Ok(payload);
         }
 
-        let parts = [("payload", payload)].into_iter().chain(beside);
-        let (fields, values) = parts
-            .filter_map(|(name, data)| Some((Field::new(name, data.schema?), data.value)))
-            .unzip();
+        let mut fields = Vec::new();
+        let mut values = Vec::new();
+        for (name, data) in [("payload", payload)].into_iter().chain(beside) {
+            if let Some(schema) = data.schema {
+                fields.push(Field::new(name, schema));
+                values.push(data.value);
+            }
+        }
 
-        let name = match row
-            .0
-            .name
-            .as_deref()
-            .map(|name| (name, name.rsplit_once('.')))
-        {
-            Some((_, Some((start, end)))) => format!("{start}.{route}.{end}"),
-            Some((name, None)) => format!("{route}.{name}"),
+        // The route goes before the last part of the name of the row's schema.
+        let (row_schema, _) = row;
+        let name = match row_schema.name.as_deref() {
+            Some(name) => match name.rsplit_once('.') {
+                Some((start, end)) => format!("{start}.{route}.{end}"),
+                None => format!("{route}.{name}"),
+            },
             None => route.to_owned(),
         };
 

@@ -52,16 +52,16 @@ const fn keys(key_field: &'static str) -> [Key; 7] {
     ]
 }
 
-pub const BY_LOGICAL_TABLE_ROUTER: Definition = Definition(
-    "io.debezium.transforms.ByLogicalTableRouter",
-    &keys("__dbz__physicalTableIdentifier"),
-    Build::Record(build),
-);
-pub const TO_LOGICAL_TOPIC_ROUTER: Definition = Definition(
-    "io.debezium.transforms.ToLogicalTopicRouter",
-    &keys("__dbz__sourceIdentifier"),
-    Build::Record(build),
-);
+pub const BY_LOGICAL_TABLE_ROUTER: Definition = Definition {
+    class: "io.debezium.transforms.ByLogicalTableRouter",
+    keys: &keys("__dbz__physicalTableIdentifier"),
+    build: Build::Record(build),
+};
+pub const TO_LOGICAL_TOPIC_ROUTER: Definition = Definition {
+    class: "io.debezium.transforms.ToLogicalTopicRouter",
+    keys: &keys("__dbz__sourceIdentifier"),
+    build: Build::Record(build),
+};
 
 /// The schemas that were derived, each with the topic in its name.
 #[derive(Default)]
@@ -75,32 +75,34 @@ impl Renamed {
         derive: impl FnOnce() -> Result<Schema>,
     ) -> Result<Arc<Schema>> {
         let known = self.0.get(old, || Ok(None))?;
-        match known {
-            Some((name, schema)) if name == topic => Ok(schema.clone()),
-            _ => Ok(known.insert((topic.clone(), Arc::new(derive()?))).1.clone()),
+        if let Some((name, schema)) = known
+            && name == topic
+        {
+            return Ok(schema.clone());
         }
+
+        let schema = Arc::new(derive()?);
+        *known = Some((topic.clone(), schema.clone()));
+        Ok(schema)
     }
 }
 
 fn build(config: &Config) -> Built {
     let mut topics = Router::new(config, "topic.regex", "topic.replacement")?;
-    let mut tables = match (
-        text(config, "key.field.regex").is_empty(),
-        text(config, "key.field.replacement").is_empty(),
-    ) {
-        (true, _) => None,
-        (_, true) => {
+    let mut tables = None;
+    if !text(config, "key.field.regex").is_empty() {
+        if text(config, "key.field.replacement").is_empty() {
             return Err(Invalid::new(
                 "key.field.replacement",
                 "It must be non-empty if key.field.regex is set",
             ));
         }
-        _ => Some(Router::new(
+        tables = Some(Router::new(
             config,
             "key.field.regex",
             "key.field.replacement",
-        )?),
-    };
+        )?);
+    }
 
     let key_field = config
         .flag("key.enforce.uniqueness")
@@ -108,12 +110,11 @@ fn build(config: &Config) -> Built {
     let mode = text(config, "schema.name.adjustment.mode").to_ascii_lowercase();
     let mut keys = Renamed::default();
     let mut envelopes = Renamed::default();
+
     on_record(move |record, _| {
-        let Some(topic) = topics
-            .route(&record.topic)?
-            .filter(|topic| !topic.is_empty())
-        else {
-            return Ok(true);
+        let topic = match topics.route(&record.topic)? {
+            Some(topic) if !topic.is_empty() => topic,
+            _ => return Ok(true),
         };
 
         let renamed = |schema: &Schema, fields, suffix| -> Result<Schema> {
@@ -133,41 +134,32 @@ fn build(config: &Config) -> Built {
             };
 
             *schema = keys.get(schema, &topic, || {
-                renamed(
-                    schema,
-                    [schema.fields(), key_field.as_slice()].concat(),
-                    "Key",
-                )
+                let fields = [schema.fields(), key_field.as_slice()].concat();
+                renamed(schema, fields, "Key")
             })?;
 
             if key_field.is_some() {
-                let table = tables
-                    .as_mut()
-                    .map(|tables| tables.route(&record.topic))
-                    .transpose()?
-                    .flatten();
-                values.push(Value::String(
-                    table.as_ref().unwrap_or(&record.topic).to_string(),
-                ));
+                let table = match &mut tables {
+                    Some(tables) => tables.route(&record.topic)?,
+                    None => None,
+                };
+                let table = table.as_ref().unwrap_or(&record.topic);
+                values.push(Value::String(table.to_string()));
             }
         }
 
-        if let Some(schema) = envelope(&record.value).filter(|_| record.value.value != Value::Null)
+        if record.value.value != Value::Null
+            && let Some(schema) = envelope(&record.value)
         {
-            let field = |field: &Field| match field.name.as_str() {
-                "before" | "after" => Ok(Field::new(
-                    &field.name,
-                    renamed(&field.schema, field.schema.fields().to_vec(), "Value")?,
-                )),
-                _ => Ok(field.clone()),
-            };
-
             let derive = || {
-                renamed(
-                    schema,
-                    schema.fields().iter().map(field).collect::<Result<_>>()?,
-                    "Envelope",
-                )
+                let mut fields = schema.fields().to_vec();
+                for field in &mut fields {
+                    if field.name == "before" || field.name == "after" {
+                        let columns = field.schema.fields().to_vec();
+                        field.schema = Arc::new(renamed(&field.schema, columns, "Value")?);
+                    }
+                }
+                renamed(schema, fields, "Envelope")
             };
             record.value.schema = Some(envelopes.get(schema, &topic, derive)?);
         }
@@ -177,21 +169,23 @@ fn build(config: &Config) -> Built {
     })
 }
 
+/// `name` after `schema.name.adjustment.mode` has replaced what Avro forbids.
 fn adjusted(name: &str, mode: &str) -> String {
-    let character = |(index, next): (usize, char)| {
-        let is_valid =
-            next.is_ascii_alphabetic() || (index > 0 && (next.is_ascii_digit() || next == '.'));
+    let mut adjusted = String::new();
+    for (index, character) in name.chars().enumerate() {
+        let is_valid = character.is_ascii_alphabetic()
+            || (index > 0 && (character.is_ascii_digit() || character == '.'));
 
         match mode {
-            "avro" if !is_valid && next.is_ascii_digit() => format!("_{next}"),
-            "avro" if !is_valid => "_".repeat(next.len_utf16()),
-            "avro_unicode" if !is_valid => next
-                .encode_utf16(&mut [0; 2])
-                .iter()
-                .map(|unit| format!("_u{unit:04x}"))
-                .collect(),
-            _ => next.to_string(),
+            "avro" if !is_valid && character.is_ascii_digit() => adjusted.extend(['_', character]),
+            "avro" if !is_valid => adjusted += &"_".repeat(character.len_utf16()),
+            "avro_unicode" if !is_valid => {
+                for unit in character.encode_utf16(&mut [0; 2]) {
+                    adjusted += &format!("_u{unit:04x}");
+                }
+            }
+            _ => adjusted.push(character),
         }
-    };
-    name.chars().enumerate().map(character).collect()
+    }
+    adjusted
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use milena_connect_api::KeyType::{Boolean, List, String as Text};
 use milena_connect_api::{Config, Data, Field, Header, Key, Record, Result, Schema, Type, Value};
 
-use super::{at, envelope, field};
+use super::{envelope, field, field_at};
 use crate::cache::SchemaCache;
 use crate::class::Invalid;
 use crate::json::settings::REPLACE_NULL;
@@ -16,9 +16,9 @@ use crate::transform::{Build, Built, Definition, on_record};
 
 const MODE: &str = "delete.tombstone.handling.mode";
 
-pub const EXTRACT_NEW_RECORD_STATE: Definition = Definition(
-    "io.debezium.transforms.ExtractNewRecordState",
-    &[
+pub const EXTRACT_NEW_RECORD_STATE: Definition = Definition {
+    class: "io.debezium.transforms.ExtractNewRecordState",
+    keys: &[
         Key::optional(
             MODE,
             Text,
@@ -68,8 +68,8 @@ pub const EXTRACT_NEW_RECORD_STATE: Definition = Definition(
         )
         .or("true"),
     ],
-    Build::Record(build),
-);
+    build: Build::Record(build),
+};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Delete {
@@ -92,10 +92,13 @@ struct Addition {
 impl Addition {
     fn list(config: &Config, key: &'static str) -> std::result::Result<Vec<Addition>, Invalid> {
         let prefix = text(config, &format!("{key}.prefix"));
-        let parse = |spec: &str| {
-            let (path, alias) = spec
-                .split_once(':')
-                .map_or((spec, None), |(path, alias)| (path, Some(alias)));
+
+        let mut additions = Vec::new();
+        for spec in config.list(key) {
+            let (path, alias) = match spec.split_once(':') {
+                Some((path, alias)) => (path, Some(alias)),
+                None => (spec, None),
+            };
             let (parent, field) = match path.split_once('.') {
                 Some((parent, field)) => (Some(parent), field),
                 None if matches!(path, "op" | "ts_ms" | "ts_us" | "ts_ns") => (None, path),
@@ -108,50 +111,49 @@ impl Addition {
                 return Err(Invalid::new(key, format!("Unexpected field name: {spec}")));
             }
 
-            let name = format!(
-                "{prefix}{}",
-                alias.map_or_else(|| path.replace('.', "_"), str::to_owned)
-            );
-            Ok(Addition {
+            let name = match alias {
+                Some(alias) => format!("{prefix}{alias}"),
+                None => format!("{prefix}{}", path.replace('.', "_")),
+            };
+            additions.push(Addition {
                 parent: parent.map(str::to_owned),
                 field: field.to_owned(),
                 name,
-            })
-        };
-        config.list(key).into_iter().map(parse).collect()
+            });
+        }
+
+        Ok(additions)
     }
 
     /// The new field and the positions that lead to its value, if the event has it.
     fn locate(&self, event: &Schema) -> Option<(Field, Vec<usize>)> {
-        let nested = || {
-            let parent = event.position(self.parent.as_ref()?)?;
-            Some(vec![
-                parent,
-                event.fields()[parent].schema.position(&self.field)?,
-            ])
+        let path = if let Some(parent) = &self.parent
+            && let Some(outer) = event.position(parent)
+            && let Some(inner) = event.fields()[outer].schema.position(&self.field)
+        {
+            vec![outer, inner]
+        } else {
+            vec![event.position(&self.field)?]
         };
 
-        let path = nested().or_else(|| Some(vec![event.position(&self.field)?]))?;
-        let schema = path
-            .iter()
-            .fold(event, |schema, position| &schema.fields()[*position].schema);
-        Some((
-            Field::new(
-                &self.name,
-                Schema {
-                    default: None,
-                    ..schema.clone().or_null()
-                },
-            ),
-            path,
-        ))
+        let mut schema = event;
+        for position in &path {
+            schema = &schema.fields()[*position].schema;
+        }
+        let schema = Schema {
+            default: None,
+            ..schema.clone().or_null()
+        };
+        Some((Field::new(&self.name, schema), path))
     }
 }
 
 fn follow(event: &Value, path: &[usize]) -> Value {
-    path.iter()
-        .fold(event, |value, position| at(value, *position))
-        .clone()
+    let mut value = event;
+    for position in path {
+        value = field_at(value, *position);
+    }
+    value.clone()
 }
 
 /// `before` or `after`.
@@ -162,9 +164,11 @@ struct Row {
     extended: Arc<Schema>,
 }
 
+/// What is the same for all events of one schema.
 struct Plan {
     before: Row,
     after: Row,
+    /// The path in the event of each field that is added.
     fields: Vec<Vec<usize>>,
     headers: Vec<(Field, Vec<usize>)>,
 }
@@ -172,7 +176,7 @@ struct Plan {
 struct Unwrap {
     delete: Delete,
     keeps_tombstones: bool,
-    fills: bool,
+    fills_defaults: bool,
     route_by: String,
     fields: Vec<Addition>,
     headers: Vec<Addition>,
@@ -204,7 +208,7 @@ fn build(config: &Config) -> Built {
     let unwrap = Unwrap {
         delete,
         keeps_tombstones,
-        fills: config.flag(REPLACE_NULL.name),
+        fills_defaults: config.flag(REPLACE_NULL.name),
         route_by: text(config, "route.by.field"),
         fields: Addition::list(config, "add.fields")?,
         headers: Addition::list(config, "add.headers")?,
@@ -215,19 +219,16 @@ fn build(config: &Config) -> Built {
 
     let mut plans = SchemaCache::default();
     on_record(move |record, _| {
+        // The tombstone that follows a delete.
         if record.value.value == Value::Null {
-            let header = |addition: &Addition| Header {
-                name: addition.name.clone(),
-                value: Data::new(&required(Type::String), Value::String("d".into())),
-            };
-
-            record.headers.to_mut().extend(
-                unwrap
-                    .headers
-                    .iter()
-                    .filter(|addition| addition.field == "op")
-                    .map(header),
-            );
+            for addition in &unwrap.headers {
+                if addition.field == "op" {
+                    record.headers.to_mut().push(Header {
+                        name: addition.name.clone(),
+                        value: Data::new(&required(Type::String), Value::String("d".into())),
+                    });
+                }
+            }
 
             return Ok(unwrap.keeps_tombstones);
         }
@@ -254,10 +255,8 @@ impl Unwrap {
             let schema = event.fields()[position].schema.clone();
             let deleted = (self.delete == Delete::Rewrite)
                 .then(|| Field::new("__deleted", optional(Type::String)));
-            let extended = with_fields(
-                &schema,
-                [schema.fields(), deleted.as_slice(), &added].concat(),
-            )?;
+            let fields = [schema.fields(), deleted.as_slice(), &added].concat();
+            let extended = with_fields(&schema, fields)?;
             Ok(Row {
                 position,
                 schema,
@@ -280,11 +279,13 @@ impl Unwrap {
 
     fn apply(&self, plan: &Plan, record: &mut Record) -> Result<bool> {
         let mut event = take(&mut record.value.value);
-        let is_delete = *at(&event, plan.after.position) == Value::Null;
+        let is_delete = *field_at(&event, plan.after.position) == Value::Null;
         let row = if is_delete { &plan.before } else { &plan.after };
 
         // a truncation has neither row
-        if is_delete && (self.delete == Delete::Drop || *at(&event, row.position) == Value::Null) {
+        if is_delete
+            && (self.delete == Delete::Drop || *field_at(&event, row.position) == Value::Null)
+        {
             return Ok(false);
         }
 
@@ -297,7 +298,10 @@ impl Unwrap {
         }
 
         if !self.route_by.is_empty() {
-            let found = field((&row.schema, at(&event, row.position)), &self.route_by);
+            let found = field(
+                (&row.schema, field_at(&event, row.position)),
+                &self.route_by,
+            );
             match found.map(|(_, value)| value) {
                 Some(Value::String(topic)) if !topic.trim().is_empty() => {
                     record.topic = topic.as_str().into()
@@ -323,7 +327,7 @@ impl Unwrap {
             (Delete::Tombstone, _) if is_delete => Data::default(),
             (_, Some(Value::Struct(mut values))) => {
                 if self.delete == Delete::Rewrite {
-                    if self.fills {
+                    if self.fills_defaults {
                         fill_defaults(&row.schema, &mut values);
                     }
                     values.push(Value::String(is_delete.to_string()));
@@ -340,10 +344,13 @@ impl Unwrap {
     }
 
     fn drop_fields(&self, record: &mut Record) -> Result<()> {
+        if self.drop_header.is_empty() {
+            return Ok(());
+        }
         let header = record
             .headers
             .iter()
-            .find(|header| !self.drop_header.is_empty() && header.name == self.drop_header);
+            .find(|header| header.name == self.drop_header);
         let Some(Value::Array(names)) = header.map(|header| &header.value.value) else {
             return Ok(());
         };
@@ -353,25 +360,21 @@ impl Unwrap {
                 && names.contains(&Value::String(field.name.clone()))
         };
 
-        for data in self
-            .drops_from_key
-            .then_some(&mut record.key)
-            .into_iter()
-            .chain([&mut record.value])
-        {
+        let drop_from = |data: &mut Data| -> Result<()> {
             let has_any = data
                 .schema
                 .as_ref()
                 .is_some_and(|schema| schema.fields().iter().any(is_dropped));
-
             if has_any && let Ok(Shape::Struct(schema, values)) = Shape::of(data, true) {
-                Projection::new(schema, |field| {
-                    (!is_dropped(field)).then(|| field.name.clone())
-                })?
-                .apply(schema, values);
+                let kept = |field: &Field| (!is_dropped(field)).then(|| field.name.clone());
+                Projection::new(schema, kept)?.apply(schema, values);
             }
-        }
+            Ok(())
+        };
 
-        Ok(())
+        if self.drops_from_key {
+            drop_from(&mut record.key)?;
+        }
+        drop_from(&mut record.value)
     }
 }
