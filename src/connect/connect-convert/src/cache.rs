@@ -36,7 +36,7 @@ impl<T> SchemaCache<T> {
     ) -> Result<&mut T> {
         let mut address = Arc::as_ptr(schema).addr();
         if !self.entries.contains_key(&address) {
-            // some sources build an equal schema for each record
+            // Some sources build an equal schema for each record.
             let newest = self.entries.get(&self.newest);
             if newest.is_some_and(|(newest, _)| newest == schema) {
                 address = self.newest;

@@ -71,7 +71,7 @@ impl Invalid {
     pub fn problem(self, config: &Config, prefix: &str) -> Problem {
         let name = format!("{prefix}{}", self.key);
 
-        // an address may contain a password
+        // An address may contain a password.
         let is_secret = self.key.ends_with(".url") || self.key.ends_with(".user.info");
         let value = if is_secret {
             "[hidden]"

@@ -66,7 +66,7 @@ fn of_converter(config: &Config, role: Role, class_key: &str, name: &str) -> Eff
     };
 
     if class.name == BINARY_CLASS {
-        // neither a header converter nor a delegate has a delegate
+        // Neither a header converter nor a delegate has a delegate.
         if role == Role::HeaderConverter || class_key.ends_with(DELEGATE.name) {
             return unknown_to(&class);
         }
@@ -107,7 +107,7 @@ fn of_converter(config: &Config, role: Role, class_key: &str, name: &str) -> Eff
 fn of_listed(config: &Config, role: Role, list: &str, rest: &str) -> Effect {
     let mut effect = Effect::Ignored(format!("its alias is not listed in `{list}`"));
 
-    // an alias may have dots, so more than one can match
+    // An alias may have dots, so more than one can match.
     for alias in config.list(list) {
         let Some(name) = below(rest, alias) else {
             continue;

@@ -15,6 +15,7 @@ mod model;
 mod registry;
 mod transform;
 
+pub use bytes::Bytes;
 pub use cache::value_weight;
 pub use catalogue::{classes, find_class};
 pub use class::{Class, Role};
@@ -22,6 +23,10 @@ pub use converter::{Converter, DEFAULT_HEADER_CONVERTER, HeaderConverter};
 pub use effect::{Effect, effect};
 pub use java::{plain_text, to_java_string};
 pub use json::PlainJson;
+pub use milena_connect_api::{
+    Config, Data, Error, Key, Origin, Problem, Record, Result, Schema, Value,
+};
+pub use milena_runtime::Runtime;
 pub use transform::{TransformError, Transforms};
 
 /// The deepest nesting of a value or schema that is parsed.

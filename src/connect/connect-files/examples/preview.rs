@@ -68,7 +68,7 @@ async fn preview(runtime: Runtime, config: Config) -> Result<()> {
     })
     .await?;
 
-    // one empty batch may be only the pause between two passes
+    // One empty batch may be only the pause between two passes.
     let mut json = PlainJson::default();
     let mut empty_batches = 0;
     while empty_batches < 2 {

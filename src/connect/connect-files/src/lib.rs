@@ -7,7 +7,8 @@ mod source;
 
 use std::sync::Arc;
 
-use milena_connect_api::{Context, Error, Open, Plugin, Result};
+pub use milena_connect_api::Plugin;
+use milena_connect_api::{Context, Error, Open, Result};
 use milena_runtime::{Disk, ForbiddenPath, io};
 
 /// The connectors of this crate.

@@ -145,8 +145,13 @@ mod tests {
             held in vec(btree_set(0..12usize, 0..8), 1..5),
             wanted in btree_set(0..12usize, 0..12),
         ) {
-            let member = |(id, held): (usize, _)| (id.to_string(), Member { held: tasks(held), ..Default::default() });
-            let (members, wanted): (BTreeMap<_, _>, _) = (held.into_iter().enumerate().map(member).collect(), tasks(wanted));
+            let mut members = BTreeMap::new();
+            for (id, held) in held.into_iter().enumerate() {
+                let member = Member { held: tasks(held), ..Default::default() };
+                members.insert(id.to_string(), member);
+            }
+            let wanted = tasks(wanted);
+
             let first = Assignment::new(&members, &wanted);
             for (id, member) in &first.members {
                 for new in member.held.difference(&members[id].held) {
@@ -160,7 +165,9 @@ mod tests {
             prop_assert_eq!(all, wanted.iter().collect::<Vec<_>>());
             let loads = || second.members.values().map(|member| member.held.len());
             prop_assert!(loads().max() <= loads().min().map(|min| min + 1));
-            prop_assert!(first.members.iter().all(|(id, member)| member.held.is_subset(&second.members[id].held)));
+            for (id, member) in &first.members {
+                prop_assert!(member.held.is_subset(&second.members[id].held));
+            }
         }
     }
 }

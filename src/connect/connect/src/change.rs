@@ -153,7 +153,7 @@ impl Inner {
             if delivered.partition.topic == *self.configs.name()
                 && let Some(offset) = delivered.offset
             {
-                // the change is made even if it cannot be read yet
+                // The change is made even if it cannot be read yet.
                 let _ = self
                     .configs
                     .read_to(delivered.partition.partition, offset.next())

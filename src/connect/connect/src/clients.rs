@@ -44,14 +44,14 @@ impl Default for ClientSettings {
                 ..ProducerConfig::default()
             },
             transaction_timeout: Duration::from_secs(60),
-            // a sink would create its topics before the source can do so with the right settings
+            // A sink would create its topics before the source can do so with the right settings.
             consumer_client: ClientConfig {
                 allow_auto_create_topics: false,
                 ..client
             },
             consumer: ConsumerConfig {
                 offset_reset: OffsetReset::Earliest,
-                // sources write in transactions
+                // Sources write in transactions.
                 isolation: Isolation::ReadCommitted,
                 auto_commit: None,
                 max_batch_records: 2000,
@@ -97,7 +97,7 @@ impl ClientSettings {
             let value = value.trim();
 
             let result = match client {
-                // `security::problems` checks these, without showing their values
+                // `security::problems` checks these, without showing their values.
                 "producer" | "consumer" | "admin" if SecuritySettings::is_key(name) => Ok(()),
                 "producer" => self.set_producer(name, value),
                 "consumer" => self.set_consumer(name, value),

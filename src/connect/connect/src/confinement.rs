@@ -75,7 +75,7 @@ pub(crate) fn confine(runtime: &Runtime, rules: PathRules) -> Result<Runtime> {
         None if has_list => Err(Error::Fatal(format!(
             "this storage cannot enforce {ALLOWED_PATHS}"
         ))),
-        // a simulated disk holds no configuration
+        // A simulated disk holds no configuration.
         None => Ok(runtime.clone()),
     }
 }
@@ -98,7 +98,7 @@ impl Inner {
 
     /// The runtime through which the client `role` of `connector` gets OAuth tokens.
     pub fn runtime_for_tokens(&self, role: Role, connector: &Config) -> &Runtime {
-        // a web endpoint reads only TLS stores
+        // A web endpoint reads only TLS stores.
         match role.own_token_url(&self.config.values, connector) {
             Some(url) if !url.starts_with("http") => &self.confined,
             _ => &self.runtime,

@@ -48,7 +48,7 @@ impl Failure for TransactionError {
     fn is_temporary(&self) -> bool {
         match self {
             TransactionError::Client(error) if error.is_temporary() => true,
-            // a worker that has lost the task may fence its new owner once more before it notices
+            // A worker that has lost the task may fence its new owner once more before it notices.
             TransactionError::Fenced { .. } => true,
             _ => self.is_retriable(),
         }

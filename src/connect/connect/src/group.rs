@@ -145,7 +145,7 @@ impl Group {
         check("finding the coordinator", found.error_code)?;
 
         let config = RpcConfig {
-            // JoinGroup is answered when all members have joined
+            // JoinGroup is answered when all members have joined.
             request_timeout: self.worker.config.rebalance_timeout + Duration::from_secs(5),
             connect_timeout: Duration::from_secs(5),
             lane: Lane::Control,
@@ -308,7 +308,7 @@ impl Group {
     }
 
     async fn leave(&mut self) -> Result<(), ClientError> {
-        // a JoinGroup may be waiting on the old connection
+        // A JoinGroup may be waiting on the old connection.
         self.connection = None;
         let connection = self.coordinator().await?;
 

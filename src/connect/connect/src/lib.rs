@@ -40,6 +40,11 @@ mod validate;
 mod warnings;
 mod worker;
 
+pub use milena_access::ClusterLogin;
+pub use milena_client::{HostPort, SecuritySettings};
+pub use milena_config::{ConfigSources, Endpoint, Setting};
+pub use milena_connect_api::{Plugin, Validator};
+pub use milena_runtime::Runtime;
 pub use own_secrets::OwnSecrets;
 pub use settings::{StartError, WorkerConfig};
 pub use worker::Worker;

@@ -187,7 +187,7 @@ impl Providers {
                 match self.value(variable, &mut files_of_key) {
                     Ok(Some(found)) => {
                         resolved.push_str(&found);
-                        // a message may show one item of a list
+                        // A message may show one item of a list.
                         for part in found.split(',').chain([found.as_str()]) {
                             secrets.push((part.trim().to_owned(), variable.to_owned()));
                         }

@@ -90,7 +90,7 @@ impl TopicCreation {
             name: name.to_owned(),
             partitions: size("partitions").parse().unwrap_or(-1),
             replication_factor: size("replication.factor").parse().unwrap_or(-1),
-            configs,
+            configs: configs.into_iter().collect(),
         })
     }
 

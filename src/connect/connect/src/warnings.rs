@@ -77,7 +77,7 @@ fn is_read_by_worker(plugin: &Plugin, config: &Config, key: &str) -> bool {
         return true;
     }
 
-    // validation refuses the other overrides that a client does not have
+    // Validation refuses the other overrides that a client does not have.
     let overrides = [
         "producer.override.",
         "consumer.override.",

@@ -120,7 +120,7 @@ impl Worker {
             supervisor::run(inner.clone()),
         );
 
-        // heartbeats must not wait for busy tasks
+        // Heartbeats must not wait for busy tasks.
         let membership = Some(runtime.spawn(
             Lane::Control,
             "connect membership",

@@ -150,7 +150,7 @@ impl JsonConverter {
     fn known_envelope<'a>(&self, bytes: &'a [u8]) -> Option<(Option<Arc<Schema>>, Json<'a>)> {
         let rest = bytes.strip_prefix(BEFORE_SCHEMA.as_bytes())?;
 
-        // no schema's text starts with that of another, so only the closest one can match
+        // No schema's text starts with that of another, so only the closest one can match.
         let (text, schema) = self
             .schemas
             .range::<[u8], _>((Bound::Unbounded, Bound::Included(rest)))

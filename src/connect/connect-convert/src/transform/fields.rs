@@ -141,7 +141,7 @@ pub const REPLACE_FIELD: Definition = Definition {
 };
 
 fn replace_field(config: &Config, side: Side) -> Built {
-    // Kafka 4 ignores the old names, which lets fields through that were meant to be removed
+    // Kafka 4 ignores the old names, which lets fields through that were meant to be removed.
     let exclude = [list(config, "exclude"), list(config, "blacklist")].concat();
     let include = [list(config, "include"), list(config, "whitelist")].concat();
 

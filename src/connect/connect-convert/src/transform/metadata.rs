@@ -321,7 +321,7 @@ impl Router {
             routed = Some(replaced.map_err(undecided)?.into());
         }
 
-        // longer texts come from fields, and are no valid topics
+        // Longer texts come from fields, and are no valid topics.
         if self.known.len() < ROUTES_MAX && topic.len() < 256 {
             self.known.insert(topic.clone(), routed.clone());
         }

@@ -338,7 +338,7 @@ impl Timestamps {
 
         match (Logical::of(&self.target), &self.target.kind, &self.pattern) {
             (Some(Logical::Timestamp), ..) => Ok(Value::Int64(millis)),
-            // without a schema, only milliseconds keep the meaning for a later transform
+            // Without a schema, only milliseconds keep the meaning for a later transform.
             (Some(Logical::Date), ..) if schema.is_none() => {
                 Ok(Value::Int64(millis.saturating_sub(time)))
             }

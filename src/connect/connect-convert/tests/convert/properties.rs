@@ -90,7 +90,8 @@ proptest! {
                     assert_eq!(converter.decode(class, Some(bytes.clone())).await.unwrap().value, written.value, "{class}");
                 }
                 for (index, byte) in &damage {
-                    let (mut damaged, at) = (bytes.to_vec(), index.index(bytes.len()));
+                    let mut damaged = bytes.to_vec();
+                    let at = index.index(bytes.len());
                     damaged[at] = *byte;
                     for input in [damaged.into(), bytes.slice(..at)] {
                         assert!(matches!(converter.decode(class, Some(input)).await, Ok(_) | Err(Error::Data(_))));
@@ -106,7 +107,11 @@ proptest! {
 
     #[test]
     fn json_is_accepted_where_another_parser_accepts_it(text in r#"([\[\]{}:,"\\ é.-]|"a"|"b":|true|null|1|e2|\\u00e9){0,9}"#) {
-        let expected = serde_json::from_str::<serde_json::Value>(&text).ok().filter(|_| !text.contains("e2"));
+        let expected = if text.contains("e2") {
+            None
+        } else {
+            serde_json::from_str::<serde_json::Value>(&text).ok()
+        };
         let mut written = Vec::new();
         match PlainJson::read(&text) {
             Ok(value) if !text.contains("e2") => {

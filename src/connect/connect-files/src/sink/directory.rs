@@ -104,7 +104,7 @@ impl DirectorySink {
 impl Sink for DirectorySink {
     fn put<'a>(&'a mut self, records: &'a [SinkRecord]) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            // all values are rendered first, since a refused one must leave the others unwritten
+            // All values are rendered first, since a refused one must leave the others unwritten.
             let mut values = Vec::with_capacity(records.len());
             for record in records {
                 if let Some(value) = self.renderer.render(&record.record.value)? {

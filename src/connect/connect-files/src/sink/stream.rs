@@ -43,7 +43,7 @@ impl Sink for StreamSink {
                 text.push('\n');
             }
 
-            // the length is asked each time, since log rotation may have truncated the file
+            // The length is asked each time, since log rotation may have truncated the file.
             let length = self.file.len().await.map_err(task_error)?;
             self.file
                 .write_at(length, &[text.into()])

@@ -256,7 +256,7 @@ impl Reader<'_> {
         before: &[u8],
         next: &mut Progress,
     ) -> Result<(Vec<Data>, Vec<u8>)> {
-        // a line break takes up to four bytes, and a CR needs a look at the unit after it
+        // A line break takes up to four bytes, and a CR needs a look at the unit after it.
         let limit = self.options.line_bytes_max + 8;
         let mut size = self
             .options

@@ -345,8 +345,8 @@ impl Table {
             return Ok(None);
         }
 
-        // spreadsheets leave out empty fields at the end, but a line without a separator is rather
-        // a note
+        // Spreadsheets leave out empty fields at the end, but a line without a separator is rather
+        // a note.
         if width > columns || (fields.len() == 1 && columns > 1) {
             return Err(format!(
                 "the row has {width} field(s), but the table has {columns} column(s); check its \

@@ -221,7 +221,7 @@ async fn modify_source(
         })
         .await?;
 
-    // a commit returns before its markers are written, and the next request should see it
+    // A commit returns before its markers are written, and the next request should see it.
     for store in &stores {
         store.synchronize().await?;
     }

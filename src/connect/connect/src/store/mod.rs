@@ -289,7 +289,7 @@ async fn create(topic: &StateTopic, settings: &StorageTopic) -> Result<()> {
 
     let mut configs = settings.configs.0.clone();
     configs.insert("cleanup.policy".to_owned(), "compact".to_owned());
-    // only closed segments are compacted, and a worker reads the whole topic when it starts
+    // Only closed segments are compacted, and a worker reads the whole topic when it starts.
     configs
         .entry("segment.bytes".to_owned())
         .or_insert_with(|| SEGMENT_BYTES.to_string());
@@ -301,7 +301,7 @@ async fn create(topic: &StateTopic, settings: &StorageTopic) -> Result<()> {
 /// Creates `topic` unless it exists.
 pub(crate) async fn ensure_topic(client: &Client, topic: NewTopic) -> Result<()> {
     match state_topic::ensure_topic(client, topic).await {
-        // the missing brokers may come back
+        // The missing brokers may come back.
         Err(error) if error.code() == Some(ErrorCode::InvalidReplicationFactor) => {
             Err(unavailable(error))
         }

@@ -127,7 +127,7 @@ impl Router<'_> {
         } in records
         {
             let Some(count) = self.counts.get(&topic) else {
-                // the first record makes the producer look up the topic, or have it created
+                // The first record makes the producer look up the topic, or have it created.
                 let record = ProducerRecord {
                     topic,
                     partition,

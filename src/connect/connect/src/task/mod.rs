@@ -80,7 +80,7 @@ impl Task {
             return self.set(Phase::Paused, None);
         }
 
-        // all tasks of a connector have the same keys
+        // All tasks of a connector have the same keys.
         if self.id.task == 0 {
             for warning in validate::warnings(&self.worker, &self.connector.config).await {
                 self.warn(&warning);
@@ -189,8 +189,8 @@ impl Task {
         settings.producer_client.client_id = format!("connector-producer-{}", self.id);
         settings.consumer_client.client_id = format!("connector-consumer-{}", self.id);
 
-        // a task waits for the consumer of its last owner, so both should be given up at the same
-        // time
+        // A task waits for the consumer of its last owner, so both should be given up at the same
+        // time.
         settings.consumer.session_timeout = self.worker.config.session_timeout;
         settings.consumer.heartbeat_interval = self.worker.config.heartbeat_interval;
 

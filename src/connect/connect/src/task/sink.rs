@@ -142,7 +142,7 @@ impl<'t> Running<'t> {
                     runtime.tasks.yield_now().await;
                 }
                 None | Some(Ok(ConsumerEvent::Revoked(_))) => self.commit().await?,
-                // a flush now could overwrite newer records of the next owner
+                // A flush now could overwrite newer records of the next owner.
                 Some(Ok(ConsumerEvent::Lost(_))) if has_uncommitted => {
                     reachable!("connect: a sink lost partitions with uncommitted records");
                     return Err(unavailable(

@@ -63,7 +63,7 @@ pub(super) async fn run(
         read = task.stop.unless(reader.run(sender)) => read,
     };
 
-    // what was converted before is still committed
+    // What was converted before is still committed.
     let written = writing.await;
     read.unwrap_or(written)
 }
@@ -286,7 +286,7 @@ impl Reader<'_> {
             headers,
         };
 
-        // the producer would refuse it too, but fail the transaction with it
+        // The producer would refuse it too, but fail the transaction with it.
         let size = payload.size_max();
         if size > self.record_bytes_max {
             let size_max = self.record_bytes_max;

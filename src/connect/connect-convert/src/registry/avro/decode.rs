@@ -73,7 +73,7 @@ impl Decoder<'_> {
         if depth > MAX_DEPTH {
             refuse!("the record is nested deeper than {MAX_DEPTH} levels");
         }
-        // null and empty records take no bytes
+        // Null and empty records take no bytes.
         self.budget.spend(size_of::<Value>())?;
         let depth = depth + 1;
 

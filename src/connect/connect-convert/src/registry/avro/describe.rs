@@ -123,7 +123,7 @@ impl<'a> Describer<'a> {
         };
 
         if schema.optional {
-            // a default has the type of the first branch
+            // A default has the type of the first branch.
             branches.insert(if has_own_default(schema) { 1 } else { 0 }, "null".into());
         }
 

@@ -65,7 +65,7 @@ impl Interpreter<'_> {
             schema = schema.with_parameter(FIELD_DEFAULT, "true");
         }
 
-        // Confluent's converter also ignores a default that does not fit
+        // Confluent's converter also ignores a default that does not fit.
         let mut bytes = Vec::new();
         if let Some(default) = default.or(own_default.as_ref())
             && write_default(self.types, id, default, 0, &mut bytes).is_ok()

@@ -37,7 +37,7 @@ impl Writer for AvroWriter {
     fn write(&self, data: &Data, out: &mut Vec<u8>) -> Result<()> {
         let root = self.types.avro.root();
         match (&self.types.avro[root].kind, &data.value) {
-            // Confluent's serialisers leave out the length
+            // Confluent's serialisers leave out the length.
             (Kind::Bytes, Value::Bytes(bytes)) => out.extend_from_slice(bytes),
             _ => self.value(root, data.schema.as_deref(), &data.value, out)?,
         }
@@ -193,10 +193,13 @@ impl AvroWriter {
         match value {
             Value::Struct(values) => {
                 // Most often the field is at the same position in both schemas.
-                let mut pairs = schema?.fields().iter().zip(values);
-                let (field, value) = match pairs.clone().nth(index) {
-                    Some((field, value)) if is_named(&field.name) => (field, value),
-                    _ => pairs.find(|(field, _)| is_named(&field.name))?,
+                let fields = schema?.fields();
+                let (field, value) = match (fields.get(index), values.get(index)) {
+                    (Some(field), Some(value)) if is_named(&field.name) => (field, value),
+                    _ => {
+                        let mut pairs = fields.iter().zip(values);
+                        pairs.find(|(field, _)| is_named(&field.name))?
+                    }
                 };
 
                 if self.fills_defaults || !field.schema.optional {

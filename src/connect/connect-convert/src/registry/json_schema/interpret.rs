@@ -222,7 +222,7 @@ impl<'a> Interpreter<'a> {
                 .schema(base, property)
                 .map_err(|error| in_field(name, error))?;
 
-            // a converter lists no required properties, but marks its own with an index
+            // A converter lists no required properties, but marks its own with an index.
             let is_foreign = property.get("connect.index").is_none();
             schema.optional |=
                 (is_foreign || self.is_optional_by_default) && !required.contains(&**name);
@@ -247,7 +247,7 @@ impl<'a> Interpreter<'a> {
         let mut names = BTreeSet::new();
         fields.retain(|field| names.insert(field.name.clone()));
 
-        // a struct without fields would drop all that such an object holds
+        // A struct without fields would drop all that such an object holds.
         if fields.is_empty()
             && let Some(values) = json.get("additionalProperties")
             && is_typed(&values)

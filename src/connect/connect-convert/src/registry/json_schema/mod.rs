@@ -198,7 +198,7 @@ impl JsonReader {
             ..schema
         });
 
-        // as in Confluent's converter, `ignore.default.for.nullables` applies only to writing
+        // As in Confluent's converter, `ignore.default.for.nullables` applies only to writing.
         let style = Style {
             null_as_default: true,
             ..style(config)

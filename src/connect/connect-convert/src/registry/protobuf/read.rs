@@ -154,7 +154,7 @@ fn field(
     field: &FieldDescriptor,
     budget: &mut Budget,
 ) -> Result<Value> {
-    // a missing field takes no bytes
+    // A missing field takes no bytes.
     budget.spend(size_of::<Value>())?;
     if field.supports_presence() && !message.has_field(field) {
         return Ok(Value::Null);
@@ -210,7 +210,7 @@ fn value(schema: &Schema, kind: &Kind, proto: &Proto, budget: &mut Budget) -> Re
         (Proto::I32(number), target, _) => integer_as(target, (*number).into())?,
         (Proto::U32(number), ..) => Value::Int64((*number).into()),
         (Proto::I64(number), ..) => Value::Int64(*number),
-        // as in Java, the upper half becomes negative
+        // As in Java, the upper half becomes negative.
         (Proto::U64(number), ..) => Value::Int64(*number as i64),
         (Proto::F32(number), ..) => Value::Float32(*number),
         (Proto::F64(number), ..) => Value::Float64(*number),

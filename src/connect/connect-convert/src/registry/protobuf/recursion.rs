@@ -37,7 +37,7 @@ fn visit(
         refuse!("the schema is nested deeper than {MAX_DEPTH} levels");
     }
 
-    // a field that leads back here while this type is open has closed a cycle
+    // A field that leads back here while this type is open has closed a cycle.
     known.insert(message.full_name().to_owned(), true);
     let mut is_endless = false;
     for field in message.fields() {

@@ -282,7 +282,7 @@ impl Unwrap {
         let is_delete = *field_at(&event, plan.after.position) == Value::Null;
         let row = if is_delete { &plan.before } else { &plan.after };
 
-        // a truncation has neither row
+        // A truncation has neither row.
         if is_delete
             && (self.delete == Delete::Drop || *field_at(&event, row.position) == Value::Null)
         {
