@@ -47,6 +47,7 @@ pub(crate) async fn rules(
     })
 }
 
+/// Asks for the ACLs of one principal, which keeps the answer small.
 async fn has_authorizer(client: &Client) -> Result<bool> {
     let narrow = AclFilter {
         principal: Some("User:milena-connect".to_owned()),
@@ -74,7 +75,7 @@ pub(crate) fn confine(runtime: &Runtime, rules: PathRules) -> Result<Runtime> {
         None if has_list => Err(Error::Fatal(format!(
             "this storage cannot enforce {ALLOWED_PATHS}"
         ))),
-        // a simulated disk holds no configuration
+        // A simulated disk holds no configuration.
         None => Ok(runtime.clone()),
     }
 }
@@ -97,7 +98,7 @@ impl Inner {
 
     /// The runtime through which the client `role` of `connector` gets OAuth tokens.
     pub fn runtime_for_tokens(&self, role: Role, connector: &Config) -> &Runtime {
-        // a web endpoint reads only TLS stores
+        // A web endpoint reads only TLS stores.
         match role.own_token_url(&self.config.values, connector) {
             Some(url) if !url.starts_with("http") => &self.confined,
             _ => &self.runtime,
@@ -127,27 +128,22 @@ impl Inner {
     /// path.
     fn paths_in(&self, connector: &Config) -> Vec<(String, String)> {
         let mut paths = Vec::new();
-        if let Some(plugin) = self
-            .plugins
-            .of(connector)
-            .ok()
-            .filter(|plugin| is_file_connector(plugin))
+        if let Ok(plugin) = self.plugins.of(connector)
+            && is_file_connector(plugin)
         {
-            for key in plugin
-                .keys
-                .iter()
-                .filter(|key| PATH_KEYS.contains(&key.name))
-            {
-                if let Some(path) = connector.get(key.name).filter(|path| !path.is_empty()) {
+            for key in &plugin.keys {
+                if PATH_KEYS.contains(&key.name)
+                    && let Some(path) = connector.get(key.name)
+                    && !path.is_empty()
+                {
                     paths.push((key.name.to_owned(), path.to_owned()));
                 }
             }
         }
 
         for role in Role::ALL {
-            if let Some(path) = role
-                .own_token_url(&self.config.values, connector)
-                .and_then(path_in_url)
+            if let Some(url) = role.own_token_url(&self.config.values, connector)
+                && let Some(path) = path_in_url(url)
             {
                 paths.push((role.token_url_key(), path));
             }

@@ -22,8 +22,9 @@ pub(crate) trait Failure: ToString + Sized {
 
 impl Failure for ClientError {
     fn is_temporary(&self) -> bool {
-        !(matches!(self, ClientError::Api { .. } | ClientError::Batch(_)) || self.is_denied())
-            || self.is_retriable()
+        let is_rejection =
+            matches!(self, ClientError::Api { .. } | ClientError::Batch(_)) || self.is_denied();
+        !is_rejection || self.is_retriable()
     }
 }
 
@@ -47,7 +48,7 @@ impl Failure for TransactionError {
     fn is_temporary(&self) -> bool {
         match self {
             TransactionError::Client(error) if error.is_temporary() => true,
-            // a worker that has lost the task may fence its new owner once more before it notices
+            // A worker that has lost the task may fence its new owner once more before it notices.
             TransactionError::Fenced { .. } => true,
             _ => self.is_retriable(),
         }
