@@ -1,6 +1,6 @@
-//! The page `docs/simulate/guarantees.md`: guarantees with the checks and planted bugs of each, what each
-//! check promises and when it holds, fault families and client operations. All of it comes from the
-//! code, and an entry without a counterpart is an error.
+//! The page `docs/simulate/guarantees.md`: guarantees with the checks and planted bugs of each,
+//! what each check promises and when it holds, fault families and client operations. All of it
+//! comes from the code, and an entry without a counterpart is an error.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -95,26 +95,24 @@ fn list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
 }
 
 /// Whether `checked`, as a rule names it, is the guarantee `id`. `E6 duplicate` is a part of `E6`.
-fn is_of(checked: &str, id: &str) -> bool {
+fn is_part_of(checked: &str, id: &str) -> bool {
     checked.split(' ').next() == Some(id)
 }
 
 fn guarantees(page: &mut String, bugs: &BugsByCheck, gaps: &mut Vec<String>) {
     page.push_str("| id | guarantee | checks | planted bugs |\n| --- | --- | --- | --- |\n");
     for guarantee in GUARANTEES {
-        let is_checked = |oracle: &&Registered| {
-            oracle
-                .rule
+        let mut ids = Vec::new();
+        for Registered { rule, .. } in ORACLES {
+            if rule
                 .guarantees
                 .iter()
-                .any(|one| is_of(one, guarantee.id))
-        };
+                .any(|checked| is_part_of(checked, guarantee.id))
+            {
+                ids.push(rule.id);
+            }
+        }
 
-        let ids: Vec<&str> = ORACLES
-            .iter()
-            .filter(is_checked)
-            .map(|oracle| oracle.rule.id)
-            .collect();
         let checks = match guarantee.checked_by {
             CheckedBy::Oracles => list(ids.iter().copied()),
             CheckedBy::CoreTests(core) => format!("tests of `{core}`"),
@@ -124,13 +122,13 @@ fn guarantees(page: &mut String, bugs: &BugsByCheck, gaps: &mut Vec<String>) {
             gaps.push(format!("no oracle checks {}", guarantee.id));
         }
 
-        let mut found: Vec<&str> = ids
-            .iter()
-            .filter(|_| by_oracles)
-            .filter_map(|id| bugs.get(*id))
-            .flatten()
-            .map(String::as_str)
-            .collect();
+        let mut found = Vec::new();
+        if by_oracles {
+            for id in ids {
+                let planted = bugs.get(id).into_iter().flatten();
+                found.extend(planted.map(String::as_str));
+            }
+        }
         found.sort_unstable();
         let found = list(found);
 
@@ -142,12 +140,15 @@ fn guarantees(page: &mut String, bugs: &BugsByCheck, gaps: &mut Vec<String>) {
         );
     }
 
-    for oracle in ORACLES {
-        for one in oracle.rule.guarantees {
-            if !GUARANTEES.iter().any(|guarantee| is_of(one, guarantee.id)) {
+    for Registered { rule, .. } in ORACLES {
+        for checked in rule.guarantees {
+            if !GUARANTEES
+                .iter()
+                .any(|guarantee| is_part_of(checked, guarantee.id))
+            {
                 gaps.push(format!(
-                    "{} checks {one}, which is no guarantee",
-                    oracle.rule.id
+                    "{} checks {checked}, which is no guarantee",
+                    rule.id
                 ));
             }
         }
@@ -165,15 +166,14 @@ fn checks(root: &Path, page: &mut String, gaps: &mut Vec<String>) -> Result<(), 
             gaps.push(format!("{file}: no test breaks the promise of {}", rule.id));
         }
 
-        let beyond = [Damage::UnsyncedLost, Damage::Corrupted, Damage::DisksLost];
-        let cell = |damage: Damage| {
-            if rule.holds_in(damage) {
+        let mut cells = String::new();
+        for damage in [Damage::UnsyncedLost, Damage::Corrupted, Damage::DisksLost] {
+            cells += if rule.holds_in(damage) {
                 " holds |"
             } else {
                 " |"
-            }
-        };
-        let cells: String = beyond.into_iter().map(cell).collect();
+            };
+        }
         let _ = writeln!(
             page,
             "| [{}](../{file}) | {} |{cells}",

@@ -66,13 +66,18 @@ impl MakeWriter<'_> for Writers {
     }
 
     fn make_writer_for(&self, event: &Metadata<'_>) -> Writer {
-        Writer(AUDIT_FILE.get().filter(|_| event.target() == AUDIT_TARGET))
+        if event.target() == AUDIT_TARGET {
+            Writer(AUDIT_FILE.get())
+        } else {
+            Writer(None)
+        }
     }
 }
 
 impl Write for Writer {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if self.0.is_none_or(|mut file| file.write_all(line).is_err()) {
+        let is_in_file = self.0.is_some_and(|mut file| file.write_all(line).is_ok());
+        if !is_in_file {
             io::stderr().write_all(line)?;
         }
         Ok(line.len())

@@ -62,17 +62,17 @@ fn run(cli: Cli) -> Result<(), Problem> {
         match cli.command {
             Command::Serve(serve) => command::serve::run(&host, serve).await,
             #[cfg(feature = "registry")]
-            Command::Registry(asked) => services::registry::run(&host, asked).await,
+            Command::Registry(options) => services::registry::run(&host, options).await,
             #[cfg(feature = "connect")]
-            Command::Connect(asked) => services::connect::run(&host, asked).await,
+            Command::Connect(options) => services::connect::run(&host, options).await,
             #[cfg(feature = "connect")]
             Command::Connector(connector) => command::connector::run(&runtime, connector).await,
             #[cfg(feature = "sql")]
-            Command::Sql(asked) => command::sql::run(&host, asked).await,
+            Command::Sql(options) => command::sql::run(&host, options).await,
             #[cfg(feature = "sql")]
-            Command::SqlServer(asked) => services::sql_server::run(&host, asked).await,
+            Command::SqlServer(options) => services::sql_server::run(&host, options).await,
             Command::Dev(dev) => command::dev::run(&host, dev).await,
-            Command::Format(asked) => command::format::run(&runtime, asked).await,
+            Command::Format(options) => command::format::run(&runtime, options).await,
             Command::RandomUuid => {
                 command::format::random_uuid(&runtime);
                 Ok(())

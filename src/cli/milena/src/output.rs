@@ -10,6 +10,9 @@ use std::io::{self, BufWriter, Write};
 use serde_json::Value;
 use unicode_width::UnicodeWidthStr;
 
+/// The number of spaces between the columns of a table.
+const COLUMN_GAP: usize = 2;
+
 /// Prints a line. Returns false if standard output is closed.
 pub fn line(text: impl Display) -> bool {
     writeln!(io::stdout(), "{text}").is_ok()
@@ -42,21 +45,20 @@ pub fn table(heading: &[&str], rows: &[Vec<String>]) -> bool {
     }
 
     let mut out = BufWriter::new(io::stdout().lock());
-    let printed = std::iter::once(&heading).chain(rows).all(|row| {
+    for row in std::iter::once(&heading).chain(rows) {
         let mut line = String::new();
         for (width, cell) in widths.iter().zip(row) {
             let cell = printable(cell);
             line.push_str(&cell);
-            // two spaces between columns
-            line.extend(std::iter::repeat_n(
-                ' ',
-                width.saturating_sub(cell.width()) + 2,
-            ));
+            let padding = width.saturating_sub(cell.width()) + COLUMN_GAP;
+            line.extend(std::iter::repeat_n(' ', padding));
         }
 
-        writeln!(out, "{}", line.trim_end()).is_ok()
-    });
-    printed && out.flush().is_ok()
+        if writeln!(out, "{}", line.trim_end()).is_err() {
+            return false;
+        }
+    }
+    out.flush().is_ok()
 }
 
 /// Prints a JSON array, one element after another, so that only one of them is in memory.
@@ -95,7 +97,8 @@ pub fn printable(text: &str) -> Cow<'_, str> {
 
 fn is_unprintable(character: char) -> bool {
     character.is_control()
-        || matches!(character, '\u{ad}' | '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}')
+        || matches!(character, '\u{ad}' | '\u{61c}')
+        || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}')
         || matches!(character, '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{e0000}'..='\u{e007f}')
 }
 

@@ -201,9 +201,8 @@ impl Message {
 
         let mut common = Vec::new();
         for item in items(&json, "commonStructs") {
-            let stated = Versions::parse(
-                &string(item, "versions").ok_or("a common struct without versions")?,
-            )?;
+            let stated = string(item, "versions").ok_or("a common struct without versions")?;
+            let stated = Versions::parse(&stated)?;
             common.push(Struct {
                 name: string(item, "name").ok_or("a common struct without name")?,
                 about: String::new(),
@@ -213,8 +212,8 @@ impl Message {
         }
 
         message.add(top);
-        for one in common {
-            message.add(one);
+        for common_struct in common {
+            message.add(common_struct);
         }
 
         message.depth()?;
@@ -235,35 +234,36 @@ impl Message {
             ));
         }
 
-        let names = from
-            .fields
-            .iter()
-            .filter_map(|field| field.kind.struct_name());
-        let inner = names.filter_map(|name| self.structs.iter().find(|one| one.name == name));
-        inner
-            .map(|one| self.depth_from(one, depth + 1))
-            .try_fold(depth, |deepest, it| Ok(deepest.max(it?)))
+        let mut deepest = depth;
+        for field in &from.fields {
+            if let Some(name) = field.kind.struct_name()
+                && let Some(inner) = self.structs.iter().find(|known| known.name == name)
+            {
+                deepest = deepest.max(self.depth_from(inner, depth + 1)?);
+            }
+        }
+        Ok(deepest)
     }
 
     /// Adds a struct and the structs that are declared in its fields.
     fn add(&mut self, new: Struct) {
-        let inner: Vec<Struct> = new
-            .fields
-            .iter()
-            .filter(|field| !field.fields.is_empty())
-            .filter_map(|field| {
-                Some(Struct {
-                    name: field.kind.struct_name()?.to_owned(),
+        let mut declared = Vec::new();
+        for field in &new.fields {
+            if !field.fields.is_empty()
+                && let Some(name) = field.kind.struct_name()
+            {
+                declared.push(Struct {
+                    name: name.to_owned(),
                     about: field.about.clone(),
                     versions: new.versions.and(field.versions),
                     fields: field.fields.clone(),
-                })
-            })
-            .collect();
+                });
+            }
+        }
 
         self.structs.push(new);
-        for one in inner {
-            self.add(one);
+        for inner in declared {
+            self.add(inner);
         }
     }
 }
@@ -287,6 +287,7 @@ fn parse_field(json: &Value) -> Result<Field, String> {
         None if tagged.is_empty() => return Err(format!("{name} has no versions")),
         None => tagged,
     };
+
     let tag = json["tag"].as_u64();
     if tag.is_none() != tagged.is_empty() || !versions.covers(tagged) {
         return Err(format!(
@@ -335,13 +336,13 @@ fn without_comments(text: &str) -> String {
         let mut in_string = false;
         let mut escaped = false;
         let mut end = line.len();
-        for (i, c) in line.char_indices() {
-            match c {
+        for (position, character) in line.char_indices() {
+            match character {
                 _ if escaped => escaped = false,
                 '\\' if in_string => escaped = true,
                 '"' => in_string = !in_string,
-                '/' if !in_string && line[i..].starts_with("//") => {
-                    end = i;
+                '/' if !in_string && line[position..].starts_with("//") => {
+                    end = position;
                     break;
                 }
                 _ => {}

@@ -7,6 +7,9 @@ use milena_types::*;
 /// The current time in all tests.
 pub const NOW: Timestamp = Timestamp(1_700_000_000_000);
 
+/// Where the bytes that the CRC covers begin in a batch: at its attributes.
+const CRC_START: usize = 21;
+
 /// A batch with this payload. `change` modifies its header before the CRC is computed.
 pub fn batch_of(payload: &[u8], count: i32, change: impl FnOnce(&mut BatchHeader)) -> Bytes {
     let mut header = BatchHeader {
@@ -25,6 +28,7 @@ pub fn batch_of(payload: &[u8], count: i32, change: impl FnOnce(&mut BatchHeader
         records_count: count,
     };
     change(&mut header);
-    header.crc = crc32c(&[&header.encode()[21..], payload].concat());
+
+    header.crc = crc32c(&[&header.encode()[CRC_START..], payload].concat());
     [&header.encode()[..], payload].concat().into()
 }

@@ -57,17 +57,18 @@ impl Random {
 pub fn mutate(random: &mut Random, bytes: &mut Vec<u8>) {
     for _ in 0..1 + random.below(4) {
         if bytes.is_empty() {
-            return bytes.extend([0xff; 5]);
+            bytes.extend([0xff; 5]);
+            return;
         }
 
-        let at = random.below(bytes.len());
+        let position = random.below(bytes.len());
         match random.below(6) {
-            0 => bytes[at] ^= 1 << random.below(8),
-            1 => bytes[at] = [0, 1, 0x7f, 0x80, 0xff][random.below(5)],
-            2 => bytes.truncate(at),
-            3 => drop(bytes.splice(at..at, [0xff, 0xff, 0xff, 0xff, 0x0f])),
-            4 => drop(bytes.remove(at)),
-            _ => bytes[at] = random.next() as u8,
+            0 => bytes[position] ^= 1 << random.below(8),
+            1 => bytes[position] = [0, 1, 0x7f, 0x80, 0xff][random.below(5)],
+            2 => bytes.truncate(position),
+            3 => drop(bytes.splice(position..position, [0xff, 0xff, 0xff, 0xff, 0x0f])),
+            4 => drop(bytes.remove(position)),
+            _ => bytes[position] = random.next() as u8,
         }
     }
 }
@@ -86,31 +87,30 @@ fn has(versions: Versions, version: i16) -> bool {
 
 /// Writes a random valid message at `version`, as Kafka would encode it.
 pub fn random_bytes(random: &mut Random, message: &Message, version: i16) -> Vec<u8> {
-    let mut out = Vec::new();
-    Writer {
-        message,
-        version,
-        random,
-        is_expensive: false,
-    }
-    .structure(&mut out, &message.structs[0]);
-
-    out
+    write_message(random, message, version, false)
 }
 
 /// Writes a message at `version` that needs much more memory than it has bytes: many small structs,
 /// array lengths just above a power of two, empty unknown tags everywhere, invalid UTF-8, and no
 /// null values.
 pub fn expensive_bytes(random: &mut Random, message: &Message, version: i16) -> Vec<u8> {
-    let mut out = Vec::new();
-    Writer {
+    write_message(random, message, version, true)
+}
+
+fn write_message(
+    random: &mut Random,
+    message: &Message,
+    version: i16,
+    is_expensive: bool,
+) -> Vec<u8> {
+    let mut writer = Writer {
         message,
         version,
         random,
-        is_expensive: true,
-    }
-    .structure(&mut out, &message.structs[0]);
-
+        is_expensive,
+    };
+    let mut out = Vec::new();
+    writer.structure(&mut out, &message.structs[0]);
     out
 }
 
@@ -129,7 +129,7 @@ impl<'a> Writer<'a> {
         self.message
             .structs
             .iter()
-            .find(|one| one.name == name)
+            .find(|structure| structure.name == name)
             .expect("a struct of the message")
     }
 
@@ -138,14 +138,12 @@ impl<'a> Writer<'a> {
     }
 
     fn compact(&self, field: &Field) -> bool {
-        has(
-            field.flexible.unwrap_or(self.message.flexible),
-            self.version,
-        )
+        let flexible = field.flexible.unwrap_or(self.message.flexible);
+        has(flexible, self.version)
     }
 
-    fn structure(&mut self, out: &mut Vec<u8>, one: &Struct) {
-        for field in &one.fields {
+    fn structure(&mut self, out: &mut Vec<u8>, structure: &Struct) {
+        for field in &structure.fields {
             if has(field.versions, self.version) && !has(field.tagged, self.version) {
                 self.value(out, field);
             }
@@ -157,9 +155,16 @@ impl<'a> Writer<'a> {
 
         let mut tags = BTreeMap::new();
         let mut taken = Vec::new();
-        for field in one.fields.iter().filter(|field| !field.tagged.is_empty()) {
+        for field in structure
+            .fields
+            .iter()
+            .filter(|field| !field.tagged.is_empty())
+        {
             taken.push(field.tag);
-            if !has(field.tagged, self.version) || !self.is_expensive && self.random.one_in(2) {
+            if !has(field.tagged, self.version) {
+                continue;
+            }
+            if !self.is_expensive && self.random.one_in(2) {
                 continue;
             }
 
@@ -172,12 +177,11 @@ impl<'a> Writer<'a> {
             }
         }
 
+        // Add tags that the definition does not know.
         if self.is_expensive {
+            let count = [0, 1, 5][self.random.below(3)];
             let free = (0..).filter(|tag| !taken.contains(tag));
-            tags.extend(
-                free.take([0, 1, 5][self.random.below(3)])
-                    .map(|tag| (tag, Vec::new())),
-            );
+            tags.extend(free.take(count).map(|tag| (tag, Vec::new())));
         }
 
         while !self.is_expensive && self.random.one_in(6) {
@@ -220,25 +224,24 @@ impl<'a> Writer<'a> {
                 }
             }
             Type::Array(element) => {
-                let count = if self.random.one_in(20) {
+                let mut count = if self.random.one_in(20) {
                     150
                 } else {
                     self.random.below(4)
                 };
+                if self.is_expensive {
+                    count = self.expensive_count(out.len());
+                } else if element.struct_name().is_some() {
+                    // Long arrays of structs would be too slow.
+                    count = count.min(4);
+                }
 
-                // long arrays of structs would be too slow
-                let count = if element.struct_name().is_some() {
-                    count.min(4)
-                } else {
-                    count
-                };
-                let count = if self.is_expensive {
-                    self.expensive_count(out.len())
-                } else {
-                    count
-                };
-                length(out, compact, false, (!null).then_some(count));
-                for _ in 0..if null { 0 } else { count } {
+                if null {
+                    length(out, compact, false, None);
+                    return;
+                }
+                length(out, compact, false, Some(count));
+                for _ in 0..count {
                     self.element(out, element, compact);
                 }
             }
@@ -338,7 +341,6 @@ impl<'a> Writer<'a> {
                 if has(field.nullable, self.version) {
                     out.push(self.null_marker(field, null));
                 }
-
                 if null {
                     return;
                 }
@@ -365,10 +367,14 @@ impl<'a> Writer<'a> {
     }
 }
 
+/// Writes a length, or null for `None`. Unless it is `compact`, it has 16 bits if it is `short`,
+/// and otherwise 32.
 fn length(out: &mut Vec<u8>, compact: bool, short: bool, length: Option<usize>) {
-    match (compact, short) {
-        (true, _) => varint(out, length.map_or(0, |length| length as u32 + 1)),
-        (false, true) => out.extend(length.map_or(-1, |length| length as i16).to_be_bytes()),
-        (false, false) => out.extend(length.map_or(-1, |length| length as i32).to_be_bytes()),
+    if compact {
+        varint(out, length.map_or(0, |length| length as u32 + 1));
+    } else if short {
+        out.extend(length.map_or(-1, |length| length as i16).to_be_bytes());
+    } else {
+        out.extend(length.map_or(-1, |length| length as i32).to_be_bytes());
     }
 }

@@ -26,17 +26,9 @@ fn varint(value: i64) -> Vec<u8> {
 
 /// A record without a key.
 fn record(index: i64, value: &[u8]) -> Vec<u8> {
-    let mut body = vec![0, 0];
-    for part in [
-        &varint(index)[..],
-        &[1],
-        &varint(value.len() as i64),
-        value,
-        &[0],
-    ] {
-        body.extend_from_slice(part);
-    }
-
+    let length = varint(value.len() as i64);
+    // Attributes and timestamp delta, offset delta, a null key, the value, no headers.
+    let body = [&[0, 0][..], &varint(index), &[1], &length, value, &[0]].concat();
     [varint(body.len() as i64), body].concat()
 }
 
@@ -69,10 +61,12 @@ fn block(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_le_bytes()[..], bytes].concat()
 }
 
+/// A block of an LZ4 frame that is not compressed.
 fn stored(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32 | 1 << 31).to_le_bytes()[..], bytes].concat()
 }
 
+/// The end mark of an LZ4 frame.
 const END: [u8; 4] = [0; 4];
 
 /// An LZ4 frame with blocks of 64 KiB, without the end mark.
@@ -111,6 +105,7 @@ fn snappy(content: &[u8]) -> Vec<u8> {
     [&[len, 60 << 2, len - 1], content].concat()
 }
 
+/// The header of snappy-java's framing.
 fn xerial(version: i32) -> Vec<u8> {
     [
         &b"\x82SNAPPY\0"[..],
@@ -120,6 +115,7 @@ fn xerial(version: i32) -> Vec<u8> {
     .concat()
 }
 
+/// A chunk of snappy-java's framing.
 fn chunk(content: &[u8]) -> Vec<u8> {
     let bytes = snappy(content);
     [&(bytes.len() as u32).to_be_bytes()[..], &bytes].concat()
@@ -132,6 +128,7 @@ fn zstd(content: &[u8]) -> Vec<u8> {
     [&[0x28, 0xb5, 0x2f, 0xfd, 0x20, len], &block[..3], content].concat()
 }
 
+/// A skippable zstd frame that claims to have `len` bytes.
 fn skippable(len: u32, content: &[u8]) -> Vec<u8> {
     [
         &0x184d_2a5f_u32.to_le_bytes()[..],
@@ -147,14 +144,17 @@ pub type Payload = (&'static str, Compression, i32, Vec<u8>);
 
 /// LZ4 payloads.
 pub fn lz4_payloads() -> Vec<Payload> {
-    let [first, second] = [record(0, &[b'v'; 50]), record(1, &[b'w'; 50])];
+    let first = record(0, &[b'v'; 50]);
+    let second = record(1, &[b'w'; 50]);
     let all = [&first[..], &second].concat();
+
     let one = block(&literals(&first));
     let two = block(&literals(&second));
     let whole = block(&literals(&all));
     let begins = block(&literals(&all[..30]));
     let goes_on = block(&literals(&all[30..]));
     let empty = block(&[0]);
+
     let sum = |block: &[u8], flip: u32| (XxHash32::oneshot(0, &block[4..]) ^ flip).to_le_bytes();
     let content_sum = |flip: u32| (XxHash32::oneshot(0, &all) ^ flip).to_le_bytes();
     let size = |len: usize| (len as u64).to_le_bytes();
@@ -172,6 +172,7 @@ pub fn lz4_payloads() -> Vec<Payload> {
     };
 
     let from_nowhere = block(&[&sequence(head, 0, 20)[..], &[0xf0, 5], &[0; 20]].concat());
+
     let cases: Vec<(&str, i32, Vec<u8>)> = vec![
         ("lz4/plain", 2, lz4(0x60, &[], &[&whole, &END])),
         (
@@ -316,19 +317,20 @@ pub fn lz4_payloads() -> Vec<Payload> {
 
 /// Gzip payloads.
 pub fn gzip_payloads() -> Vec<Payload> {
-    let [first, second] = [record(0, &[b'v'; 50]), record(1, &[b'w'; 50])];
+    let first = record(0, &[b'v'; 50]);
+    let second = record(1, &[b'w'; 50]);
     let all = [&first[..], &second].concat();
     let good = gzip(0, &[], &all);
     let header_sum =
         (crc32fast::hash(&[0x1f, 0x8b, 8, 2, 0, 0, 0, 0, 0, 0xff]) as u16).to_le_bytes();
     let changed = |from_end: usize| {
         let mut bytes = good.clone();
-        let at = bytes.len() - from_end;
-        bytes[at] ^= 1;
+        bytes[good.len() - from_end] ^= 1;
         bytes
     };
 
     let half = gzip(0, &[], &[b'x'; 100])[..40].to_vec();
+
     let cases: Vec<(&str, Vec<u8>)> = vec![
         ("gzip/plain", good.clone()),
         (
@@ -384,10 +386,12 @@ pub fn gzip_payloads() -> Vec<Payload> {
 
 /// Snappy payloads.
 pub fn snappy_payloads() -> Vec<Payload> {
-    let [first, second] = [record(0, &[b'v'; 50]), record(1, &[b'w'; 50])];
+    let first = record(0, &[b'v'; 50]);
+    let second = record(1, &[b'w'; 50]);
     let all = [&first[..], &second].concat();
     let good = [xerial(1), chunk(&all)].concat();
     let joined = |version| [xerial(1), chunk(&first), xerial(version), chunk(&second)].concat();
+
     let cases: Vec<(&str, Vec<u8>)> = vec![
         ("snappy/raw", snappy(&all)),
         ("snappy/raw-and-more", [&snappy(&all)[..], b"xx"].concat()),
@@ -427,9 +431,11 @@ pub fn snappy_payloads() -> Vec<Payload> {
 
 /// zstd payloads.
 pub fn zstd_payloads() -> Vec<Payload> {
-    let [first, second] = [record(0, &[b'v'; 50]), record(1, &[b'w'; 50])];
+    let first = record(0, &[b'v'; 50]);
+    let second = record(1, &[b'w'; 50]);
     let all = [&first[..], &second].concat();
     let good = zstd(&all);
+
     let cases: Vec<(&str, Vec<u8>)> = vec![
         ("zstd/plain", good.clone()),
         ("zstd/two-frames", [zstd(&first), zstd(&second)].concat()),
@@ -472,6 +478,7 @@ pub fn zstd_payloads() -> Vec<Payload> {
 /// Unusual records, with a description. Kafka accepts them and reads the unusual value as null or
 /// as a small number.
 pub fn odd_records() -> Vec<(&'static str, Vec<u8>)> {
+    // Varints of five and of ten bytes, whose last byte can have more bits than the type.
     let wide = |first: u8, last: u8| vec![first, 0x80, 0x80, 0x80, last];
     let widest = |last: u8| [&[0x80; 9][..], &[last]].concat();
     let key = &[2, b'k'][..];
@@ -482,9 +489,10 @@ pub fn odd_records() -> Vec<(&'static str, Vec<u8>)> {
     };
 
     let parts = |parts: &[&[u8]]| record(&[0], &[0], parts);
-    let header = |its: &[u8]| parts(&[key, value, &[2, 2, b'h'], its]);
+    let header = |header_value: &[u8]| parts(&[key, value, &[2, 2, b'h'], header_value]);
     let good = parts(&[key, value, &[0]]);
     let sized = |last: u8| [&wide(good[0] | 0x80, last), &good[1..]].concat();
+
     vec![
         ("a key of length -2", parts(&[&varint(-2), value, &[0]])),
         (

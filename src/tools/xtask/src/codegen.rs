@@ -24,19 +24,22 @@ pub fn run(root: &Path, check: bool) -> Result<(), String> {
     let files = formatted(root, generate(&messages))?;
     let target = wire.join("src/generated");
     let present = read_tree(&target)?;
+
     let table = document::protocol(root, &messages)?;
     let table_path = root.join("docs/reference/protocol.md");
     let table_is_stale = fs::read_to_string(&table_path).ok().as_ref() != Some(&table);
+
+    // Stale files are no longer generated, are missing, or differ.
     let mut stale: Vec<&PathBuf> = present
         .keys()
         .filter(|path| !files.contains_key(*path))
         .collect();
-    stale.extend(
-        files
-            .iter()
-            .filter(|(path, text)| present.get(*path) != Some(text))
-            .map(|(path, _)| path),
-    );
+    for (path, text) in &files {
+        if present.get(path) != Some(text) {
+            stale.push(path);
+        }
+    }
+
     if check && table_is_stale {
         return Err(format!(
             "{} is out of date: run `cargo xtask codegen`",
@@ -99,20 +102,10 @@ fn generate(messages: &[(String, Message)]) -> BTreeMap<PathBuf, String> {
         files.insert(PathBuf::from(path), message::file(message, source));
     }
 
-    let of = |folder: &str| -> Vec<&Message> {
+    let select = |folder: &str, role: &str| -> Vec<&Message> {
         messages
             .iter()
-            .filter(|(source, message)| source.starts_with(folder) && message.role == "metadata")
-            .map(|(_, message)| message)
-            .collect()
-    };
-
-    let keys_of = |folder: &str| -> Vec<&Message> {
-        messages
-            .iter()
-            .filter(|(source, message)| {
-                source.starts_with(folder) && message.role == "coordinator-key"
-            })
+            .filter(|(source, message)| source.starts_with(folder) && message.role == role)
             .map(|(_, message)| message)
             .collect()
     };
@@ -124,13 +117,14 @@ fn generate(messages: &[(String, Message)]) -> BTreeMap<PathBuf, String> {
         "messages",
         "metadata_record",
         "remote_log_record",
+        "share_record",
+        "transaction_record",
     ];
-    let modules = modules
-        .into_iter()
-        .chain(["share_record", "transaction_record"]);
     let list: String = modules
+        .iter()
         .map(|module| format!("pub mod {module};\n"))
         .collect();
+
     let mut add = |name: &str, text: String| files.insert(PathBuf::from(name), text);
     add(
         "mod.rs",
@@ -140,13 +134,13 @@ fn generate(messages: &[(String, Message)]) -> BTreeMap<PathBuf, String> {
     add("every.rs", table::every_message(messages));
     add("api_key.rs", table::api_key(messages));
 
-    let metadata = of("metadata/");
+    let metadata = select("metadata/", "metadata");
     add(
         "metadata_record.rs",
         table::record_enum("MetadataRecord", "KRaft's metadata log", &metadata),
     );
 
-    let remote = of("storage/");
+    let remote = select("storage/", "metadata");
     let what = "the topic that keeps the metadata of tiered storage (KIP-405)";
     add(
         "remote_log_record.rs",
@@ -154,7 +148,7 @@ fn generate(messages: &[(String, Message)]) -> BTreeMap<PathBuf, String> {
     );
 
     for (name, topic, folder) in pair::COORDINATORS {
-        let text = pair::record_enum(name, topic, &keys_of(folder));
+        let text = pair::record_enum(name, topic, &select(folder, "coordinator-key"));
         add(&format!("{}.rs", snake_case(name)), text);
     }
 
@@ -213,12 +207,8 @@ fn read_tree(root: &Path) -> Result<BTreeMap<PathBuf, String>, String> {
             } else {
                 let text = fs::read_to_string(&path)
                     .map_err(|error| format!("{}: {error}", path.display()))?;
-                files.insert(
-                    path.strip_prefix(root)
-                        .expect("the path is under the root")
-                        .to_path_buf(),
-                    text,
-                );
+                let relative = path.strip_prefix(root).expect("the path is under the root");
+                files.insert(relative.to_path_buf(), text);
             }
         }
     }

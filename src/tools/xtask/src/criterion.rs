@@ -17,6 +17,7 @@ pub(crate) fn medians(printed: &str) -> Vec<(String, f64)> {
             continue;
         };
 
+        // A long name stands on its own line, above the times.
         let own = if before.trim().is_empty() {
             name
         } else {
@@ -35,7 +36,6 @@ fn median(times: &str) -> Option<f64> {
     let inside = times.trim().strip_prefix('[')?.strip_suffix(']')?;
     let mut words = inside.split_whitespace().skip(2);
     let number: f64 = words.next()?.parse().ok()?;
-
     let unit: &str = words.next()?;
     let factor = match unit {
         "ps" => 1e-3,
@@ -81,7 +81,7 @@ pub(crate) fn table(runs: &[String]) -> String {
         let mut times = all.remove(&name).expect("the benchmark has a time");
         times.sort_by(f64::total_cmp);
         let [lowest, middle, highest] =
-            [0, times.len() / 2, times.len() - 1].map(|at| shown(times[at]));
+            [0, times.len() / 2, times.len() - 1].map(|index| shown(times[index]));
         let _ = write!(
             text,
             "\n{name:width$}  {lowest:>10}  {middle:>10}  {highest:>10}"

@@ -42,13 +42,11 @@ fn read(folder: &Path, module: &mut Module, files: &mut BTreeMap<Module, String>
             module.pop();
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let is_crate_root = module.is_empty() && (name == "lib" || name == "main");
-            let own = if name == "mod" || is_crate_root {
-                None
-            } else {
-                Some(name)
-            };
-            let text = fs::read_to_string(&path).unwrap_or_default();
-            files.insert(module.iter().cloned().chain(own).collect(), text);
+            let mut file_module = module.clone();
+            if name != "mod" && !is_crate_root {
+                file_module.push(name);
+            }
+            files.insert(file_module, fs::read_to_string(&path).unwrap_or_default());
         }
     }
 }
@@ -58,14 +56,15 @@ fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
         .iter()
         .flat_map(|(module, text)| test_modules(module, text))
         .collect();
+
     let mut folders: BTreeMap<Module, Uses> = BTreeMap::new();
-    let mut found = Vec::new();
     for (module, text) in files {
         if tests.iter().any(|test| module.starts_with(test)) {
             continue;
         }
 
         for used in used_paths(module, &without_tests(text)) {
+            // The use counts in the folder where the two paths part.
             let common = module
                 .iter()
                 .zip(&used)
@@ -83,6 +82,7 @@ fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
         }
     }
 
+    let mut found = Vec::new();
     if sources == BROKER_SOURCES {
         for (module, uses) in folders.get(&Module::new()).into_iter().flatten() {
             if uses.contains(BROKER) && !BROKER_USERS.contains(&module.as_str()) {
@@ -97,13 +97,13 @@ fn check(sources: &str, files: &BTreeMap<Module, String>) -> Vec<String> {
         let place = [&[sources.to_owned()], folder.as_slice()]
             .concat()
             .join("/");
-        found.extend(loops(uses).iter().map(|names| {
+        for names in loops(uses) {
             let names: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-            format!(
+            found.push(format!(
                 "{place}: modules import each other in a loop: {}",
                 names.join(" → ")
-            )
-        }));
+            ));
+        }
     }
     found
 }
@@ -135,11 +135,8 @@ fn shortest_path(uses: &Uses, from: &str, to: &str) -> Option<Vec<String>> {
     let mut queue = VecDeque::from([vec![from.to_owned()]]);
     let mut seen = BTreeSet::new();
     while let Some(path) = queue.pop_front() {
-        for next in uses
-            .get(path.last().expect("a path has a start"))
-            .into_iter()
-            .flatten()
-        {
+        let last = path.last().expect("a path has a start");
+        for next in uses.get(last).into_iter().flatten() {
             let path = [path.as_slice(), std::slice::from_ref(next)].concat();
             if next == to {
                 return Some(path);
@@ -156,15 +153,16 @@ fn shortest_path(uses: &Uses, from: &str, to: &str) -> Option<Vec<String>> {
 
 /// The files that `module` declares for tests only.
 fn test_modules(module: &[String], text: &str) -> Vec<Module> {
-    let lines: Vec<&str> = text.lines().collect();
-    let declared = lines
-        .windows(2)
-        .filter(|pair| pair[0] == "#[cfg(test)]")
-        .filter_map(|pair| {
-            let name = pair[1].strip_suffix(';')?.rsplit_once("mod ")?.1;
-            Some(module.iter().cloned().chain([name.to_owned()]).collect())
-        });
-    declared.collect()
+    let mut declared = Vec::new();
+    for (attribute, item) in text.lines().zip(text.lines().skip(1)) {
+        if attribute == "#[cfg(test)]"
+            && let Some(item) = item.strip_suffix(';')
+            && let Some((_, name)) = item.rsplit_once("mod ")
+        {
+            declared.push([module, &[name.to_owned()]].concat());
+        }
+    }
+    declared
 }
 
 /// The text up to the unit tests, without comments.
@@ -182,25 +180,24 @@ fn without_tests(text: &str) -> String {
 /// The paths from the crate's root behind each `crate::` and `super::` in the file of `module`.
 fn used_paths(module: &[String], text: &str) -> Vec<Module> {
     let mut paths = Vec::new();
-    for (at, _) in text.match_indices("crate::") {
+    for (start, prefix) in text.match_indices("crate::") {
         // not a path in another crate's macro, as in `$crate::`
-        if !text[..at].ends_with(['$', '_']) {
-            read_path(&text[at + "crate::".len()..], &Module::new(), &mut paths);
+        if !text[..start].ends_with(['$', '_']) {
+            read_path(&text[start + prefix.len()..], &Module::new(), &mut paths);
         }
     }
 
-    for (at, _) in text.match_indices("super::") {
-        let before = &text[..at];
-        let rest = &text[at + "super::".len()..];
-        let depth = 1 + (before.len() - before.trim_end_matches("super::").len()) / "super::".len();
-
-        if !rest.starts_with("super::") {
-            read_path(
-                rest,
-                &module[..module.len().saturating_sub(depth)],
-                &mut paths,
-            );
+    for (start, prefix) in text.match_indices("super::") {
+        // Of several `super::` in a row, the last one counts those before it.
+        let rest = &text[start + prefix.len()..];
+        if rest.starts_with(prefix) {
+            continue;
         }
+
+        let before = &text[..start];
+        let depth = 1 + (before.len() - before.trim_end_matches(prefix).len()) / prefix.len();
+        let parent = &module[..module.len().saturating_sub(depth)];
+        read_path(rest, parent, &mut paths);
     }
 
     paths
@@ -212,15 +209,16 @@ fn read_path<'a>(text: &'a str, parent: &[String], paths: &mut Vec<Module>) -> &
     if let Some(mut rest) = text.strip_prefix('{') {
         loop {
             rest = rest.trim_start_matches([',', ' ', '\n']);
-            match rest.strip_prefix('}') {
-                Some(end) => return end,
-                None if rest.is_empty() => return rest,
-                // what is left of an entry is a new name behind `as`
-                None => {
-                    rest = read_path(rest, parent, paths)
-                        .trim_start_matches(|letter| !",}".contains(letter))
-                }
+            if let Some(end) = rest.strip_prefix('}') {
+                return end;
             }
+            if rest.is_empty() {
+                return rest;
+            }
+
+            rest = read_path(rest, parent, paths);
+            // What is left of an entry is a new name behind `as`.
+            rest = rest.trim_start_matches(|letter| !",}".contains(letter));
         }
     }
 

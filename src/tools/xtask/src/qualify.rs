@@ -19,8 +19,7 @@ struct Section {
 const TIMED_RUNS: usize = 3;
 
 impl Section {
-    /// Whether the section is a benchmark.
-    fn times(&self) -> bool {
+    fn is_benchmark(&self) -> bool {
         self.command.starts_with(&["cargo", "bench"])
     }
 }
@@ -541,10 +540,12 @@ pub fn run(root: &Path, wanted: &[String]) -> ExitCode {
     println!("{}", machine(root));
 
     let mut failed = false;
-    for section in SECTIONS
-        .iter()
-        .filter(|section| wanted.is_empty() || wanted.iter().any(|name| name == section.name))
-    {
+    for section in SECTIONS {
+        let is_wanted = wanted.is_empty() || wanted.iter().any(|name| name == section.name);
+        if !is_wanted {
+            continue;
+        }
+
         let done = root.join("target/qualify").join(&commit).join(section.name);
         if !dirty && done.exists() {
             println!("== {}: has already passed on {commit}", section.name);
@@ -560,22 +561,23 @@ pub fn run(root: &Path, wanted: &[String]) -> ExitCode {
     }
 }
 
+/// Runs a section. If it passes on a clean work tree, its output is kept in the file `done`.
 fn qualify(root: &Path, section: &Section, dirty: bool, done: &Path) -> bool {
     println!("== {}: {}", section.name, section.shows);
     let began = Instant::now();
-    let (passed, printed) = if section.times() {
+    let (passed, printed) = if section.is_benchmark() {
         time(root, section)
     } else {
         once(root, section)
     };
     let seconds = began.elapsed().as_secs();
-    println!(
-        "== {}: {} in {seconds} s",
-        section.name,
-        if passed { "passed" } else { "FAILED" }
-    );
+    let verdict = if passed { "passed" } else { "FAILED" };
+    println!("== {}: {verdict} in {seconds} s", section.name);
 
-    if let Some(folder) = done.parent().filter(|_| passed && !dirty) {
+    if passed
+        && !dirty
+        && let Some(folder) = done.parent()
+    {
         let written = fs::create_dir_all(folder).and_then(|()| fs::write(done, &printed));
         if let Err(error) = written {
             eprintln!("{}: {error}", done.display());
@@ -594,10 +596,10 @@ fn once(root: &Path, section: &Section) -> (bool, String) {
         .output();
 
     let (passed, printed) = match result {
-        Ok(result) => (
-            result.status.success(),
-            String::from_utf8_lossy(&result.stdout).into_owned(),
-        ),
+        Ok(result) => {
+            let printed = String::from_utf8_lossy(&result.stdout).into_owned();
+            (result.status.success(), printed)
+        }
         Err(error) => (false, error.to_string()),
     };
     print!("{printed}");
@@ -643,8 +645,8 @@ fn output(root: &Path, command: &[&str]) -> String {
         .args(&command[1..])
         .current_dir(root)
         .output();
-    result.map_or_else(
-        |_| String::new(),
-        |result| String::from_utf8_lossy(&result.stdout).trim().to_owned(),
-    )
+    match result {
+        Ok(result) => String::from_utf8_lossy(&result.stdout).trim().to_owned(),
+        Err(_) => String::new(),
+    }
 }

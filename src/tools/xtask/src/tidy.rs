@@ -61,30 +61,30 @@ pub fn problems(root: &Path) -> Vec<String> {
 }
 
 fn check_file(name: &str, text: &str, found: &mut Vec<String>) {
-    let generated = name.contains("/generated/");
     if !text.starts_with("//!") {
         found.push(format!(
             "{name}:1: a file must begin with `//!` documentation"
         ));
     }
 
-    if generated {
+    if name.contains("/generated/") {
         return;
     }
 
-    let test = name.contains("/tests/") || name.contains("/benches/");
-    let world = test || ENVIRONMENTS.iter().any(|world| name.starts_with(world));
+    let is_test = name.contains("/tests/") || name.contains("/benches/");
+    let is_environment = ENVIRONMENTS.iter().any(|folder| name.starts_with(folder));
+    let is_simulated = !is_test && !is_environment;
 
     for (number, line) in text.lines().enumerate() {
         let number = number + 1;
         let code = line.split("//").next().unwrap_or_default();
-        if !world && !PLAIN_LOCKS.contains(&name) && is_plain_lock(code) {
+        if is_simulated && !PLAIN_LOCKS.contains(&name) && is_plain_lock(code) {
             found.push(format!(
                 "{name}:{number}: a plain lock or atomic; use `runtime::Shared`"
             ));
         }
 
-        if !world && code.contains("tokio::") && !name.starts_with("src/base/runtime/") {
+        if is_simulated && code.contains("tokio::") && !name.starts_with("src/base/runtime/") {
             found.push(format!(
                 "{name}:{number}: tokio outside `runtime`, `host` and `sim`"
             ));
@@ -127,18 +127,16 @@ fn includes_another_crate(name: &str, code: &str) -> bool {
 }
 
 fn is_plain_lock(code: &str) -> bool {
-    [
+    let locks = [
         "std::sync::Mutex",
         "std::sync::RwLock",
         "sync::atomic",
         "OnceLock",
         "LazyLock",
         "thread_local!",
-    ]
-    .iter()
-    .any(|lock| code.contains(lock))
-        && !code.contains("milena_runtime")
-        && !code.contains("disallowed")
+    ];
+    let is_exempt = code.contains("milena_runtime") || code.contains("disallowed");
+    !is_exempt && locks.iter().any(|lock| code.contains(lock))
 }
 
 fn rust_files(root: &Path) -> Vec<PathBuf> {

@@ -160,8 +160,8 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             bootstrap,
         } => {
             let client = bootstrap.client(runtime).await?;
-            is_there(&client, broker).await?;
-            settings::alter(&client, of(broker), &settings, unset).await
+            check_running(&client, broker).await?;
+            settings::alter(&client, config_resource(broker), &settings, unset).await
         }
         Action::Settings {
             broker,
@@ -170,15 +170,15 @@ pub async fn run(host: &Host, cluster: Cluster) -> Result<(), Problem> {
             bootstrap,
         } => {
             let client = bootstrap.client(runtime).await?;
-            is_there(&client, broker).await?;
-            settings::show(&client, of(broker), all, json).await
+            check_running(&client, broker).await?;
+            settings::show(&client, config_resource(broker), all, json).await
         }
         Action::Forget { id, bootstrap } => forget(runtime, &bootstrap, id).await,
     }
 }
 
 /// Fails if the broker is not running, because only the broker itself knows its settings.
-async fn is_there(client: &Client, broker: Option<i32>) -> Result<(), Problem> {
+async fn check_running(client: &Client, broker: Option<i32>) -> Result<(), Problem> {
     let Some(id) = broker else { return Ok(()) };
     let cluster = client
         .describe_cluster()
@@ -192,10 +192,11 @@ async fn is_there(client: &Client, broker: Option<i32>) -> Result<(), Problem> {
     }
 }
 
-fn of(broker: Option<i32>) -> Configured<'static> {
+fn config_resource(broker: Option<i32>) -> Configured<'static> {
     broker.map_or(Configured::Brokers, |id| Configured::Broker(NodeId(id)))
 }
 
+/// Sends `request` to any node, with a new client.
 async fn ask<R: milena_wire::Request>(
     runtime: &Runtime,
     bootstrap: &Bootstrap,
@@ -225,27 +226,31 @@ async fn describe(
         topics: vec![topic],
         ..Default::default()
     };
-    let told = runtime
+    let Ok(response) = runtime
         .timeout(STATUS_MAX, ask(runtime, bootstrap, &request))
-        .await;
-    let told = told.map_err(|_| format!("{NO_LEADER} (no answer within {STATUS_MAX:?})"))??;
-    if told.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
-        check(told.error_code, told.error_message.as_ref())?;
+        .await
+    else {
+        return Err(format!("{NO_LEADER} (no answer within {STATUS_MAX:?})"));
+    };
+    let response = response?;
+    if response.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
+        check(response.error_code, response.error_message.as_ref())?;
     }
 
-    let quorum = told
+    let quorum = response
         .topics
         .first()
         .and_then(|topic| topic.partitions.first())
-        .cloned();
-    let quorum = quorum.ok_or("the answer does not contain the metadata log")?;
-    let leaderless =
-        [ErrorCode::NotLeaderOrFollower, ErrorCode::RequestTimedOut].map(ErrorCode::code);
-    let why = leaderless
-        .contains(&quorum.error_code)
-        .then(|| Str::from(NO_LEADER));
-    check(quorum.error_code, why.as_ref())?;
-    Ok((told, quorum))
+        .cloned()
+        .ok_or("the answer does not contain the metadata log")?;
+    let message = match ErrorCode::from_wire(quorum.error_code) {
+        Some(ErrorCode::NotLeaderOrFollower | ErrorCode::RequestTimedOut) => {
+            Some(Str::from(NO_LEADER))
+        }
+        _ => None,
+    };
+    check(quorum.error_code, message.as_ref())?;
+    Ok((response, quorum))
 }
 
 fn check(code: i16, message: Option<&Str>) -> Result<(), Problem> {
@@ -253,42 +258,34 @@ fn check(code: i16, message: Option<&Str>) -> Result<(), Problem> {
         return Ok(());
     }
 
-    let name =
-        ErrorCode::from_wire(code).map_or_else(|| code.to_string(), |code| code.name().to_owned());
-    let message = message
-        .map(|message| message.to_string())
-        .filter(|message| !message.is_empty());
-    Err(message.map_or_else(|| name.clone(), |message| format!("{message} ({name})")))
+    let name = match ErrorCode::from_wire(code) {
+        Some(known) => known.name().to_owned(),
+        None => code.to_string(),
+    };
+    match message {
+        Some(message) if !message.is_empty() => Err(format!("{message} ({name})")),
+        _ => Err(name),
+    }
 }
 
 fn show(quorum: &Quorum, as_json: bool) {
-    let of = |role: &'static str, replicas: &[ReplicaState]| {
-        replicas
-            .iter()
-            .map(|replica| (role, replica.clone()))
-            .collect::<Vec<_>>()
-    };
-    let all = [
-        of("voter", &quorum.current_voters),
-        of("observer", &quorum.observers),
-    ]
-    .concat();
-    let leader_end = quorum
-        .current_voters
+    let voters = quorum.current_voters.iter().map(|voter| ("voter", voter));
+    let observers = quorum
+        .observers
         .iter()
-        .find(|voter| voter.replica_id == quorum.leader_id);
-    let leader_end = leader_end.map_or(quorum.high_watermark, |leader| leader.log_end_offset);
+        .map(|observer| ("observer", observer));
+    let all: Vec<(&str, &ReplicaState)> = voters.chain(observers).collect();
 
     if as_json {
-        let replica = |(role, replica): &(&str, ReplicaState)| {
-            json!({
+        let mut replicas: Vec<Value> = Vec::new();
+        for (role, replica) in all {
+            replicas.push(json!({
                 "node": replica.replica_id,
                 "directory": replica.replica_directory_id.to_string(),
                 "role": role,
                 "end": replica.log_end_offset,
-            })
-        };
-        let replicas: Vec<Value> = all.iter().map(replica).collect();
+            }));
+        }
         output::line(json!({
             "leader": quorum.leader_id,
             "epoch": quorum.leader_epoch,
@@ -309,39 +306,49 @@ fn show(quorum: &Quorum, as_json: bool) {
         "node {leader} leads in epoch {epoch}; {committed}"
     ));
 
+    // The latest fetch stands in for the leader's clock.
     let now = quorum
         .current_voters
         .iter()
         .map(|voter| voter.last_fetch_timestamp)
         .max()
         .unwrap_or_default();
+    let leader_end = quorum
+        .current_voters
+        .iter()
+        .find(|voter| voter.replica_id == leader)
+        .map_or(quorum.high_watermark, |voter| voter.log_end_offset);
 
-    let row = |(role, replica): &(&str, ReplicaState)| {
-        vec![
+    let mut rows = Vec::new();
+    for (role, replica) in all {
+        let role = if replica.replica_id == leader {
+            "leader"
+        } else {
+            role
+        };
+        rows.push(vec![
             replica.replica_id.to_string(),
-            if replica.replica_id == leader {
-                "leader".to_owned()
-            } else {
-                (*role).to_owned()
-            },
+            role.to_owned(),
             heard(now, replica.last_fetch_timestamp),
             replica.log_end_offset.to_string(),
             (leader_end - replica.log_end_offset).max(0).to_string(),
             replica.replica_directory_id.to_string(),
-        ]
-    };
-
+        ]);
+    }
     output::table(
         &["NODE", "ROLE", "HEARD", "END", "BEHIND", "DIRECTORY"],
-        &all.iter().map(row).collect::<Vec<_>>(),
+        &rows,
     );
 }
 
 /// The time since the last fetch of a replica, by the leader's clock. It shows first which replica
 /// is down.
-fn heard(now: i64, at: i64) -> String {
-    match (now - at).max(0) / 1_000 {
-        _ if at < 0 => "never".to_owned(),
+fn heard(now: i64, last_fetch: i64) -> String {
+    if last_fetch < 0 {
+        return "never".to_owned();
+    }
+
+    match (now - last_fetch).max(0) / 1_000 {
         0 => "now".to_owned(),
         seconds => format!("{seconds} s ago"),
     }
@@ -349,16 +356,12 @@ fn heard(now: i64, at: i64) -> String {
 
 async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Result<(), Problem> {
     let wrong = || format!("{controller}: expected ID@HOST:PORT");
-    let (id, place) = controller.split_once('@').ok_or_else(wrong)?;
+    let (id, address) = controller.split_once('@').ok_or_else(wrong)?;
     let voter_id: i32 = id.parse().map_err(|_| wrong())?;
-    let place = Endpoint::parse(place)?;
+    let address = Endpoint::parse(address)?;
 
-    let (told, quorum) = describe(runtime, bootstrap).await?;
-    if quorum
-        .current_voters
-        .iter()
-        .any(|one| one.replica_id == voter_id)
-    {
+    let (described, quorum) = describe(runtime, bootstrap).await?;
+    if find_voter(&quorum, voter_id).is_some() {
         return Err(format!("node {voter_id} is already a voter"));
     }
 
@@ -366,9 +369,9 @@ async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Resu
     let mut following: Vec<_> = quorum
         .observers
         .iter()
-        .filter(|one| one.replica_id == voter_id)
+        .filter(|observer| observer.replica_id == voter_id)
         .collect();
-    following.sort_by_key(|one| std::cmp::Reverse(one.last_fetch_timestamp));
+    following.sort_by_key(|observer| std::cmp::Reverse(observer.last_fetch_timestamp));
 
     let Some(replica) = following.first() else {
         return Err(format!(
@@ -388,25 +391,27 @@ async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Resu
         ));
     }
 
-    let mut known = told
-        .nodes
-        .iter()
-        .flat_map(|node| node.listeners.iter().map(move |at| (node, at)));
-
-    if let Some((other, _)) = known.find(|(_, at)| *at.host == *place.host && at.port == place.port)
-    {
-        return Err(format!(
-            "{place} is the address of the voter {}",
-            other.node_id
-        ));
+    for node in &described.nodes {
+        for listener in &node.listeners {
+            if *listener.host == *address.host && listener.port == address.port {
+                return Err(format!(
+                    "{address} is the address of the voter {}",
+                    node.node_id
+                ));
+            }
+        }
     }
 
-    let known = told.nodes.iter().flat_map(|node| &node.listeners).next();
+    let known = described
+        .nodes
+        .iter()
+        .flat_map(|node| &node.listeners)
+        .next();
     let name = known.map_or(Str::from(LISTENER), |listener| listener.name.clone());
     let listener = Listener {
         name,
-        host: Str::copy_from(&place.host),
-        port: place.port,
+        host: Str::copy_from(&address.host),
+        port: address.port,
         ..Default::default()
     };
 
@@ -418,28 +423,35 @@ async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Resu
         listeners: vec![listener],
         ..Default::default()
     };
-    let told = ask(runtime, bootstrap, &request).await?;
-    check(told.error_code, told.error_message.as_ref())?;
+    let response = ask(runtime, bootstrap, &request).await?;
+    check(response.error_code, response.error_message.as_ref())?;
+
     output::line(format_args!("node {voter_id} is a voter now"));
     Ok(())
 }
 
-async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Result<(), Problem> {
-    let (_, quorum) = describe(runtime, bootstrap).await?;
-    let voter = quorum
+fn find_voter(quorum: &Quorum, id: i32) -> Option<&ReplicaState> {
+    quorum
         .current_voters
         .iter()
-        .find(|voter| voter.replica_id == voter_id);
-    let voter = voter.ok_or_else(|| format!("node {voter_id} is not a voter"))?;
-    let voter_directory_id = voter.replica_directory_id;
+        .find(|voter| voter.replica_id == id)
+}
+
+async fn remove(runtime: &Runtime, bootstrap: &Bootstrap, voter_id: i32) -> Result<(), Problem> {
+    let (_, quorum) = describe(runtime, bootstrap).await?;
+    let Some(voter) = find_voter(&quorum, voter_id) else {
+        return Err(format!("node {voter_id} is not a voter"));
+    };
+
     let request = RemoveRaftVoterRequest {
         cluster_id: None,
         voter_id,
-        voter_directory_id,
+        voter_directory_id: voter.replica_directory_id,
         ..Default::default()
     };
-    let told = ask(runtime, bootstrap, &request).await?;
-    check(told.error_code, told.error_message.as_ref())?;
+    let response = ask(runtime, bootstrap, &request).await?;
+    check(response.error_code, response.error_message.as_ref())?;
+
     output::line(format_args!("node {voter_id} is no longer a voter"));
     Ok(())
 }
@@ -463,7 +475,7 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
     }
 
     let (_, quorum) = describe(runtime, bootstrap).await?;
-    if quorum.current_voters.iter().any(|one| one.replica_id == id) {
+    if find_voter(&quorum, id).is_some() {
         return Err(format!(
             "node {id} is a voter: run `milena cluster remove {id}` first"
         ));
@@ -478,24 +490,22 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
         ));
     }
 
-    let broker = UnregisterBrokerRequest {
+    let request = UnregisterBrokerRequest {
         broker_id: id,
         ..Default::default()
     };
-
-    let broker = ask(runtime, bootstrap, &broker).await?;
+    let broker = ask(runtime, bootstrap, &request).await?;
     let was_broker = broker.error_code != ErrorCode::BrokerIdNotRegistered.code();
     if was_broker {
         check(broker.error_code, broker.error_message.as_ref())?;
         output::line(format_args!("broker {id} is unregistered"));
     }
 
-    let controller = UnregisterControllerRequest {
+    let request = UnregisterControllerRequest {
         controller_id: id,
         ..Default::default()
     };
-
-    let controller = ask(runtime, bootstrap, &controller).await?;
+    let controller = ask(runtime, bootstrap, &request).await?;
     match ErrorCode::from_wire(controller.error_code) {
         Some(ErrorCode::None) => {
             output::line(format_args!("controller {id} is unregistered"));

@@ -109,15 +109,15 @@ enum From {
 
 fn parse_from(text: &str) -> Result<From, String> {
     let number = |text: &str| text.parse::<i64>().ok().filter(|number| *number >= 0);
-    match text {
-        "beginning" => Ok(From::Beginning),
-        "end" => Ok(From::End),
+    let from = match text {
+        "beginning" => Some(From::Beginning),
+        "end" => Some(From::End),
         _ => match text.strip_prefix('@') {
             Some(time) => number(time).map(|time| From::Time(Timestamp(time))),
             None => number(text).map(|offset| From::At(Offset(offset))),
-        }
-        .ok_or_else(|| "expected beginning, end, an offset, or @milliseconds".to_owned()),
-    }
+        },
+    };
+    from.ok_or_else(|| "expected beginning, end, an offset, or @milliseconds".to_owned())
 }
 
 type Chunk = Result<(PartitionIndex, Fetched), ClientError>;
@@ -142,17 +142,20 @@ impl Source {
                     if self.is_at_beginning
                         && error.code() == Some(ErrorCode::OffsetOutOfRange) =>
                 {
-                    let client = &self.client;
-                    let topic = &self.topic;
-                    let partition = self.partition;
-                    let first = client
-                        .list_offsets(topic, partition, OffsetSpec::Earliest, options.isolation)
+                    let first = self
+                        .client
+                        .list_offsets(
+                            &self.topic,
+                            self.partition,
+                            OffsetSpec::Earliest,
+                            options.isolation,
+                        )
                         .await?
                         .offset;
                     if first == self.reader.position() {
                         return Err(error);
                     }
-                    self.reader = client.reader(topic, partition, first);
+                    self.reader = self.client.reader(&self.topic, self.partition, first);
                 }
                 fetched => {
                     self.is_at_beginning = false;
@@ -176,6 +179,7 @@ async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Res
     let mut printer = Printer::new(runtime, &consume)?;
     let client = consume.bootstrap.client(runtime).await?;
     let partitions = partitions(&client, &topic, consume.partition).await?;
+
     let (sender, mut chunks) = mpsc::channel(CHUNKS_MAX);
     for partition in partitions {
         let (reader, end) = begin(&client, &topic, partition, &consume).await?;
@@ -193,8 +197,8 @@ async fn run_alone(runtime: &Runtime, consume: Consume, topic: TopicName) -> Res
             read(source, end, consume.isolation(), sender.clone()),
         );
     }
-
     drop(sender);
+
     let mut left = consume.count.unwrap_or(u64::MAX);
     while let Some(chunk) = chunks.recv().await {
         let (partition, fetched) = chunk.map_err(|error| error.to_string())?;
@@ -222,18 +226,18 @@ async fn partitions(
         .describe_topics(std::slice::from_ref(topic))
         .await
         .map_err(|error| error.to_string())?;
-    let there: Vec<PartitionIndex> = cluster
+    let existing: Vec<PartitionIndex> = cluster
         .topics
         .get(topic)
         .map(|topic| topic.partitions.keys().copied().collect())
         .unwrap_or_default();
 
     match only.map(PartitionIndex) {
-        None => Ok(there),
-        Some(only) if there.contains(&only) => Ok(vec![only]),
+        None => Ok(existing),
+        Some(only) if existing.contains(&only) => Ok(vec![only]),
         Some(only) => Err(format!(
             "{topic} has {} partitions, numbered from 0, but no partition {only}",
-            there.len()
+            existing.len()
         )),
     }
 }
@@ -273,10 +277,11 @@ async fn begin(
 
             offset
         }
-        From::Time(time) => match find(OffsetSpec::At(time)).await?.offset {
-            none if none.get() < 0 => latest,
-            offset => offset,
-        },
+        From::Time(time) => {
+            // The offset is negative if all records are older.
+            let offset = find(OffsetSpec::At(time)).await?.offset;
+            if offset.get() < 0 { latest } else { offset }
+        }
     };
 
     Ok((
@@ -369,23 +374,23 @@ impl<'a> Printer<'a> {
         let [key, value]: [Option<Decoded>; 2] = [None, None];
 
         if *json {
-            return Ok(output::line(with_decoded(
-                describe(partition, record),
-                key,
-                value,
-            )));
+            let line = with_decoded(describe(partition, record), key, value);
+            return Ok(output::line(line));
         }
-        let [key, value] = [(&key, &record.key), (&value, &record.value)].map(|(decoded, raw)| {
-            decoded
-                .as_ref()
-                .map_or(raw.as_deref().unwrap_or_default(), |decoded| {
-                    decoded.json.as_bytes()
-                })
-        });
+
+        let key = bytes_to_print(key.as_ref(), record.key.as_deref());
+        let value = bytes_to_print(value.as_ref(), record.value.as_deref());
         Ok(match key_separator {
             Some(separator) => output::bytes(&[key, separator.bytes(), value, b"\n"]),
             None => output::bytes(&[value, b"\n"]),
         })
+    }
+}
+
+fn bytes_to_print<'a>(decoded: Option<&'a Decoded>, raw: Option<&'a [u8]>) -> &'a [u8] {
+    match decoded {
+        Some(decoded) => decoded.json.as_bytes(),
+        None => raw.unwrap_or_default(),
     }
 }
 
@@ -394,7 +399,8 @@ impl<'a> Printer<'a> {
 fn with_decoded(mut record: Value, key: Option<Decoded>, value: Option<Decoded>) -> String {
     let mut more = String::new();
     for (name, decoded) in [("key", key), ("value", value)] {
-        if let (Some(Decoded { json, id_kind, id }), Value::Object(fields)) = (decoded, &mut record)
+        if let Some(Decoded { json, id_kind, id }) = decoded
+            && let Value::Object(fields) = &mut record
         {
             fields.remove(name);
             more += &format!(r#","{name}":{json},"{name}_schema_{id_kind}":{id}"#);
@@ -411,7 +417,8 @@ fn shown(bytes: &[u8]) -> Value {
     match std::str::from_utf8(bytes) {
         Ok(text) => json!(text),
         Err(_) => {
-            json!({ "hex": bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>() })
+            let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+            json!({ "hex": hex })
         }
     }
 }

@@ -45,7 +45,7 @@ pub struct Dev {
 }
 
 /// A message from a node's task.
-enum Told {
+enum NodeEvent {
     Started,
     Ended(Result<(), Problem>),
 }
@@ -62,30 +62,30 @@ pub async fn run(host: &Host, dev: Dev) -> Result<(), Problem> {
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
 
-    let (tell, mut told) = mpsc::channel(16);
+    let (sender, mut events) = mpsc::channel(16);
     let mut stops = Vec::new();
     for config in configs {
         let (stop, stopped) = oneshot::channel();
         stops.push(stop);
 
-        let runtime = runtime.clone();
-        let tell = tell.clone();
-        runtime
-            .clone()
-            .spawn(Lane::Control, "dev-node", async move {
-                let ended = live(&runtime, config, stopped, &tell).await;
-                // this fails only while the process is ending
-                let _ = tell.send(Told::Ended(ended)).await;
-            });
+        let node_runtime = runtime.clone();
+        let sender = sender.clone();
+        runtime.spawn(Lane::Control, "dev-node", async move {
+            let ended = run_node(&node_runtime, config, stopped, &sender).await;
+            // this fails only while the process is ending
+            let _ = sender.send(NodeEvent::Ended(ended)).await;
+        });
     }
 
     let mut started = 0;
     let mut result = Ok(());
     while result.is_ok() {
         select! {
-            one = told.recv() => match one.expect("this function has a sender") {
-                Told::Started => started += 1,
-                Told::Ended(ended) => result = ended.and(Err("a node stopped unexpectedly".to_owned())),
+            event = events.recv() => match event.expect("this function has a sender") {
+                NodeEvent::Started => started += 1,
+                NodeEvent::Ended(ended) => {
+                    result = ended.and(Err("a node stopped unexpectedly".to_owned()));
+                }
             },
             _ = signals.next() => break,
         }
@@ -97,6 +97,7 @@ pub async fn run(host: &Host, dev: Dev) -> Result<(), Problem> {
     }
 
     output::line("stopping; a second signal stops at once");
+    // After an error, one node has ended already.
     let mut left = if result.is_ok() {
         stops.len()
     } else {
@@ -111,7 +112,7 @@ pub async fn run(host: &Host, dev: Dev) -> Result<(), Problem> {
 
     while left > 0 {
         select! {
-            one = told.recv() => if let Some(Told::Ended(ended)) = one {
+            event = events.recv() => if let Some(NodeEvent::Ended(ended)) = event {
                 left -= 1;
                 result = result.and(ended);
             },
@@ -124,11 +125,11 @@ pub async fn run(host: &Host, dev: Dev) -> Result<(), Problem> {
 }
 
 /// Runs one node until it should stop or fails.
-async fn live(
+async fn run_node(
     runtime: &Runtime,
     config: ServerConfig,
     mut stopped: oneshot::Receiver<()>,
-    tell: &mpsc::Sender<Told>,
+    events: &mpsc::Sender<NodeEvent>,
 ) -> Result<(), Problem> {
     let id = config.node_id;
     crate::logging::audit_to(config.security.audit_log.as_deref())?;
@@ -149,17 +150,20 @@ async fn live(
     }
 
     let node = select! {
-        started = Node::start(runtime, config) => started.map_err(|error| format!("node {id}: {error}"))?,
+        started = Node::start(runtime, config) => {
+            started.map_err(|error| format!("node {id}: {error}"))?
+        }
         _ = &mut stopped => return Ok(()),
     };
     companions.admit(runtime, &node).await?;
 
-    let _ = tell.send(Told::Started).await;
+    let _ = events.send(NodeEvent::Started).await;
     select! {
         reason = node.failed() => return Err(format!("node {id} failed: {reason}")),
         () = companions.supervise(runtime, &node) => {}
         _ = &mut stopped => {}
     }
+
     companions.stop(runtime).await;
     node.stop()
         .await
@@ -183,63 +187,59 @@ impl Dev {
     }
 
     fn config(&self, number: u16) -> Result<ServerConfig, Problem> {
-        let all: Vec<String> = (1..=self.nodes)
-            .map(|one| self.controller(one).to_string())
+        let controllers: Vec<String> = (1..=self.nodes)
+            .map(|node| self.controller(node).to_string())
             .collect();
         let clients = self.client_port(number);
         let controller = self.controller(number);
-        let own = [
-            ("process.roles", "broker,controller".to_owned()),
-            ("node.id", number.to_string()),
-            (
-                "listeners",
-                format!("PLAINTEXT://127.0.0.1:{clients},CONTROLLER://{controller}"),
-            ),
-            ("controller.quorum.bootstrap.servers", all.join(",")),
-            ("log.dirs", self.directory(number)),
-            ("default.replication.factor", self.nodes.min(3).to_string()),
-            (
-                "offsets.topic.replication.factor",
-                self.nodes.min(3).to_string(),
-            ),
-            (
-                "min.insync.replicas",
-                self.nodes.div_ceil(2).min(2).to_string(),
-            ),
-            (
-                "transaction.state.log.replication.factor",
-                self.nodes.min(3).to_string(),
-            ),
-            (
-                "transaction.state.log.min.isr",
-                self.nodes.div_ceil(2).min(2).to_string(),
-            ),
-        ];
+        let replication_factor = self.nodes.min(3);
+        let min_isr = self.nodes.div_ceil(2).min(2);
 
-        let own = own.map(|(key, value)| Setting {
+        let setting = |key: &str, value: String| Setting {
             key: key.to_owned(),
             value,
             origin: Origin::CommandLine,
-        });
-        let given = self
-            .settings
-            .iter()
-            .map(|text| parse_set(text).map_err(|error| format!("{text:?}: {error}")));
-        let given = given.collect::<Result<Vec<Setting>, Problem>>()?;
-        let is_ours = |one: &&Setting| own[..5].iter().any(|ours| ours.key == one.key);
-        if let Some(clash) = given.iter().find(is_ours) {
-            return Err(format!(
-                "--set {}: milena dev sets this for each node",
-                clash.key
-            ));
+        };
+        let fixed = [
+            setting("process.roles", "broker,controller".to_owned()),
+            setting("node.id", number.to_string()),
+            setting(
+                "listeners",
+                format!("PLAINTEXT://127.0.0.1:{clients},CONTROLLER://{controller}"),
+            ),
+            setting("controller.quorum.bootstrap.servers", controllers.join(",")),
+            setting("log.dirs", self.directory(number)),
+        ];
+        let defaults = [
+            setting("default.replication.factor", replication_factor.to_string()),
+            setting(
+                "offsets.topic.replication.factor",
+                replication_factor.to_string(),
+            ),
+            setting("min.insync.replicas", min_isr.to_string()),
+            setting(
+                "transaction.state.log.replication.factor",
+                replication_factor.to_string(),
+            ),
+            setting("transaction.state.log.min.isr", min_isr.to_string()),
+        ];
+
+        let mut given = Vec::new();
+        for text in &self.settings {
+            given.push(parse_set(text).map_err(|error| format!("{text:?}: {error}"))?);
+        }
+        for Setting { key, .. } in &given {
+            if fixed.iter().any(|setting| setting.key == *key) {
+                return Err(format!("--set {key}: milena dev sets this for each node"));
+            }
         }
 
-        let (config, warnings) =
-            ServerConfig::new(own.into_iter().chain(given)).map_err(|error| error.to_string())?;
+        let settings = fixed.into_iter().chain(defaults).chain(given);
+        let (config, warnings) = ServerConfig::new(settings).map_err(|error| error.to_string())?;
         if number == 1 {
-            warnings
-                .iter()
-                .for_each(|warning| tracing::warn!("{warning}"));
+            for warning in &warnings {
+                tracing::warn!("{warning}");
+            }
         }
 
         Ok(config)
@@ -267,34 +267,44 @@ impl Dev {
 
         let port_file = format!("{}/{PORT_FILE}", self.data.trim_end_matches('/'));
         if let Some(nodes) = known.last() {
-            return self.is_the_same(&known, *nodes, port(&port_file));
+            return self.check_same_cluster(&known, *nodes, read_port(&port_file));
         }
 
         let id = || Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64());
         let cluster_id = id().to_string();
 
-        let first: Vec<InitialController> = (1..=self.nodes)
-            .map(|one| InitialController {
-                id: NodeId(i32::from(one)),
-                endpoint: self.controller(one),
+        let controllers: Vec<InitialController> = (1..=self.nodes)
+            .map(|number| InitialController {
+                id: NodeId(i32::from(number)),
+                endpoint: self.controller(number),
                 directory: id(),
             })
             .collect();
 
         for config in configs {
-            let how =
-                Formatting::of_the_rest(&cluster_id, Format::InitialControllers(first.clone()));
-            milena_node::format(runtime, config, how)
-                .await
-                .map_err(|error| error.to_string())?;
+            let format = Format::InitialControllers(controllers.clone());
+            milena_node::format(
+                runtime,
+                config,
+                Formatting::of_the_rest(&cluster_id, format),
+            )
+            .await
+            .map_err(|error| error.to_string())?;
         }
 
-        remember(&port_file, self.port)
+        write_port(&port_file, self.port)
     }
 
     /// `known`: the numbers of the existing nodes. `nodes`: the largest of them.
-    fn is_the_same(&self, known: &[u16], nodes: u16, port: Option<u16>) -> Result<(), Problem> {
-        let (data, begin_anew) = (&self.data, "use another --data for a new cluster");
+    fn check_same_cluster(
+        &self,
+        known: &[u16],
+        nodes: u16,
+        port: Option<u16>,
+    ) -> Result<(), Problem> {
+        let data = &self.data;
+        let begin_anew = "use another --data for a new cluster";
+
         if let Some(missing) = (1..=nodes).find(|number| !known.contains(number)) {
             let directory = self.directory(missing);
             return Err(format!(
@@ -308,18 +318,21 @@ impl Dev {
             ));
         }
 
-        match port.filter(|port| *port != self.port) {
-            None => Ok(()),
-            Some(port) => Err(format!(
+        if let Some(port) = port
+            && port != self.port
+        {
+            return Err(format!(
                 "{data} has a cluster on port {port}: use --port {port}, or {begin_anew}"
-            )),
+            ));
         }
+        Ok(())
     }
 
     fn greet(&self) {
         let addresses: Vec<String> = (1..=self.nodes)
             .map(|number| format!("127.0.0.1:{}", self.client_port(number)))
             .collect();
+
         output::line(format_args!(
             "milena: {} nodes, data in {}",
             self.nodes, self.data
@@ -329,6 +342,7 @@ impl Dev {
             addresses.join(", ")
         ));
         output::line("");
+
         output::line("try:");
         output::line(format_args!("  milena cluster status -b {}", addresses[0]));
         output::line(format_args!(
@@ -347,7 +361,7 @@ impl Dev {
     clippy::disallowed_methods,
     reason = "the command line reads its own file before any node runs"
 )]
-fn port(file: &str) -> Option<u16> {
+fn read_port(file: &str) -> Option<u16> {
     std::fs::read_to_string(file).ok()?.trim().parse().ok()
 }
 
@@ -355,6 +369,6 @@ fn port(file: &str) -> Option<u16> {
     clippy::disallowed_methods,
     reason = "the command line writes its own file before any node runs"
 )]
-fn remember(file: &str, port: u16) -> Result<(), Problem> {
+fn write_port(file: &str, port: u16) -> Result<(), Problem> {
     std::fs::write(file, format!("{port}\n")).map_err(|error| format!("{file}: {error}"))
 }

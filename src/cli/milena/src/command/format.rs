@@ -71,39 +71,40 @@ pub struct FormatNode {
 }
 
 /// Formats the directories.
-pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
+pub async fn run(runtime: &Runtime, options: FormatNode) -> Result<(), Problem> {
     let Configured {
         node: config,
         first_start,
-    } = asked.configuration.read(None)?;
-    let how = match (asked.standalone, asked.no_initial_controllers) {
-        (true, _) => Format::Standalone,
-        (_, true) => Format::NoInitialControllers,
-        _ if asked.initial_controllers.is_empty() => Format::Configured,
-        _ => Format::InitialControllers(asked.initial_controllers),
+    } = options.configuration.read(None)?;
+
+    let format = if options.standalone {
+        Format::Standalone
+    } else if options.no_initial_controllers {
+        Format::NoInitialControllers
+    } else if options.initial_controllers.is_empty() {
+        Format::Configured
+    } else {
+        Format::InitialControllers(options.initial_controllers)
     };
-    let users = asked.add_scram.iter().zip(1..).map(|(text, number)| {
-        text.parse()
-            .map_err(|reason| format!("--add-scram number {number}: {reason}"))
-    });
-    let users = if asked.add_scram.is_empty() {
+    let users = if options.add_scram.is_empty() {
         users_of(&first_start)?
     } else {
-        users.collect::<Result<_, _>>()?
+        parse_users(&options.add_scram)?
+    };
+    let formatting = Formatting {
+        cluster_id: options.cluster_id,
+        first: format,
+        levels: levels(options.release_version.as_deref(), &options.features)?,
+        users,
+        ignore: options.ignore_formatted,
     };
 
-    let formatting = Formatting {
-        cluster_id: asked.cluster_id,
-        first: how,
-        levels: levels(asked.release_version.as_deref(), &asked.features)?,
-        users,
-        ignore: asked.ignore_formatted,
-    };
     let done = milena_node::format(runtime, &config, formatting).await;
     let FormatOutcome {
         formatted,
         left_out,
     } = done.map_err(|error| error.to_string())?;
+
     for path in &left_out {
         output::line(format_args!("skipped {path}: it cannot be used"));
     }
@@ -117,8 +118,9 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
         output::line(format_args!("all {which} are already formatted"));
     }
 
-    let has_metadata_log = config.roles.controller && formatted.iter().any(|one| one.metadata);
-    if !asked.add_scram.is_empty() && !has_metadata_log {
+    let has_metadata_log =
+        config.roles.controller && formatted.iter().any(|directory| directory.metadata);
+    if !options.add_scram.is_empty() && !has_metadata_log {
         output::line(
             "--add-scram has no effect here: it counts only when a controller of a new cluster is formatted",
         );
@@ -144,10 +146,10 @@ pub async fn run(runtime: &Runtime, asked: FormatNode) -> Result<(), Problem> {
 pub async fn at_first_start(
     runtime: &Runtime,
     config: &ServerConfig,
-    asked: &FirstStart,
+    first_start: &FirstStart,
 ) -> Result<(), Problem> {
-    let users = users_of(asked)?;
-    let (origin, cluster_id) = match &asked.cluster_id {
+    let users = users_of(first_start)?;
+    let (origin, cluster_id) = match &first_start.cluster_id {
         Some((variable, id)) => (format!("{variable}={id}"), id.clone()),
         None if config.quorum.is_own && !users.is_empty() => {
             ("a new cluster".to_owned(), random_id(runtime))
@@ -156,16 +158,14 @@ pub async fn at_first_start(
     };
 
     let mut voters = Vec::new();
-    for text in asked
-        .initial_controllers
-        .iter()
-        .flat_map(|list| list.split(','))
-    {
-        voters.push(
-            text.trim()
+    if let Some(list) = &first_start.initial_controllers {
+        for text in list.split(',') {
+            let voter = text
+                .trim()
                 .parse()
-                .map_err(|reason| format!("KAFKA_INITIAL_CONTROLLERS: {reason}"))?,
-        );
+                .map_err(|reason| format!("KAFKA_INITIAL_CONTROLLERS: {reason}"))?;
+            voters.push(voter);
+        }
     }
 
     let formatted = milena_node::format_new(runtime, config, &cluster_id, voters, users).await;
@@ -173,11 +173,9 @@ pub async fn at_first_start(
 }
 
 /// Warns of what the environment asks for in vain, because the node was formatted earlier.
-pub fn warn_of_late_requests(node: &Node, asked: &FirstStart) {
-    if let Some((variable, id)) = asked
-        .cluster_id
-        .as_ref()
-        .filter(|(_, id)| id != node.cluster_id())
+pub fn warn_of_late_requests(node: &Node, first_start: &FirstStart) {
+    if let Some((variable, id)) = &first_start.cluster_id
+        && id != node.cluster_id()
     {
         tracing::warn!(
             "{variable}={id} is ignored: this node already belongs to cluster {}",
@@ -191,20 +189,19 @@ pub fn warn_of_late_requests(node: &Node, asked: &FirstStart) {
         mechanism: name_of_mechanism,
         name,
         password,
-    } in &asked.scram_users
+    } in &first_start.scram_users
     {
         let mechanism =
             ScramMechanism::from_name(name_of_mechanism).expect("the users are for SCRAM");
         let has_password =
             Credentials::scram(&snapshot.image, name, mechanism).is_some_and(|stored| {
-                let salt = stored.salt.clone();
-                stored
-                    == ScramCredential::from_password(
-                        mechanism,
-                        password.expose(),
-                        salt,
-                        stored.iterations,
-                    )
+                let given = ScramCredential::from_password(
+                    mechanism,
+                    password.expose(),
+                    stored.salt.clone(),
+                    stored.iterations,
+                );
+                stored == given
             });
 
         if !has_password {
@@ -214,6 +211,18 @@ pub fn warn_of_late_requests(node: &Node, asked: &FirstStart) {
             );
         }
     }
+}
+
+/// The values of `--add-scram`. An error names the position, because the text has a password.
+fn parse_users(texts: &[String]) -> Result<Vec<AddScram>, Problem> {
+    let mut users = Vec::new();
+    for (text, number) in texts.iter().zip(1..) {
+        let user = text
+            .parse()
+            .map_err(|reason| format!("--add-scram number {number}: {reason}"))?;
+        users.push(user);
+    }
+    Ok(users)
 }
 
 /// The SCRAM users that the environment names.
@@ -248,10 +257,10 @@ fn levels(release: Option<&str>, features: &[String]) -> Result<Vec<(String, i16
             ));
         }
 
-        let known = levels.iter_mut().find(|(known, _)| known == name);
-        let known =
-            known.ok_or_else(|| format!("--feature {feature}: there is no such feature"))?;
-        known.1 = level.parse().map_err(|_| wrong())?;
+        let Some((_, initial_level)) = levels.iter_mut().find(|(known, _)| known == name) else {
+            return Err(format!("--feature {feature}: there is no such feature"));
+        };
+        *initial_level = level.parse().map_err(|_| wrong())?;
     }
 
     Ok(levels)
@@ -264,10 +273,12 @@ pub fn random_uuid(runtime: &Runtime) {
 }
 
 fn random_id(runtime: &Runtime) -> String {
-    // like Kafka's tools, skip ids with a leading dash, because they look like flags
-    let id = std::iter::repeat_with(|| {
-        Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64()).to_string()
-    })
-    .find(|id| !id.starts_with('-'));
-    id.expect("most ids have no leading dash")
+    // Like Kafka's tools, skip ids with a leading dash, because they look like flags.
+    loop {
+        let id =
+            Uuid::from_entropy(runtime.entropy.next_u64(), runtime.entropy.next_u64()).to_string();
+        if !id.starts_with('-') {
+            return id;
+        }
+    }
 }

@@ -112,14 +112,14 @@ pub struct Bootstrap {
 }
 
 /// How long a command tries to reach the cluster.
-const PATIENCE: Duration = Duration::from_secs(10);
+const API_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Bootstrap {
     /// A client for this cluster.
     async fn client(&self, runtime: &Runtime) -> Result<Client, Problem> {
         let file = self.file.read()?;
         let config = file.client_config(ClientConfig {
-            api_timeout: PATIENCE,
+            api_timeout: API_TIMEOUT,
             ..ClientConfig::default()
         })?;
         let security = file
@@ -127,12 +127,9 @@ impl Bootstrap {
             .load(runtime)
             .await
             .map_err(|error| file.problem(error))?;
-        Ok(Client::with_security(
-            runtime,
-            or_local(file.bootstrap(&self.bootstrap)?),
-            config,
-            security,
-        ))
+        let brokers = or_local(file.bootstrap(&self.bootstrap)?);
+
+        Ok(Client::with_security(runtime, brokers, config, security))
     }
 }
 

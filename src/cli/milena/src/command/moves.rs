@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::{Client, Cluster, ConfigChange, Configured, Move, PartitionInfo, Reassignment};
+use milena_client::{Client, Cluster, ConfigChange, Configured, Move, Reassignment};
 use milena_host::Host;
 use milena_runtime::{Runtime, select};
 use milena_types::{NodeId, PartitionIndex, TopicName, TopicPartition};
@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::{Problem, output};
 
 /// The interval for checking whether moves are complete.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The topic settings that select the throttled replicas, and the broker settings with their rates
 /// (KIP-73).
@@ -44,7 +44,8 @@ pub struct Pace {
 /// Moves all partitions of a topic, or one of them, to `brokers`. The order of the brokers differs
 /// between partitions, so that the leaders are spread.
 pub async fn send(
-    (host, client): (&Host, &Client),
+    host: &Host,
+    client: &Client,
     name: &str,
     partition: Option<i32>,
     brokers: Option<&[i32]>,
@@ -56,77 +57,90 @@ pub async fn send(
         .describe_topics(&names)
         .await
         .map_err(|error| error.to_string())?;
-    let all = cluster
-        .topics
-        .get(&topic)
-        .into_iter()
-        .flat_map(|info| info.partitions.keys().copied());
+    let partitions = match partition {
+        Some(index) => vec![TopicPartition {
+            topic,
+            partition: PartitionIndex(index),
+        }],
+        None => partitions_of(&cluster, &topic),
+    };
 
-    let wanted: Vec<PartitionIndex> =
-        partition.map_or_else(|| all.collect(), |index| vec![PartitionIndex(index)]);
-    let moves = wanted.into_iter().map(|index| Move {
-        partition: TopicPartition {
-            topic: topic.clone(),
-            partition: index,
-        },
-        to: brokers.map(|brokers| {
-            let mut to: Vec<NodeId> = brokers.iter().copied().map(NodeId).collect();
-            let first = usize::try_from(index.get()).unwrap_or(0) % to.len().max(1);
-            to.rotate_left(first);
-            to
-        }),
-    });
-    let moves = moves.collect();
+    let mut moves = Vec::new();
+    for partition in partitions {
+        let to = brokers.map(|brokers| rotated(brokers, partition.partition));
+        moves.push(Move { partition, to });
+    }
     at_pace(host, client, &cluster, moves, pace).await
+}
+
+/// `brokers` in the order for the partition `index`.
+fn rotated(brokers: &[i32], index: PartitionIndex) -> Vec<NodeId> {
+    let mut replicas: Vec<NodeId> = brokers.iter().copied().map(NodeId).collect();
+    let first = usize::try_from(index.get()).unwrap_or(0) % replicas.len().max(1);
+    replicas.rotate_left(first);
+    replicas
+}
+
+fn partitions_of(cluster: &Cluster, topic: &TopicName) -> Vec<TopicPartition> {
+    let Some(info) = cluster.topics.get(topic) else {
+        return Vec::new();
+    };
+    info.partitions
+        .keys()
+        .map(|index| TopicPartition {
+            topic: topic.clone(),
+            partition: *index,
+        })
+        .collect()
 }
 
 /// Moves all partitions of broker `id` to other brokers, and cordons it so that it gets no new
 /// ones.
 pub async fn drain(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<(), Problem> {
+    let broker = NodeId(id);
     let mut cluster = client
         .list_topics()
         .await
         .map_err(|error| error.to_string())?;
-    let under_way = client
-        .reassignments()
-        .await
-        .map_err(|error| error.to_string())?;
+    let under_way = reassignments(client).await?;
 
-    for other in cluster
+    // Brokers that are cordoned get none of the partitions.
+    let others: Vec<NodeId> = cluster
         .brokers
         .keys()
         .copied()
-        .filter(|other| other.get() != id)
-        .collect::<Vec<_>>()
-    {
-        let own = client
+        .filter(|other| *other != broker)
+        .collect();
+    for other in others {
+        let settings = client
             .settings(Configured::Broker(other))
             .await
             .map_err(|error| error.to_string())?;
-
-        if own
+        let is_cordoned = settings
             .iter()
-            .any(|one| one.name == CORDONED && one.value.as_deref() == Some(ALL))
-        {
+            .any(|setting| setting.name == CORDONED && setting.value.as_deref() == Some(ALL));
+        if is_cordoned {
             cluster.brokers.remove(&other);
         }
     }
 
-    let is_known = cluster.brokers.contains_key(&NodeId(id)) || holds_any(&cluster, NodeId(id));
+    let is_known = cluster.brokers.contains_key(&broker) || holds_any(&cluster, broker);
     if !is_known {
         return Err(format!("there is no broker {id}"));
     }
 
-    let leaving = leaving(&under_way, NodeId(id));
-    let moves = away_from(&settled(cluster.clone(), &under_way), NodeId(id))?;
+    let leaving = leaving(&under_way, broker);
+    let moves = away_from(&settled(cluster.clone(), &under_way), broker)?;
+
     let cordon = ConfigChange::Set(CORDONED.to_owned(), ALL.to_owned());
     client
-        .alter(Configured::Broker(NodeId(id)), &[cordon])
+        .alter(Configured::Broker(broker), &[cordon])
         .await
         .map_err(|error| error.to_string())?;
     output::line(format_args!(
         "broker {id} takes no new partitions, until milena cluster alter --broker {id} --unset {CORDONED}"
     ));
+
     if !moves.is_empty() {
         at_pace(host, client, &cluster, moves, pace).await?;
     }
@@ -138,7 +152,7 @@ pub async fn drain(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<
         return Ok(());
     }
 
-    until_empty(&host.runtime(), client, NodeId(id), pace.wait).await
+    until_empty(&host.runtime(), client, broker, pace.wait).await
 }
 
 /// Removes the cordon of broker `id`.
@@ -158,16 +172,10 @@ async fn until_empty(
     broker: NodeId,
     wait: bool,
 ) -> Result<(), Problem> {
-    while wait
-        && leaving(
-            &client
-                .reassignments()
-                .await
-                .map_err(|error| error.to_string())?,
-            broker,
-        ) > 0
-    {
-        runtime.sleep(LOOK).await;
+    if wait {
+        while leaving(&reassignments(client).await?, broker) > 0 {
+            runtime.sleep(POLL_INTERVAL).await;
+        }
     }
 
     let cluster = client
@@ -181,11 +189,18 @@ async fn until_empty(
     Ok(())
 }
 
+async fn reassignments(client: &Client) -> Result<Vec<Reassignment>, Problem> {
+    client
+        .reassignments()
+        .await
+        .map_err(|error| error.to_string())
+}
+
 /// The number of partitions that are being moved away from `broker`.
 fn leaving(under_way: &[Reassignment], broker: NodeId) -> usize {
     under_way
         .iter()
-        .filter(|one| one.removing.contains(&broker))
+        .filter(|reassignment| reassignment.removing.contains(&broker))
         .count()
 }
 
@@ -200,19 +215,18 @@ fn holds_any(cluster: &Cluster, broker: NodeId) -> bool {
 
 /// A partition whose only in-sync replica is on `broker`.
 pub fn last_copy_on(cluster: &Cluster, broker: NodeId) -> Option<TopicPartition> {
-    cluster.topics.iter().find_map(|(topic, info)| {
-        let is_last = |partition: &PartitionInfo| {
-            partition.replicas.contains(&broker) && partition.isr.iter().all(|one| *one == broker)
-        };
-        let (index, _) = info
-            .partitions
-            .iter()
-            .find(|(_, partition)| is_last(partition))?;
-        Some(TopicPartition {
-            topic: topic.clone(),
-            partition: *index,
-        })
-    })
+    for (topic, info) in &cluster.topics {
+        for (index, partition) in &info.partitions {
+            let has_other_copy = partition.isr.iter().any(|replica| *replica != broker);
+            if partition.replicas.contains(&broker) && !has_other_copy {
+                return Some(TopicPartition {
+                    topic: topic.clone(),
+                    partition: *index,
+                });
+            }
+        }
+    }
+    None
 }
 
 /// Runs the moves, with a throttle if one is requested, which is removed in any case.
@@ -228,12 +242,15 @@ async fn at_pace(
         return begin(runtime, client, moves, pace.wait).await;
     };
 
-    let own = client
+    let settings = client
         .settings(Configured::Brokers)
         .await
         .map_err(|error| error.to_string())?;
 
-    if let Some(known) = own.iter().find(|one| RATES.contains(&one.name.as_str())) {
+    if let Some(known) = settings
+        .iter()
+        .find(|setting| RATES.contains(&setting.name.as_str()))
+    {
         let name = &known.name;
         let value = known.value.as_deref().unwrap_or_default();
         return Err(format!(
@@ -246,7 +263,7 @@ async fn at_pace(
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
     let throttled = throttled(cluster, &moves);
-    let set = |(name, value): (&str, String)| ConfigChange::Set(name.to_owned(), value);
+    let set = |name: &str, value: &str| ConfigChange::Set(name.to_owned(), value.to_owned());
     let unset = |names: [&str; 2]| names.map(|name| ConfigChange::Unset(name.to_owned()));
     let alter = async |of: Configured<'_>, changes: &[ConfigChange]| {
         client
@@ -256,18 +273,12 @@ async fn at_pace(
     };
 
     let work = async {
-        alter(
-            Configured::Brokers,
-            &RATES.map(|name| set((name, rate.to_string()))),
-        )
-        .await?;
+        let rates = RATES.map(|name| set(name, &rate.to_string()));
+        alter(Configured::Brokers, &rates).await?;
 
-        for (topic, replicas) in &throttled {
-            let changes: Vec<ConfigChange> = THROTTLED
-                .into_iter()
-                .zip(replicas.clone())
-                .map(set)
-                .collect();
+        let [leader_key, follower_key] = THROTTLED;
+        for (topic, [leaders, followers]) in &throttled {
+            let changes = [set(leader_key, leaders), set(follower_key, followers)];
             alter(Configured::Topic(topic.as_str()), &changes).await?;
         }
 
@@ -278,11 +289,14 @@ async fn at_pace(
         done = work => done,
         _ = signals.next() => Err("interrupted: the moves continue without a throttle".to_owned()),
     };
-    for topic in throttled.keys() {
-        done = done.and(alter(Configured::Topic(topic.as_str()), &unset(THROTTLED)).await);
-    }
 
-    done.and(alter(Configured::Brokers, &unset(RATES)).await)
+    // Remove all throttles even after an error, and report the first error.
+    for topic in throttled.keys() {
+        let removed = alter(Configured::Topic(topic.as_str()), &unset(THROTTLED)).await;
+        done = done.and(removed);
+    }
+    let removed = alter(Configured::Brokers, &unset(RATES)).await;
+    done.and(removed)
 }
 
 /// For each topic, the throttled replicas on the sending and on the receiving side, as
@@ -299,15 +313,16 @@ fn throttled(cluster: &Cluster, moves: &[Move]) -> BTreeMap<TopicName, [String; 
             .get(topic)
             .and_then(|topic| topic.partitions.get(index));
         let held = known.map_or(&[][..], |known| &known.replicas);
-        let named = |broker: &NodeId| format!("{index}:{broker}");
-        let [giving, filled] = all.entry(topic.clone()).or_default();
-        giving.extend(held.iter().map(named));
-        filled.extend(
-            to.iter()
-                .flatten()
-                .filter(|broker| !held.contains(broker))
-                .map(named),
-        );
+
+        let [leaders, followers] = all.entry(topic.clone()).or_default();
+        for broker in held {
+            leaders.push(format!("{index}:{broker}"));
+        }
+        for broker in to.iter().flatten() {
+            if !held.contains(broker) {
+                followers.push(format!("{index}:{broker}"));
+            }
+        }
     }
 
     all.into_iter()
@@ -337,43 +352,50 @@ async fn begin(
     }
 
     output::line(format_args!("{begun} partitions are on their way"));
-    let is_one = |partition: &TopicPartition| moves.iter().any(|one| one.partition == *partition);
     if !wait {
         return Ok(());
     }
 
-    let mut left = None;
+    let moved: Vec<&TopicPartition> = moves.iter().map(|begun| &begun.partition).collect();
+    let mut last_printed = None;
     loop {
-        let under_way = client
-            .reassignments()
-            .await
-            .map_err(|error| error.to_string())?;
-        let now = under_way
+        let under_way = reassignments(client).await?;
+        let left = under_way
             .iter()
-            .filter(|one| is_one(&one.partition))
+            .filter(|reassignment| moved.contains(&&reassignment.partition))
             .count();
 
-        if left.replace(now) != Some(now) {
-            output::line(format_args!(
-                "{} of {begun} have arrived",
-                begun.saturating_sub(now)
-            ));
+        if last_printed != Some(left) {
+            last_printed = Some(left);
+            let arrived = begun.saturating_sub(left);
+            output::line(format_args!("{arrived} of {begun} have arrived"));
         }
-
-        if now == 0 {
+        if left == 0 {
             return Ok(());
         }
 
-        runtime.sleep(LOOK).await;
+        runtime.sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Lists the moves in progress.
 pub async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
-    let under_way = client
-        .reassignments()
-        .await
-        .map_err(|error| error.to_string())?;
+    let under_way = reassignments(client).await?;
+
+    if as_json {
+        let numbers = |nodes: &[NodeId]| nodes.iter().map(|node| node.get()).collect::<Vec<_>>();
+        let objects = under_way.iter().map(|reassignment| {
+            json!({
+                "topic": reassignment.partition.topic.as_str(),
+                "partition": reassignment.partition.partition.get(),
+                "replicas": numbers(&reassignment.replicas),
+                "adding": numbers(&reassignment.adding),
+                "removing": numbers(&reassignment.removing),
+            })
+        });
+        output::line(serde_json::Value::Array(objects.collect()));
+        return Ok(());
+    }
 
     let ids = |nodes: &[NodeId]| {
         nodes
@@ -382,39 +404,16 @@ pub async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
             .collect::<Vec<_>>()
             .join(",")
     };
-
-    if as_json {
-        let numbers = |nodes: &[NodeId]| nodes.iter().map(|node| node.get()).collect::<Vec<_>>();
-        let one = |one: &Reassignment| {
-            json!({
-                "topic": one.partition.topic.as_str(),
-                "partition": one.partition.partition.get(),
-                "replicas": numbers(&one.replicas),
-                "adding": numbers(&one.adding),
-                "removing": numbers(&one.removing),
-            })
-        };
-        output::line(serde_json::Value::Array(
-            under_way.iter().map(one).collect(),
-        ));
-        return Ok(());
+    let mut rows = Vec::new();
+    for reassignment in &under_way {
+        rows.push(vec![
+            reassignment.partition.topic.to_string(),
+            reassignment.partition.partition.to_string(),
+            ids(&reassignment.replicas),
+            ids(&reassignment.adding),
+            ids(&reassignment.removing),
+        ]);
     }
-
-    let rows: Vec<Vec<String>> = under_way
-        .iter()
-        .map(|one| {
-            let topic = one.partition.topic.to_string();
-            let index = one.partition.partition.to_string();
-            vec![
-                topic,
-                index,
-                ids(&one.replicas),
-                ids(&one.adding),
-                ids(&one.removing),
-            ]
-        })
-        .collect();
-
     output::table(
         &["TOPIC", "PARTITION", "REPLICAS", "TO CATCH UP", "TO GO"],
         &rows,
@@ -433,20 +432,7 @@ pub async fn elect(client: &Client, name: Option<&str>, unclean: bool) -> Result
                 .describe_topics(&names)
                 .await
                 .map_err(|error| error.to_string())?;
-            let indexes = cluster
-                .topics
-                .get(&topic)
-                .into_iter()
-                .flat_map(|info| info.partitions.keys());
-
-            Some(
-                indexes
-                    .map(|index| TopicPartition {
-                        topic: topic.clone(),
-                        partition: *index,
-                    })
-                    .collect::<Vec<_>>(),
-            )
+            Some(partitions_of(&cluster, &topic))
         }
     };
 
@@ -460,14 +446,16 @@ pub async fn elect(client: &Client, name: Option<&str>, unclean: bool) -> Result
 
 /// The state of `cluster` after all moves in progress are complete.
 fn settled(mut cluster: Cluster, under_way: &[Reassignment]) -> Cluster {
-    for one in under_way {
-        let topic = cluster.topics.get_mut(&one.partition.topic);
-        if let Some(partition) =
-            topic.and_then(|topic| topic.partitions.get_mut(&one.partition.partition))
+    for Reassignment {
+        partition,
+        removing,
+        ..
+    } in under_way
+    {
+        if let Some(topic) = cluster.topics.get_mut(&partition.topic)
+            && let Some(info) = topic.partitions.get_mut(&partition.partition)
         {
-            partition
-                .replicas
-                .retain(|replica| !one.removing.contains(replica));
+            info.replicas.retain(|replica| !removing.contains(replica));
         }
     }
 
@@ -477,44 +465,45 @@ fn settled(mut cluster: Cluster, under_way: &[Reassignment]) -> Cluster {
 /// The moves that empty the broker `leaving`. Each replica is replaced by one on the broker with
 /// the fewest replicas that does not have this partition yet.
 fn away_from(cluster: &Cluster, leaving: NodeId) -> Result<Vec<Move>, Problem> {
-    let mut held: BTreeMap<NodeId, usize> = cluster
+    let mut replica_counts: BTreeMap<NodeId, usize> = cluster
         .brokers
         .keys()
         .filter(|broker| **broker != leaving)
         .map(|broker| (*broker, 0))
         .collect();
 
-    let partitions = || {
-        cluster.topics.iter().flat_map(|(topic, info)| {
-            info.partitions.iter().map(move |(index, partition)| {
-                (
-                    TopicPartition {
-                        topic: topic.clone(),
-                        partition: *index,
-                    },
-                    &partition.replicas,
-                )
-            })
-        })
-    };
-    for replica in partitions().flat_map(|(_, replicas)| replicas) {
-        held.entry(*replica).and_modify(|count| *count += 1);
+    let mut to_move = Vec::new();
+    for (topic, info) in &cluster.topics {
+        for (index, partition) in &info.partitions {
+            for replica in &partition.replicas {
+                replica_counts
+                    .entry(*replica)
+                    .and_modify(|count| *count += 1);
+            }
+            if partition.replicas.contains(&leaving) {
+                let id = TopicPartition {
+                    topic: topic.clone(),
+                    partition: *index,
+                };
+                to_move.push((id, &partition.replicas));
+            }
+        }
     }
 
     let mut moves = Vec::new();
-    for (partition, replicas) in partitions().filter(|(_, replicas)| replicas.contains(&leaving)) {
-        let free = held.iter().filter(|(broker, _)| !replicas.contains(broker));
-        let Some(next) = free
-            .min_by_key(|(broker, count)| (**count, **broker))
-            .map(|(broker, _)| *broker)
-        else {
+    for (partition, replicas) in to_move {
+        let emptiest = replica_counts
+            .iter_mut()
+            .filter(|(broker, _)| !replicas.contains(broker))
+            .min_by_key(|(broker, count)| (**count, **broker));
+        let Some((&next, count)) = emptiest else {
             return Err(format!(
                 "{partition} is on {} brokers, and there is no other one: add a broker, or reduce the number of replicas first",
                 replicas.len()
             ));
         };
 
-        held.entry(next).and_modify(|count| *count += 1);
+        *count += 1;
         let to = replicas
             .iter()
             .map(|replica| if *replica == leaving { next } else { *replica });
@@ -529,7 +518,7 @@ fn away_from(cluster: &Cluster, leaving: NodeId) -> Result<Vec<Move>, Problem> {
 
 #[cfg(test)]
 mod tests {
-    use milena_client::{HostPort, TopicInfo};
+    use milena_client::{HostPort, PartitionInfo, TopicInfo};
     use milena_types::LeaderEpoch;
 
     use super::*;

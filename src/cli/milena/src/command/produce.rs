@@ -73,10 +73,8 @@ enum Codec {
 /// Sends records until standard input ends.
 pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
     let topic = TopicName::new(&produce.topic).map_err(|error| error.to_string())?;
-    if produce
-        .key_separator
-        .as_ref()
-        .is_some_and(|separator| separator.bytes().contains(&b'\n'))
+    if let Some(separator) = &produce.key_separator
+        && separator.bytes().contains(&b'\n')
     {
         return Err("the key separator contains a line end, so no line can contain it".to_owned());
     }
@@ -113,14 +111,13 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
                 }
             }
 
-            waiting.push_back(
-                producer
-                    .send(record)
-                    .await
-                    .map_err(|error| unacknowledged(acknowledged, &error))?,
-            );
+            let delivery = producer
+                .send(record)
+                .await
+                .map_err(|error| unacknowledged(acknowledged, &error))?;
+            waiting.push_back(delivery);
             while waiting.len() > UNACKNOWLEDGED_MAX {
-                acknowledged += settle(&mut waiting, acknowledged).await?;
+                acknowledged += await_oldest(&mut waiting, acknowledged).await?;
             }
         }
 
@@ -131,7 +128,7 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
 
     producer.close().await;
     while !waiting.is_empty() {
-        acknowledged += settle(&mut waiting, acknowledged).await?;
+        acknowledged += await_oldest(&mut waiting, acknowledged).await?;
     }
 
     let records = if acknowledged == 1 {
@@ -202,17 +199,18 @@ fn read_some() -> io::Result<Vec<u8>> {
 /// Removes the complete lines from `buffer`, without line ends. At the end of the input, the rest
 /// counts as a line.
 fn whole_lines(buffer: &mut Vec<u8>, ended: bool) -> Vec<Vec<u8>> {
-    let end = match buffer.iter().rposition(|byte| *byte == b'\n') {
-        _ if ended => buffer.len(),
-        Some(last) => last + 1,
-        None => 0,
+    let end = if ended {
+        buffer.len()
+    } else {
+        let last_line_end = buffer.iter().rposition(|byte| *byte == b'\n');
+        last_line_end.map_or(0, |position| position + 1)
     };
-    let whole: Vec<u8> = buffer.drain(..end).collect();
-    let whole = whole.strip_suffix(b"\n").unwrap_or(&whole);
     if end == 0 {
         return Vec::new();
     }
 
+    let whole: Vec<u8> = buffer.drain(..end).collect();
+    let whole = whole.strip_suffix(b"\n").unwrap_or(&whole);
     whole
         .split(|byte| *byte == b'\n')
         .map(|line| line.strip_suffix(b"\r").unwrap_or(line).to_vec())
@@ -220,7 +218,7 @@ fn whole_lines(buffer: &mut Vec<u8>, ended: bool) -> Vec<Vec<u8>> {
 }
 
 /// Waits for the oldest record. Returns 1 if it was acknowledged.
-async fn settle(waiting: &mut VecDeque<Delivery>, before: u64) -> Result<u64, Problem> {
+async fn await_oldest(waiting: &mut VecDeque<Delivery>, before: u64) -> Result<u64, Problem> {
     let Some(delivery) = waiting.pop_front() else {
         return Ok(0);
     };

@@ -34,20 +34,21 @@ pub struct Serve {
 
 /// Runs until SIGINT or SIGTERM, or until the node fails.
 pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
-    let flag = |value: String| Setting {
+    let listeners = serve.listen.map(|address| Setting {
         key: "listeners".to_owned(),
-        value: format!("PLAINTEXT://{value}"),
+        value: format!("PLAINTEXT://{address}"),
         origin: Origin::CommandLine,
-    };
+    });
     let Configured {
         node: config,
         first_start,
-    } = serve.configuration.read(serve.listen.map(flag))?;
+    } = serve.configuration.read(listeners)?;
     crate::logging::audit_to(config.security.audit_log.as_deref())?;
 
     // the examples would fail without a login
     let shows_examples = config.roles.broker && !milena_node::services::is_secured(&config);
     let data = config.log_dirs.join(",");
+
     let mut signals = host
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
@@ -61,20 +62,31 @@ pub async fn run(host: &Host, serve: Serve) -> Result<(), Problem> {
         .variable()
         .map(str::to_owned);
     let node = select! {
-        started = Node::start(&runtime, config) => started.map_err(|error| explain(&error, id_from))?,
+        started = Node::start(&runtime, config) => {
+            started.map_err(|error| explain(&error, id_from))?
+        }
         _ = signals.next() => return Ok(()),
     };
+
     super::format::warn_of_late_requests(&node, &first_start);
     companions.admit(&runtime, &node).await?;
     greet(&node, &data, shows_examples);
+
     select! {
         reason = node.failed() => return Err(format!("the node failed: {reason}")),
         () = companions.supervise(&runtime, &node) => {}
         _ = signals.next() => {}
     }
+
     output::line("stopping; a second signal stops at once");
+    let stop = async {
+        companions.stop(&runtime).await;
+        node.stop().await
+    };
     select! {
-        stopped = async { companions.stop(&runtime).await; node.stop().await } => stopped.map_err(|reason| format!("the node was not stopped cleanly: {reason}"))?,
+        stopped = stop => {
+            stopped.map_err(|reason| format!("the node was not stopped cleanly: {reason}"))?;
+        }
         _ = signals.next() => return Err("stopped at once; the next start recovers".to_owned()),
     }
     output::line("stopped");
@@ -106,7 +118,9 @@ fn greet(node: &Node, data: &str, shows_examples: bool) {
     for (index, (name, address)) in node.broker_listeners().enumerate() {
         let more = match node.advertised(name).map(ToString::to_string) {
             None => ", not advertised".to_owned(),
-            Some(told) if told != address.to_string() => format!(", advertised as {told}"),
+            Some(advertised) if advertised != address.to_string() => {
+                format!(", advertised as {advertised}")
+            }
             Some(_) if index == 0 => continue,
             Some(_) => String::new(),
         };

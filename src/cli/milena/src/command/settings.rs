@@ -1,6 +1,6 @@
 //! Changes and shows settings of topics and of running brokers.
 
-use milena_client::{Client, ConfigChange, ConfigSetting, Configured};
+use milena_client::{Client, ConfigChange, Configured};
 use serde_json::{Value, json};
 
 use crate::{Problem, output};
@@ -13,12 +13,12 @@ pub async fn alter(
     set: &[String],
     unset: Vec<String>,
 ) -> Result<(), Problem> {
-    let set = pairs(set)?
-        .into_iter()
-        .map(|(key, value)| ConfigChange::Set(key, value));
-    let changes: Vec<ConfigChange> = set
-        .chain(unset.into_iter().map(ConfigChange::Unset))
-        .collect();
+    let mut changes = Vec::new();
+    for (key, value) in pairs(set)? {
+        changes.push(ConfigChange::Set(key, value));
+    }
+    changes.extend(unset.into_iter().map(ConfigChange::Unset));
+
     client
         .alter(of, &changes)
         .await
@@ -55,29 +55,27 @@ pub async fn show(
     };
 
     let own = of.to_string();
-    let row = |setting: &ConfigSetting| {
-        let by = if setting.is_own { &own } else { others };
-        vec![
-            setting.name.clone(),
-            setting.value.clone().unwrap_or_default(),
-            by.to_owned(),
-        ]
-    };
-
-    output::table(
-        &["SETTING", "VALUE", "SET FOR"],
-        &settings.iter().map(row).collect::<Vec<_>>(),
-    );
+    let mut rows = Vec::new();
+    for setting in settings {
+        let set_for = if setting.is_own { &own } else { others };
+        rows.push(vec![
+            setting.name,
+            setting.value.unwrap_or_default(),
+            set_for.to_owned(),
+        ]);
+    }
+    output::table(&["SETTING", "VALUE", "SET FOR"], &rows);
     Ok(())
 }
 
 /// Parses KEY=VALUE arguments.
 pub fn pairs(settings: &[String]) -> Result<Vec<(String, String)>, Problem> {
-    let pair = |setting: &String| {
+    let mut pairs = Vec::new();
+    for setting in settings {
         let (key, value) = setting
             .split_once('=')
             .ok_or_else(|| format!("--set {setting}: expected KEY=VALUE"))?;
-        Ok((key.to_owned(), value.to_owned()))
-    };
-    settings.iter().map(pair).collect()
+        pairs.push((key.to_owned(), value.to_owned()));
+    }
+    Ok(pairs)
 }

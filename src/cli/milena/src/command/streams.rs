@@ -42,17 +42,19 @@ pub async fn run(runtime: &Runtime, streams: Streams) -> Result<(), Problem> {
     let reset = Reset::plan(&client, &application)
         .await
         .map_err(|error| error.to_string())?;
-    let deleted = reset
-        .internal_topics
-        .iter()
-        .map(|topic| vec![topic.to_string(), "delete".to_owned()]);
-    let moved = reset.offsets.iter().map(|(at, start)| {
-        vec![
-            format!("{}:{}", at.topic, at.partition),
+
+    let mut rows = Vec::new();
+    for topic in &reset.internal_topics {
+        rows.push(vec![topic.to_string(), "delete".to_owned()]);
+    }
+    for (partition, start) in &reset.offsets {
+        rows.push(vec![
+            format!("{}:{}", partition.topic, partition.partition),
             format!("read from offset {}", start.offset),
-        ]
-    });
-    output::table(&["TOPIC", "CHANGE"], &Vec::from_iter(deleted.chain(moved)));
+        ]);
+    }
+    output::table(&["TOPIC", "CHANGE"], &rows);
+
     if execute {
         return reset
             .apply(&client)

@@ -21,9 +21,8 @@ pub struct Topic {
 #[derive(Subcommand)]
 enum Action {
     /// Create a topic
-    #[command(
-        after_help = "Example:\n  milena topic create orders --partitions 6 --set max.message.bytes=2097152"
-    )]
+    #[command(after_help = "Example:
+  milena topic create orders --partitions 6 --set max.message.bytes=2097152")]
     Create {
         /// The topic's name
         name: String,
@@ -69,9 +68,9 @@ enum Action {
         bootstrap: Bootstrap,
     },
     /// Show a topic's own settings, or all of them
-    #[command(
-        after_help = "Examples:\n  milena topic settings orders\n  milena topic settings orders --all"
-    )]
+    #[command(after_help = "Examples:
+  milena topic settings orders
+  milena topic settings orders --all")]
     Settings {
         /// The topic
         name: String,
@@ -171,9 +170,7 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             create(&bootstrap.client(runtime).await?, topic).await
         }
         Action::Delete { names, bootstrap } => {
-            let names: Result<Vec<TopicName>, _> =
-                names.iter().map(|name| TopicName::new(name)).collect();
-            let names = names.map_err(|error| error.to_string())?;
+            let names = topic_names(&names)?;
             delete(&bootstrap.client(runtime).await?, &names).await
         }
         Action::Alter {
@@ -182,13 +179,8 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             unset,
             bootstrap,
         } => {
-            settings::alter(
-                &bootstrap.client(runtime).await?,
-                Configured::Topic(&name),
-                &settings,
-                unset,
-            )
-            .await
+            let client = bootstrap.client(runtime).await?;
+            settings::alter(&client, Configured::Topic(&name), &settings, unset).await
         }
         Action::Settings {
             name,
@@ -196,18 +188,12 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             json,
             bootstrap,
         } => {
-            settings::show(
-                &bootstrap.client(runtime).await?,
-                Configured::Topic(&name),
-                all,
-                json,
-            )
-            .await
+            let client = bootstrap.client(runtime).await?;
+            settings::show(&client, Configured::Topic(&name), all, json).await
         }
         Action::List { json, bootstrap } => {
-            let cluster = bootstrap
-                .client(runtime)
-                .await?
+            let client = bootstrap.client(runtime).await?;
+            let cluster = client
                 .list_topics()
                 .await
                 .map_err(|error| error.to_string())?;
@@ -219,12 +205,9 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             json,
             bootstrap,
         } => {
-            let names: Result<Vec<TopicName>, _> =
-                names.iter().map(|name| TopicName::new(name)).collect();
-            let names = names.map_err(|error| error.to_string())?;
-            let cluster = bootstrap
-                .client(runtime)
-                .await?
+            let names = topic_names(&names)?;
+            let client = bootstrap.client(runtime).await?;
+            let cluster = client
                 .describe_topics(&names)
                 .await
                 .map_err(|error| error.to_string())?;
@@ -240,14 +223,8 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
             bootstrap,
         } => {
             let brokers = (!cancel).then_some(to.as_slice());
-            moves::send(
-                (host, &bootstrap.client(runtime).await?),
-                &name,
-                partition,
-                brokers,
-                pace,
-            )
-            .await
+            let client = bootstrap.client(runtime).await?;
+            moves::send(host, &client, &name, partition, brokers, pace).await
         }
         Action::Moves { json, bootstrap } => {
             moves::list(&bootstrap.client(runtime).await?, json).await
@@ -260,12 +237,19 @@ pub async fn run(host: &Host, topic: Topic) -> Result<(), Problem> {
     }
 }
 
+fn topic_names(names: &[String]) -> Result<Vec<TopicName>, Problem> {
+    names
+        .iter()
+        .map(|name| TopicName::new(name).map_err(|error| error.to_string()))
+        .collect()
+}
+
 async fn create(client: &Client, topic: NewTopic) -> Result<(), Problem> {
-    for created in client
+    let results = client
         .create_topics(&[topic])
         .await
-        .map_err(|error| error.to_string())?
-    {
+        .map_err(|error| error.to_string())?;
+    for created in results {
         match created.result {
             Ok(id) => output::line(format_args!("created {} with id {id}", created.name)),
             Err(error) => return Err(format!("{}: {error}", created.name)),
@@ -276,19 +260,23 @@ async fn create(client: &Client, topic: NewTopic) -> Result<(), Problem> {
 }
 
 async fn delete(client: &Client, names: &[TopicName]) -> Result<(), Problem> {
-    let mut first = Ok(());
-    for deleted in client
+    let results = client
         .delete_topics(names)
         .await
-        .map_err(|error| error.to_string())?
-    {
+        .map_err(|error| error.to_string())?;
+
+    let mut first_error = None;
+    for deleted in results {
         match deleted.result {
-            Ok(()) => drop(output::line(format_args!("deleted {}", deleted.name))),
-            Err(error) => first = first.and(Err(format!("{}: {error}", deleted.name))),
+            Ok(()) => {
+                output::line(format_args!("deleted {}", deleted.name));
+            }
+            Err(error) => {
+                first_error.get_or_insert(format!("{}: {error}", deleted.name));
+            }
         }
     }
-
-    first
+    first_error.map_or(Ok(()), Err)
 }
 
 fn list(cluster: &Cluster, json: bool) {
@@ -301,22 +289,23 @@ fn list(cluster: &Cluster, json: bool) {
         return;
     }
 
-    let rows: Vec<Vec<String>> = cluster
-        .topics
-        .iter()
-        .map(|(name, topic)| {
-            vec![
-                name.to_string(),
-                topic.partitions.len().to_string(),
-                topic.id.to_string(),
-            ]
-        })
-        .collect();
+    let mut rows = Vec::new();
+    for (name, topic) in &cluster.topics {
+        rows.push(vec![
+            name.to_string(),
+            topic.partitions.len().to_string(),
+            topic.id.to_string(),
+        ]);
+    }
     output::table(&["TOPIC", "PARTITIONS", "ID"], &rows);
 }
 
 fn summary(name: &TopicName, topic: &TopicInfo) -> Value {
-    json!({ "name": name.as_str(), "id": topic.id.to_string(), "partitions": topic.partitions.len() })
+    json!({
+        "name": name.as_str(),
+        "id": topic.id.to_string(),
+        "partitions": topic.partitions.len(),
+    })
 }
 
 fn describe(cluster: &Cluster, names: &[TopicName], json: bool) {
@@ -333,14 +322,15 @@ fn describe(cluster: &Cluster, names: &[TopicName], json: bool) {
     let mut rows = Vec::new();
     for (name, topic) in topics {
         for (index, partition) in &topic.partitions {
+            let leader = if partition.leader.get() < 0 {
+                "none".to_owned()
+            } else {
+                partition.leader.to_string()
+            };
             rows.push(vec![
                 name.to_string(),
                 index.to_string(),
-                if partition.leader.get() < 0 {
-                    "none".to_owned()
-                } else {
-                    partition.leader.to_string()
-                },
+                leader,
                 partition.leader_epoch.to_string(),
                 ids(&partition.replicas),
                 ids(&partition.isr),
@@ -349,18 +339,16 @@ fn describe(cluster: &Cluster, names: &[TopicName], json: bool) {
         }
     }
 
-    output::table(
-        &[
-            "TOPIC",
-            "PARTITION",
-            "LEADER",
-            "EPOCH",
-            "REPLICAS",
-            "IN SYNC",
-            "ID",
-        ],
-        &rows,
-    );
+    let heading = [
+        "TOPIC",
+        "PARTITION",
+        "LEADER",
+        "EPOCH",
+        "REPLICAS",
+        "IN SYNC",
+        "ID",
+    ];
+    output::table(&heading, &rows);
 }
 
 fn details(name: &TopicName, topic: &TopicInfo) -> Value {
@@ -373,13 +361,15 @@ fn details(name: &TopicName, topic: &TopicInfo) -> Value {
             "isr": partition.isr.iter().map(|id| id.get()).collect::<Vec<_>>(),
         })
     });
-    json!({ "name": name.as_str(), "id": topic.id.to_string(), "partitions": partitions.collect::<Vec<_>>() })
+
+    json!({
+        "name": name.as_str(),
+        "id": topic.id.to_string(),
+        "partitions": partitions.collect::<Vec<_>>(),
+    })
 }
 
 fn ids(nodes: &[NodeId]) -> String {
-    nodes
-        .iter()
-        .map(NodeId::to_string)
-        .collect::<Vec<_>>()
-        .join(",")
+    let ids: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
+    ids.join(",")
 }

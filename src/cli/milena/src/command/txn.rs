@@ -12,6 +12,7 @@ use milena_types::{ErrorCode, Offset, TopicPartition};
 use serde_json::{Value, json};
 
 use super::Bootstrap;
+use super::group::partition_json;
 use super::group::scope::{self, Scope};
 use crate::input::time::{parse_duration, show_time};
 use crate::{Problem, output};
@@ -35,9 +36,9 @@ struct Common {
 #[derive(Subcommand)]
 enum Action {
     /// List transactional ids
-    #[command(
-        after_help = "Examples:\n  milena txn list\n  milena txn list --state ongoing --older-than 5m"
-    )]
+    #[command(after_help = "Examples:
+  milena txn list
+  milena txn list --state ongoing --older-than 5m")]
     List {
         /// Only ids in these states, separated by commas: empty, ongoing, preparecommit,
         /// completeabort, …
@@ -80,9 +81,9 @@ enum Action {
         common: Common,
     },
     /// Find transactions that are open in a partition, although no coordinator will end them
-    #[command(
-        after_help = "Examples:\n  milena txn find-hanging\n  milena txn find-hanging --topic orders --older-than 15m"
-    )]
+    #[command(after_help = "Examples:
+  milena txn find-hanging
+  milena txn find-hanging --topic orders --older-than 15m")]
     FindHanging {
         /// Search only this topic, or some partitions: orders, orders:0,1; may be given several
         /// times
@@ -117,13 +118,11 @@ pub async fn run(runtime: &Runtime, txn: Txn) -> Result<(), Problem> {
             filter.older_than = older_than;
             filter.pattern = matching;
 
-            print_list(
-                &client
-                    .list_transactions(&filter)
-                    .await
-                    .map_err(|error| error.to_string())?,
-                json,
-            );
+            let all = client
+                .list_transactions(&filter)
+                .await
+                .map_err(|error| error.to_string())?;
+            print_list(&all, json);
         }
         Action::Describe { ids, .. } => {
             let mut all = Vec::new();
@@ -143,10 +142,8 @@ pub async fn run(runtime: &Runtime, txn: Txn) -> Result<(), Problem> {
         Action::FindHanging {
             topic, older_than, ..
         } => {
-            print_hanging(
-                &find_hanging(client, &topic, older_than.unwrap_or_default()).await?,
-                json,
-            );
+            let all = find_hanging(client, &topic, older_than.unwrap_or_default()).await?;
+            print_hanging(&all, json);
         }
     }
 
@@ -198,12 +195,11 @@ async fn find_hanging(
 ) -> Result<Vec<HangingTransaction>, Problem> {
     let mut partitions = scope::partitions(client, scopes).await?;
     if scopes.is_empty() {
-        for (topic, info) in client
+        let cluster = client
             .list_topics()
             .await
-            .map_err(|error| error.to_string())?
-            .topics
-        {
+            .map_err(|error| error.to_string())?;
+        for (topic, info) in cluster.topics {
             partitions.extend(info.partitions.into_keys().map(|partition| TopicPartition {
                 topic: topic.clone(),
                 partition,
@@ -233,12 +229,12 @@ async fn abort_hanging(
     let all = find_hanging(client, &scopes, Duration::ZERO).await?;
 
     // a marker in one partition would tear a transaction that its producer commits later
-    let hanging = all.iter().find(|hanging| hanging.start == start).ok_or_else(|| {
-        format!(
+    let Some(hanging) = all.iter().find(|hanging| hanging.start == start) else {
+        return Err(format!(
             "no hanging transaction starts at offset {start} of {shown}; to abort one that its coordinator \
              knows, give its transactional id"
-        )
-    })?;
+        ));
+    };
     client
         .abort_hanging_transaction(hanging)
         .await
@@ -256,87 +252,81 @@ async fn abort_hanging(
 }
 
 fn print_list(all: &[TransactionListing], json: bool) {
-    let object = |one: &TransactionListing| {
-        json!({
-            "transactional_id": one.id,
-            "state": one.state.name(),
-            "producer_id": one.producer_id.get(),
-            "coordinator": one.coordinator.get(),
-        })
-    };
+    if json {
+        output::json_array(all.iter().map(|transaction| {
+            json!({
+                "transactional_id": transaction.id,
+                "state": transaction.state.name(),
+                "producer_id": transaction.producer_id.get(),
+                "coordinator": transaction.coordinator.get(),
+            })
+        }));
+        return;
+    }
 
-    let row = |one: &TransactionListing| {
-        vec![
-            one.id.clone(),
-            one.state.to_string(),
-            one.producer_id.to_string(),
-            one.coordinator.to_string(),
-        ]
-    };
-
-    print(
-        all,
-        json,
-        object,
-        &["ID", "STATE", "PRODUCER", "COORDINATOR"],
-        row,
-    );
+    let mut rows = Vec::new();
+    for transaction in all {
+        rows.push(vec![
+            transaction.id.clone(),
+            transaction.state.to_string(),
+            transaction.producer_id.to_string(),
+            transaction.coordinator.to_string(),
+        ]);
+    }
+    output::table(&["ID", "STATE", "PRODUCER", "COORDINATOR"], &rows);
 }
 
 fn print_descriptions(all: &[TransactionDescription], json: bool) {
-    let partition = |at: &TopicPartition| json!({ "topic": at.topic.as_str(), "partition": at.partition.get() });
-    let object = |one: &TransactionDescription| {
-        json!({
-            "transactional_id": one.id,
-            "state": one.state.name(),
-            "producer_id": one.producer_id.get(),
-            "producer_epoch": one.producer_epoch.get(),
-            "coordinator": one.coordinator.get(),
-            "timeout_ms": one.timeout.as_millis() as u64,
-            "start_timestamp": one.started.map(|time| time.get()),
-            "partitions": one.partitions.iter().map(partition).collect::<Vec<_>>(),
-        })
-    };
+    if json {
+        output::json_array(all.iter().map(|transaction| {
+            let partitions: Value = transaction.partitions.iter().map(partition_json).collect();
+            json!({
+                "transactional_id": transaction.id,
+                "state": transaction.state.name(),
+                "producer_id": transaction.producer_id.get(),
+                "producer_epoch": transaction.producer_epoch.get(),
+                "coordinator": transaction.coordinator.get(),
+                "timeout_ms": transaction.timeout.as_millis() as u64,
+                "start_timestamp": transaction.started.map(|time| time.get()),
+                "partitions": partitions,
+            })
+        }));
+        return;
+    }
 
-    let row = |one: &TransactionDescription| {
-        vec![
-            one.id.clone(),
-            one.state.to_string(),
-            one.producer_id.to_string(),
-            one.producer_epoch.to_string(),
-            one.coordinator.to_string(),
-            format!("{:?}", one.timeout),
-            one.started.map_or("-".to_owned(), show_time),
-            scope::show(&one.partitions),
-        ]
-    };
-
-    print(
-        all,
-        json,
-        object,
-        &[
-            "ID",
-            "STATE",
-            "PRODUCER",
-            "EPOCH",
-            "COORDINATOR",
-            "TIMEOUT",
-            "STARTED",
-            "PARTITIONS",
-        ],
-        row,
-    );
+    let heading = [
+        "ID",
+        "STATE",
+        "PRODUCER",
+        "EPOCH",
+        "COORDINATOR",
+        "TIMEOUT",
+        "STARTED",
+        "PARTITIONS",
+    ];
+    let mut rows = Vec::new();
+    for transaction in all {
+        rows.push(vec![
+            transaction.id.clone(),
+            transaction.state.to_string(),
+            transaction.producer_id.to_string(),
+            transaction.producer_epoch.to_string(),
+            transaction.coordinator.to_string(),
+            format!("{:?}", transaction.timeout),
+            transaction.started.map_or("-".to_owned(), show_time),
+            scope::show(&transaction.partitions),
+        ]);
+    }
+    output::table(&heading, &rows);
 }
 
-fn hanging_json(
-    HangingTransaction {
+fn hanging_json(hanging: &HangingTransaction) -> Value {
+    let HangingTransaction {
         partition,
         start,
         producer,
         ..
-    }: &HangingTransaction,
-) -> Value {
+    } = hanging;
     json!({
         "topic": partition.topic.as_str(),
         "partition": partition.partition.get(),
@@ -348,48 +338,27 @@ fn hanging_json(
 }
 
 fn print_hanging(all: &[HangingTransaction], json: bool) {
-    let row = |HangingTransaction {
-                   partition,
-                   start,
-                   producer,
-                   ..
-               }: &HangingTransaction| {
-        let id = producer.id.to_string();
-        let epoch = producer.epoch.to_string();
-        vec![
-            scope::show([partition]),
-            start.to_string(),
-            id,
-            epoch,
-            show_time(producer.last_timestamp),
-        ]
-    };
-
-    print(
-        all,
-        json,
-        hanging_json,
-        &[
-            "PARTITION",
-            "START-OFFSET",
-            "PRODUCER",
-            "EPOCH",
-            "LAST-RECORD",
-        ],
-        row,
-    );
-}
-
-fn print<T>(
-    all: &[T],
-    json: bool,
-    object: impl Fn(&T) -> Value,
-    heading: &[&str],
-    row: impl Fn(&T) -> Vec<String>,
-) {
     if json {
-        output::json_array(all.iter().map(object))
-    } else {
-        output::table(heading, &all.iter().map(row).collect::<Vec<_>>())
-    };
+        output::json_array(all.iter().map(hanging_json));
+        return;
+    }
+
+    let heading = [
+        "PARTITION",
+        "START-OFFSET",
+        "PRODUCER",
+        "EPOCH",
+        "LAST-RECORD",
+    ];
+    let mut rows = Vec::new();
+    for hanging in all {
+        rows.push(vec![
+            scope::show([&hanging.partition]),
+            hanging.start.to_string(),
+            hanging.producer.id.to_string(),
+            hanging.producer.epoch.to_string(),
+            show_time(hanging.producer.last_timestamp),
+        ]);
+    }
+    output::table(&heading, &rows);
 }

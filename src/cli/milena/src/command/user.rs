@@ -1,9 +1,9 @@
 //! `milena user`: creates, lists and deletes the users that log in with SCRAM.
 
 use clap::{Args, Subcommand};
-use milena_client::{Client, ScramMechanism, ScramUser};
+use milena_client::{Client, ScramMechanism};
 use milena_runtime::Runtime;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::Bootstrap;
 use crate::input::password;
@@ -36,7 +36,11 @@ enum Action {
         #[arg(long, value_parser = parse_mechanism)]
         mechanism: Option<ScramMechanism>,
         /// The rounds of hashing, from 4096 to 16384
-        #[arg(long, default_value_t = ScramMechanism::MIN_ITERATIONS, value_parser = parse_iterations)]
+        #[arg(
+            long,
+            default_value_t = ScramMechanism::MIN_ITERATIONS,
+            value_parser = parse_iterations
+        )]
         iterations: i32,
         /// Replace the password if the user exists
         #[arg(long)]
@@ -70,10 +74,10 @@ fn parse_mechanism(text: &str) -> Result<ScramMechanism, &'static str> {
 fn parse_iterations(text: &str) -> Result<i32, String> {
     let min = ScramMechanism::MIN_ITERATIONS;
     let max = ScramMechanism::MAX_ITERATIONS;
-    text.parse()
-        .ok()
-        .filter(|it| (min..=max).contains(it))
-        .ok_or(format!("expected a number from {min} to {max}"))
+    match text.parse() {
+        Ok(iterations) if (min..=max).contains(&iterations) => Ok(iterations),
+        _ => Err(format!("expected a number from {min} to {max}")),
+    }
 }
 
 /// Runs the action.
@@ -106,14 +110,16 @@ pub async fn run(runtime: &Runtime, user: User) -> Result<(), Problem> {
             }
 
             let password = password::new(password_file.as_deref())?;
-            for one in ScramMechanism::ALL {
-                let changed = if mechanism.is_none_or(|wanted| wanted == one) {
+            for candidate in ScramMechanism::ALL {
+                let is_wanted = mechanism.is_none_or(|wanted| wanted == candidate);
+                let was_set = old.as_ref().is_some_and(|old| old.contains_key(&candidate));
+                let changed = if is_wanted {
                     client
-                        .set_scram_password(&name, one, &password, iterations)
+                        .set_scram_password(&name, candidate, &password, iterations)
                         .await
-                } else if old.as_ref().is_some_and(|old| old.contains_key(&one)) {
+                } else if was_set {
                     // the old password must stop working
-                    client.delete_scram_password(&name, one).await
+                    client.delete_scram_password(&name, candidate).await
                 } else {
                     Ok(())
                 };
@@ -142,23 +148,23 @@ async fn list(client: &Client, as_json: bool) -> Result<(), Problem> {
         .map_err(|error| error.to_string())?;
 
     if as_json {
-        let credential = |(mechanism, iterations): (&ScramMechanism, &i32)| json!({ "mechanism": mechanism.name(), "iterations": iterations });
         output::json_array(users.iter().map(|(name, user)| {
-            json!({ "name": name, "credentials": Value::from_iter(user.iter().map(credential)) })
+            let mut credentials = Vec::new();
+            for (mechanism, iterations) in user {
+                credentials
+                    .push(json!({ "mechanism": mechanism.name(), "iterations": iterations }));
+            }
+            json!({ "name": name, "credentials": credentials })
         }));
         return Ok(());
     }
 
-    let row = |(name, user): (&String, &ScramUser)| {
-        vec![
-            name.clone(),
-            Vec::from_iter(user.keys().map(|mechanism| mechanism.name())).join(", "),
-        ]
-    };
-    output::table(
-        &["USER", "MECHANISMS"],
-        &Vec::from_iter(users.iter().map(row)),
-    );
+    let mut rows = Vec::new();
+    for (name, user) in &users {
+        let mechanisms: Vec<_> = user.keys().map(|mechanism| mechanism.name()).collect();
+        rows.push(vec![name.clone(), mechanisms.join(", ")]);
+    }
+    output::table(&["USER", "MECHANISMS"], &rows);
     Ok(())
 }
 

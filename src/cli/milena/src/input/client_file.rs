@@ -39,21 +39,27 @@ pub struct ClientFile {
 impl CommandConfig {
     /// Reads the file, and replaces the variables of config providers.
     pub fn read(&self) -> Result<ClientFile, Problem> {
-        let name = self
-            .command_config
-            .clone()
-            .or_else(|| LocalSources.variable(VARIABLE).filter(|it| !it.is_empty()));
+        let name = match &self.command_config {
+            Some(name) => Some(name.clone()),
+            None => LocalSources
+                .variable(VARIABLE)
+                .filter(|name| !name.is_empty()),
+        };
         let Some(name) = name else {
             return Ok(ClientFile::default());
         };
 
         let bytes = sources::read(&name).map_err(|error| format!("{name}: {error}"))?;
-        let settings =
-            read_properties(&bytes, &name).and_then(|all| resolve_providers(all, &LocalSources));
-        let settings = settings.map_err(|error| error.to_string())?;
+        let settings = read_properties(&bytes, &name)
+            .and_then(|all| resolve_providers(all, &LocalSources))
+            .map_err(|error| error.to_string())?;
+
         let mut file = ClientFile {
             name,
-            values: settings.into_iter().map(|it| (it.key, it.value)).collect(),
+            values: settings
+                .into_iter()
+                .map(|setting| (setting.key, setting.value))
+                .collect(),
         };
         file.translate()?;
         file.add_jaas_file()?;
@@ -83,14 +89,13 @@ impl ClientFile {
             }
         }
 
-        if let Some(key) = ["ssl.certificate.location", "ssl.key.location"]
-            .iter()
-            .find(|key| self.get(key).is_some())
-        {
-            return Err(self.problem(format!(
+        for key in ["ssl.certificate.location", "ssl.key.location"] {
+            if self.get(key).is_some() {
+                return Err(self.problem(format!(
                 "{key} is not supported: put the key and its certificates in one PEM file, and name it in \
                  ssl.keystore.location"
             )));
+            }
         }
 
         Ok(())
@@ -101,26 +106,29 @@ impl ClientFile {
     fn add_jaas_file(&mut self) -> Result<(), Problem> {
         let uses_sasl = self
             .get("security.protocol")
-            .is_some_and(|it| it.to_ascii_uppercase().starts_with("SASL"));
-        if !uses_sasl || self.get(JAAS).or(self.get("sasl.username")).is_some() {
+            .is_some_and(|protocol| protocol.to_ascii_uppercase().starts_with("SASL"));
+        let has_own_login = self.get(JAAS).is_some() || self.get("sasl.username").is_some();
+        if !uses_sasl || has_own_login {
             return Ok(());
         }
 
         let options = LocalSources.variable("KAFKA_OPTS").unwrap_or_default();
-        if let Some(path) = jaas_file_in(&options) {
-            let bytes =
-                sources::read(path).map_err(|error| format!("the JAAS file {path}: {error}"))?;
-            let text =
-                text::decode(&bytes).ok_or_else(|| format!("the JAAS file {path} is not UTF-8"))?;
-            if Jaas::parse(&text).is_ok_and(|jaas| jaas.has_placeholder(None)) {
-                output::problem(format!(
-                    "the JAAS file {path} has a value with ${{…}}, which is used as it stands: Java's system \
+        let Some(path) = jaas_file_in(&options) else {
+            return Ok(());
+        };
+
+        let bytes =
+            sources::read(path).map_err(|error| format!("the JAAS file {path}: {error}"))?;
+        let text =
+            text::decode(&bytes).ok_or_else(|| format!("the JAAS file {path} is not UTF-8"))?;
+        if Jaas::parse(&text).is_ok_and(|jaas| jaas.has_placeholder(None)) {
+            output::problem(format!(
+                "the JAAS file {path} has a value with ${{…}}, which is used as it stands: Java's system \
                      properties are not supported"
-                ));
-            }
-            self.values.insert(JAAS.to_owned(), text);
+            ));
         }
 
+        self.values.insert(JAAS.to_owned(), text);
         Ok(())
     }
 
@@ -128,20 +136,16 @@ impl ClientFile {
     pub fn security(&self) -> SecuritySettings {
         let settings: SecuritySettings = self.values.iter().collect();
 
-        // a line that lost its start is taken for a key, so only names are shown
-        let is_name = |key: &str| {
-            key.bytes()
-                .all(|byte| byte.is_ascii_lowercase() || byte == b'.')
-        };
-
-        for key in settings
-            .properties()
-            .keys()
-            .filter(|key| is_name(key) && SecuritySettings::is_misspelt(key))
-        {
-            output::problem(self.problem(format!(
-                "`{key}` is not a key of Kafka's clients, and is ignored"
-            )));
+        for key in settings.properties().keys() {
+            // A line that lost its start is taken for a key, so only names are shown.
+            let is_name = key
+                .bytes()
+                .all(|byte| byte.is_ascii_lowercase() || byte == b'.');
+            if is_name && SecuritySettings::is_misspelt(key) {
+                output::problem(self.problem(format!(
+                    "`{key}` is not a key of Kafka's clients, and is ignored"
+                )));
+            }
         }
 
         settings
@@ -149,12 +153,13 @@ impl ClientFile {
 
     /// `given` if it is not empty, otherwise `bootstrap.servers`, which may be empty too.
     pub fn bootstrap(&self, given: &[HostPort]) -> Result<Vec<HostPort>, Problem> {
-        match self.get("bootstrap.servers").filter(|_| given.is_empty()) {
-            Some(text) => {
-                brokers(text).map_err(|error| self.problem(format!("bootstrap.servers: {error}")))
-            }
-            None => Ok(given.to_vec()),
+        if given.is_empty()
+            && let Some(text) = self.get("bootstrap.servers")
+        {
+            return brokers(text)
+                .map_err(|error| self.problem(format!("bootstrap.servers: {error}")));
         }
+        Ok(given.to_vec())
     }
 
     /// `config` with `client.id`, `request.timeout.ms` and `default.api.timeout.ms`.
@@ -171,9 +176,9 @@ impl ClientFile {
             }
         }
 
-        config.client_id = self
-            .get("client.id")
-            .map_or(config.client_id, str::to_owned);
+        if let Some(client_id) = self.get("client.id") {
+            config.client_id = client_id.to_owned();
+        }
         Ok(config)
     }
 }
@@ -181,15 +186,18 @@ impl ClientFile {
 /// The addresses in a value of `bootstrap.servers`. As in Kafka's clients, a protocol in front of
 /// one is ignored.
 pub fn brokers(text: &str) -> Result<Vec<HostPort>, Problem> {
-    let parse = |text: &str| {
-        text.split_once("://")
-            .map_or(text, |(_, address)| address)
-            .parse::<HostPort>()
-    };
-    text.split(',')
-        .map(parse)
-        .collect::<Result<_, _>>()
-        .map_err(|error| error.to_string())
+    let mut brokers = Vec::new();
+    for entry in text.split(',') {
+        let address = entry
+            .split_once("://")
+            .map_or(entry, |(_, address)| address);
+        brokers.push(
+            address
+                .parse::<HostPort>()
+                .map_err(|error| error.to_string())?,
+        );
+    }
+    Ok(brokers)
 }
 
 /// `bootstrap`, or if that is empty the broker that `milena serve` starts by default.

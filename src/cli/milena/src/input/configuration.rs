@@ -4,7 +4,7 @@
 use clap::Args;
 use milena_config::{
     FirstStart, NodeSettings, Origin, ServerConfig, Setting, directories_of, parse_set,
-    read_properties, resolve_providers,
+    resolve_providers,
 };
 
 use super::sources::{self, LocalSources};
@@ -36,16 +36,9 @@ impl Configuration {
     /// Reads the configuration. Logs warnings, and prints which environment variables are used. If
     /// a key is set several times, the last source wins: file, environment, flags, `--set`.
     pub fn read(self, flags: impl IntoIterator<Item = Setting>) -> Result<Configured, Problem> {
-        let file = match &self.config {
-            Some(file) => {
-                let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
-                read_properties(&bytes, file).map_err(|error| error.to_string())?
-            }
-            None => Vec::new(),
-        };
-
+        let file = sources::read_settings(self.config.as_deref())?;
         let flags = self.flags(flags)?;
-        let without = [file.clone(), flags.clone()].concat();
+        let without_variables = [file.clone(), flags.clone()].concat();
         let from_all = NodeSettings::new(file, sources::variables(), flags, &LocalSources);
         let NodeSettings {
             settings,
@@ -53,35 +46,38 @@ impl Configuration {
             first_start,
         } = from_all.map_err(|error| error.to_string())?;
 
-        if settings
+        let uses_variables = settings
             .iter()
-            .any(|setting| setting.told_of_variable().is_some())
-        {
-            let without =
-                resolve_providers(without, &LocalSources).map_err(|error| error.to_string())?;
-            keep_data(&without, &settings)?;
+            .any(|setting| setting.told_of_variable().is_some());
+        if uses_variables {
+            let without_variables = resolve_providers(without_variables, &LocalSources)
+                .map_err(|error| error.to_string())?;
+            check_data_is_kept(&without_variables, &settings)?;
         }
 
-        let told = told(&settings);
+        let messages = variable_messages(&settings);
         let (node, warnings) = ServerConfig::new(settings).map_err(|error| error.to_string())?;
         for warning in warnings.iter().chain(&of_variables) {
             tracing::warn!("{warning}");
         }
 
-        for line in told {
-            output::line(format_args!("milena: {line}"));
+        for message in messages {
+            output::line(format_args!("milena: {message}"));
         }
 
         Ok(Configured { node, first_start })
     }
 
     fn flags(&self, more: impl IntoIterator<Item = Setting>) -> Result<Vec<Setting>, Problem> {
-        let data = |value: &String| Setting {
-            key: "log.dirs".to_owned(),
-            value: value.clone(),
-            origin: Origin::CommandLine,
-        };
-        let mut flags: Vec<Setting> = self.data.iter().map(data).chain(more).collect();
+        let mut flags = Vec::new();
+        if let Some(data) = &self.data {
+            flags.push(Setting {
+                key: "log.dirs".to_owned(),
+                value: data.clone(),
+                origin: Origin::CommandLine,
+            });
+        }
+        flags.extend(more);
         for text in &self.settings {
             flags.push(parse_set(text).map_err(|error| format!("{text:?}: {error}"))?);
         }
@@ -90,38 +86,45 @@ impl Configuration {
 }
 
 /// Messages about the environment variables that are not overridden by flags.
-fn told(settings: &[Setting]) -> Vec<String> {
-    let is_overridden = |index: usize| {
-        settings[index + 1..]
+fn variable_messages(settings: &[Setting]) -> Vec<String> {
+    let mut messages = Vec::new();
+    for (index, setting) in settings.iter().enumerate() {
+        let is_overridden = settings[index + 1..]
             .iter()
-            .any(|later| later.key == settings[index].key)
-    };
-    let set = settings
-        .iter()
-        .enumerate()
-        .filter(|(index, _)| !is_overridden(*index));
-    set.filter_map(|(_, setting)| setting.told_of_variable())
-        .collect()
+            .any(|later| later.key == setting.key);
+        if !is_overridden {
+            messages.extend(setting.told_of_variable());
+        }
+    }
+    messages
 }
 
 /// Fails if an environment variable would make the node use other directories than the one that
 /// already has its data. `without`: the settings without the environment.
-fn keep_data(without: &[Setting], settings: &[Setting]) -> Result<(), Problem> {
+fn check_data_is_kept(without: &[Setting], settings: &[Setting]) -> Result<(), Problem> {
     let before = directories_of(without);
     let after = directories_of(settings);
-    let place = |path: &String| sources::real_path(path);
-    let all: Vec<_> = after.all.iter().map(place).collect();
-    let is_left = |path: &&String| {
-        let moved = !all.contains(&place(path))
-            || (**path == before.metadata && place(path) != place(&after.metadata));
-        moved && sources::is_formatted(path)
+    let Some(variable) = after.variable else {
+        return Ok(());
     };
 
-    match (before.all.iter().find(is_left), after.variable) {
-        (Some(left), Some(variable)) => Err(format!(
-            "{variable} would make this node use another directory than {left}, which has its data: unset the variable, or choose \
-             the directory with --data"
-        )),
-        _ => Ok(()),
+    let used: Vec<_> = after
+        .all
+        .iter()
+        .map(|path| sources::real_path(path))
+        .collect();
+    for directory in &before.all {
+        let real = sources::real_path(directory);
+        let is_dropped = !used.contains(&real);
+        let loses_metadata =
+            *directory == before.metadata && real != sources::real_path(&after.metadata);
+        if (is_dropped || loses_metadata) && sources::is_formatted(directory) {
+            return Err(format!(
+                "{variable} would make this node use another directory than {directory}, which has \
+                 its data: unset the variable, or choose the directory with --data"
+            ));
+        }
     }
+
+    Ok(())
 }

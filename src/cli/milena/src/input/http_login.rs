@@ -52,27 +52,15 @@ impl HttpLogin {
             .get(SOURCE)
             .is_some_and(|source| source.trim().eq_ignore_ascii_case("SASL_INHERIT"));
         let user = match &self.user {
-            Some(name) if name.contains(':') => {
-                return Err(format!(
-                    "--user takes only a name; put the password in ${PASSWORD_VARIABLE}"
-                ));
-            }
-            Some(name) => match LocalSources.variable(PASSWORD_VARIABLE) {
-                Some(password) => Some((name.clone(), password)),
-                None if password::can_prompt() => {
-                    Some((name.clone(), password::prompt("Password: ")?))
-                }
-                None => {
-                    return Err(format!(
-                        "--user needs a password in ${PASSWORD_VARIABLE}, or a terminal"
-                    ));
-                }
-            },
-            None if inherits => Some(sasl_user(file).ok_or_else(|| {
-                file.problem(format!(
+            Some(name) => Some((name.clone(), password_of(name)?)),
+            None if inherits => {
+                let user = sasl_user(file).ok_or_else(|| {
+                    file.problem(format!(
                     "{SOURCE}=SASL_INHERIT needs a login with PLAIN or SCRAM in sasl.jaas.config"
                 ))
-            })?),
+                })?;
+                Some(user)
+            }
             None => None,
         };
         if user.is_some() {
@@ -83,15 +71,35 @@ impl HttpLogin {
     }
 }
 
+/// The password for `--user name`.
+fn password_of(name: &str) -> Result<String, Problem> {
+    if name.contains(':') {
+        return Err(format!(
+            "--user takes only a name; put the password in ${PASSWORD_VARIABLE}"
+        ));
+    }
+
+    match LocalSources.variable(PASSWORD_VARIABLE) {
+        Some(password) => Ok(password),
+        None if password::can_prompt() => password::prompt("Password: "),
+        None => Err(format!(
+            "--user needs a password in ${PASSWORD_VARIABLE}, or a terminal"
+        )),
+    }
+}
+
 impl HttpSettings {
     /// The address `text`, which `flag` has given. Clap does not parse it, because its errors would
     /// repeat a password.
     pub fn url(&self, flag: &str, text: &str) -> Result<Url, Problem> {
         let url: Url = text.parse().map_err(|error| format!("{flag}: {error}"))?;
-        let mut keys = self.keys.clone();
 
-        // a user in the URL wins
-        keys.retain(|key, _| key.starts_with("ssl.") || !url.has_credentials());
+        // A user in the URL wins over the keys for a login.
+        let mut keys = self.keys.clone();
+        if url.has_credentials() {
+            keys.retain(|key, _| key.starts_with("ssl."));
+        }
+
         let url = url.with_settings(&keys)?;
         Ok(match &self.user {
             Some((name, password)) if !url.has_credentials() => url.with_user(name, password),
@@ -103,23 +111,21 @@ impl HttpSettings {
 /// The keys for one HTTP service, without `prefix`. If it has no `ssl.*` key, it gets the trust
 /// store of the brokers.
 pub fn service_keys(values: &BTreeMap<String, String>, prefix: &str) -> BTreeMap<String, String> {
-    let own = |(key, value): (&String, &String)| {
-        Some((
-            key.strip_prefix(prefix)
-                .filter(|key| Url::is_key(key))?
-                .to_owned(),
-            value.clone(),
-        ))
-    };
+    let mut keys = BTreeMap::new();
+    for (key, value) in values {
+        if let Some(key) = key.strip_prefix(prefix)
+            && Url::is_key(key)
+        {
+            keys.insert(key.to_owned(), value.clone());
+        }
+    }
 
-    let mut keys: BTreeMap<String, String> = values.iter().filter_map(own).collect();
     if !keys.keys().any(|key| key.starts_with("ssl.")) {
-        keys.extend(
-            values
-                .clone()
-                .into_iter()
-                .filter(|(key, _)| key.starts_with("ssl.truststore.")),
-        );
+        for (key, value) in values {
+            if key.starts_with("ssl.truststore.") {
+                keys.insert(key.clone(), value.clone());
+            }
+        }
     }
 
     keys
@@ -127,8 +133,8 @@ pub fn service_keys(values: &BTreeMap<String, String>, prefix: &str) -> BTreeMap
 
 fn sasl_user(file: &ClientFile) -> Option<(String, String)> {
     let settings: milena_client::SecuritySettings = file.values.iter().collect();
-    let client = SaslClient::new(&settings.parse().ok()?.sasl?).ok()?;
-    client
-        .user_and_password()
-        .map(|(name, password)| (name.to_owned(), password.to_owned()))
+    let sasl = settings.parse().ok()?.sasl?;
+    let client = SaslClient::new(&sasl).ok()?;
+    let (name, password) = client.user_and_password()?;
+    Some((name.to_owned(), password.to_owned()))
 }

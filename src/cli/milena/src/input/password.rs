@@ -47,17 +47,16 @@ pub fn prompt(question: &str) -> Result<String, Problem> {
 /// A new password: the content of `file`, or of standard input, or what is typed twice at a
 /// terminal.
 pub fn new(file: Option<&str>) -> Result<String, Problem> {
+    if matches!(file, None | Some("-")) && can_prompt() {
+        let password = prompt("Password: ")?;
+        if prompt("The same again: ")? != password {
+            return Err("the passwords differ".to_owned());
+        }
+        return Ok(password);
+    }
+
     let mut bytes = Vec::new();
     let read = match file {
-        None | Some("-") if can_prompt() => {
-            let password = prompt("Password: ")?;
-            let is_same = prompt("The same again: ")? == password;
-            return if is_same {
-                Ok(password)
-            } else {
-                Err("the passwords differ".to_owned())
-            };
-        }
         None | Some("-") => io::stdin().take(BYTES_MAX + 1).read_to_end(&mut bytes),
         Some(path) => std::fs::File::open(path)
             .and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes)),
@@ -72,10 +71,8 @@ fn one_line(bytes: &[u8]) -> Result<String, Problem> {
         return Err(format!("the password has more than {BYTES_MAX} bytes"));
     }
 
-    match text::decode(bytes)
-        .ok_or("the password is not UTF-8")?
-        .trim_end_matches(['\r', '\n'])
-    {
+    let text = text::decode(bytes).ok_or("the password is not UTF-8")?;
+    match text.trim_end_matches(['\r', '\n']) {
         "" => Err("the password is empty".to_owned()),
         password if password.contains(char::is_control) => {
             Err("the password must be one line without control characters".to_owned())

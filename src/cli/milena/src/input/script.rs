@@ -20,8 +20,6 @@ pub fn text_of(bytes: Vec<u8>, name: &str) -> Result<String, Problem> {
 
 /// The text of the script in `file`.
 pub fn read(file: &str) -> Result<String, Problem> {
-    text_of(
-        sources::read(file).map_err(|error| format!("{file}: {error}"))?,
-        file,
-    )
+    let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
+    text_of(bytes, file)
 }

@@ -12,7 +12,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use milena_config::{ConfigSources, ForbiddenPath, PathRules};
+use milena_config::{ConfigSources, ForbiddenPath, PathRules, Setting, read_properties};
+
+use crate::Problem;
 
 /// The files and variables that this process has read as its configuration. Connectors are kept
 /// away from them.
@@ -79,6 +81,15 @@ pub fn variables() -> Vec<(String, String)> {
 pub fn read(path: &str) -> io::Result<Vec<u8>> {
     lock().paths.insert(path.to_owned());
     std::fs::read(path)
+}
+
+/// The settings in a properties file; none without a file.
+pub fn read_settings(file: Option<&str>) -> Result<Vec<Setting>, Problem> {
+    let Some(file) = file else {
+        return Ok(Vec::new());
+    };
+    let bytes = read(file).map_err(|error| format!("{file}: {error}"))?;
+    read_properties(&bytes, file).map_err(|error| error.to_string())
 }
 
 /// Whether the log directory at `path` is formatted.

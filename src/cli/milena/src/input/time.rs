@@ -12,26 +12,18 @@ const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// Parses `2026-11-05T14:30:00.000+01:00`. Everything after the day may be missing. Without a time
 /// zone, it is UTC, as in Kafka's tools. `@` and a number are milliseconds since 1970.
 pub fn parse_time(text: &str) -> Result<Timestamp, String> {
-    let expected = || {
-        format!(
-            "`{text}` is not a time: expected 2026-11-05, 2026-11-05T14:30:00+01:00, or @milliseconds since \
-             1970"
-        )
+    let time = match text.strip_prefix('@') {
+        Some(milliseconds) => milliseconds.parse().ok(),
+        None => read_time(text.trim()),
     };
 
-    if let Some(milliseconds) = text.strip_prefix('@') {
-        return milliseconds
-            .parse()
-            .ok()
-            .filter(|time| *time >= 0)
-            .map(Timestamp)
-            .ok_or_else(expected);
+    match time {
+        Some(time) if time >= 0 => Ok(Timestamp(time)),
+        _ => Err(format!(
+            "`{text}` is not a time: expected 2026-11-05, 2026-11-05T14:30:00+01:00, or \
+             @milliseconds since 1970"
+        )),
     }
-
-    read_time(text.trim())
-        .filter(|time| *time >= 0)
-        .map(Timestamp)
-        .ok_or_else(expected)
 }
 
 /// Unlike `iso::parse_timestamp`, it wants the day and the minutes, and takes `t`, `z` and a
@@ -45,12 +37,13 @@ fn read_time(text: &str) -> Option<i64> {
 
     let of_day = match time.split_once(['.', ',']) {
         None => iso::parse_time(time)?,
-        Some((_, fraction))
-            if fraction.is_empty() || !fraction.bytes().all(|digit| digit.is_ascii_digit()) =>
-        {
-            return None;
+        Some((seconds, fraction)) => {
+            if fraction.is_empty() || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
+                return None;
+            }
+            // Digits beyond the milliseconds are cut off.
+            iso::parse_time(&format!("{seconds}.{fraction:.3}"))?
         }
-        Some((seconds, fraction)) => iso::parse_time(&format!("{seconds}.{fraction:.3}"))?,
     };
     Some(iso::parse_date(date)? * DAY_MS + of_day - offset)
 }
@@ -60,11 +53,11 @@ fn split_zone(time: &str) -> Option<(&str, i64)> {
     if let Some(time) = time.strip_suffix(['Z', 'z']) {
         return Some((time.trim_end(), 0));
     }
-    let Some(at) = time.rfind(['+', '-']) else {
+    let Some(zone_start) = time.rfind(['+', '-']) else {
         return Some((time, 0));
     };
 
-    let (time, zone) = time.split_at(at);
+    let (time, zone) = time.split_at(zone_start);
     let sign = if zone.starts_with('-') { -1 } else { 1 };
     let zone = &zone[1..];
     let (hours, minutes) = match zone.len() {
@@ -73,8 +66,10 @@ fn split_zone(time: &str) -> Option<(&str, i64)> {
         5 => zone.split_once(':')?,
         _ => return None,
     };
-    let offset =
-        iso::parse_digits(hours, 2, 19)? * HOUR_MS + iso::parse_digits(minutes, 2, 60)? * MINUTE_MS;
+
+    let hours = iso::parse_digits(hours, 2, 19)?;
+    let minutes = iso::parse_digits(minutes, 2, 60)?;
+    let offset = hours * HOUR_MS + minutes * MINUTE_MS;
     Some((time.trim_end(), sign * offset))
 }
 
@@ -86,29 +81,27 @@ pub fn show_time(Timestamp(time): Timestamp) -> String {
 /// Parses a duration: `P1DT2H30M` as Kafka's tools want it, or `1d2h30m`. Units are d, h, m, s and
 /// ms.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
-    let expected =
-        || format!("`{text}` is not a duration: expected for example 30m, 1d12h or PT1H30M");
-    let lower = text.trim().to_ascii_lowercase();
+    match read_duration(&text.trim().to_ascii_lowercase()) {
+        Some(duration) if !duration.is_zero() => Ok(duration),
+        _ => Err(format!(
+            "`{text}` is not a duration: expected for example 30m, 1d12h or PT1H30M"
+        )),
+    }
+}
 
-    // in the ISO form, m before T would mean months
+fn read_duration(lower: &str) -> Option<Duration> {
     let (days, rest) = match lower.strip_prefix('p') {
         Some(iso) => iso.split_once('t').unwrap_or((iso, "")),
-        None => ("", lower.as_str()),
+        None => ("", lower),
     };
-    let is_date = days.is_empty()
-        || days
-            .strip_suffix('d')
-            .is_some_and(|days| !days.contains(char::is_alphabetic));
-    let milliseconds = add_up(days, DAY_MS + 1)
-        .zip(add_up(rest, DAY_MS + 1))
-        .filter(|_| is_date);
-    let total = milliseconds
-        .and_then(|(days, rest)| days.checked_add(rest))
-        .filter(|total| *total > 0);
-    total
-        .and_then(|total| u64::try_from(total).ok())
-        .map(Duration::from_millis)
-        .ok_or_else(expected)
+
+    // In the ISO form, only days may stand before the T: there, m would mean months.
+    if !days.is_empty() && days.strip_suffix('d')?.contains(char::is_alphabetic) {
+        return None;
+    }
+
+    let total = add_up(days, DAY_MS + 1)?.checked_add(add_up(rest, DAY_MS + 1)?)?;
+    u64::try_from(total).ok().map(Duration::from_millis)
 }
 
 /// The sum of numbers with units, which get smaller and smaller, below `limit` milliseconds.
@@ -131,12 +124,11 @@ fn add_up(text: &str, limit: i64) -> Option<i64> {
         "ms" => 1,
         _ => return None,
     };
+    if unit >= limit {
+        return None;
+    }
 
-    let part = number
-        .parse::<i64>()
-        .ok()?
-        .checked_mul(unit)
-        .filter(|_| unit < limit)?;
+    let part = number.parse::<i64>().ok()?.checked_mul(unit)?;
     part.checked_add(add_up(rest, unit)?)
 }
 

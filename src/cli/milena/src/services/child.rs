@@ -41,23 +41,25 @@ pub fn attach_to_parent() -> Result<Parent, Problem> {
         .next()
         .and_then(Result::ok)
         .unwrap_or_default();
-    let told: Value = serde_json::from_str(&line).map_err(|_| SILENT)?;
+    let message: Value = serde_json::from_str(&line).map_err(|_| SILENT)?;
+
+    // Standard input closes when the parent ends.
     std::thread::spawn(|| {
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
         std::process::exit(0);
     });
 
-    let settings = Settings::from(node_login::settings(&told["settings"]).ok_or(SILENT)?);
-    let login = told
-        .get("node")
-        .map(|node| NodeLogin::from_json(node).ok_or(SILENT))
-        .transpose()?;
-    let (settings, _) = settings.map_err(|error| error.to_string())?;
+    let settings = node_login::settings(&message["settings"]).ok_or(SILENT)?;
+    let login = match message.get("node") {
+        Some(node) => Some(NodeLogin::from_json(node).ok_or(SILENT)?),
+        None => None,
+    };
+    let (settings, _) = Settings::from(settings).map_err(|error| error.to_string())?;
     crate::logging::audit_to(settings.get("milena.audit.log"))?;
 
     #[cfg(feature = "connect")]
     let own_secrets: Option<OwnSecrets> =
-        serde_json::from_value(told["own_secrets"].clone()).map_err(|_| SILENT)?;
+        serde_json::from_value(message["own_secrets"].clone()).map_err(|_| SILENT)?;
     Ok(Parent {
         settings,
         login,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use milena_client::HostPort;
-use milena_config::{Endpoint, HttpConfig, Origin, Setting, Settings, parse_set, read_properties};
+use milena_config::{Endpoint, HttpConfig, Origin, Setting, Settings, parse_set};
 use milena_connect::{Worker, WorkerConfig};
 use milena_host::Host;
 use milena_runtime::{Runtime, select};
@@ -49,14 +49,6 @@ pub struct RunConnect {
     child: bool,
 }
 
-fn read(file: Option<&str>) -> Result<Vec<Setting>, Problem> {
-    let Some(file) = file else {
-        return Ok(Vec::new());
-    };
-    let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
-    read_properties(&bytes, file).map_err(|error| error.to_string())
-}
-
 fn worker_config(settings: Vec<Setting>) -> Result<WorkerConfig, Problem> {
     WorkerConfig::with_sources(settings, Arc::new(LocalSources)).map_err(|error| error.to_string())
 }
@@ -65,7 +57,7 @@ fn worker_config(settings: Vec<Setting>) -> Result<WorkerConfig, Problem> {
 /// HTTP settings.
 pub fn of_node(node: &Settings) -> Result<WorkerConfig, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
-    let mut settings = read(http.connect_config.as_deref())?;
+    let mut settings = sources::read_settings(http.connect_config.as_deref())?;
     settings.retain(|setting| setting.key != "listeners");
 
     let is_passed_on =
@@ -96,27 +88,27 @@ impl RunConnect {
                     config.allowed_paths.get_or_insert_default();
                 }
 
-                let file = read(parent.settings.get("milena.connect.config"))?;
-                let own = file
+                let file = sources::read_settings(parent.settings.get("milena.connect.config"))?;
+                let names_brokers = file
                     .iter()
-                    .any(|one| one.key == "bootstrap.servers")
-                    .then(|| config.bootstrap.clone());
-                config.login = Some(node.login(runtime, &config.security(), own).await?);
+                    .any(|setting| setting.key == "bootstrap.servers");
+                let brokers = names_brokers.then(|| config.bootstrap.clone());
+                config.login = Some(node.login(runtime, &config.security(), brokers).await?);
             }
 
             config
         } else {
-            let mut settings = read(self.config.as_deref())?;
+            let mut settings = sources::read_settings(self.config.as_deref())?;
             for text in &self.settings {
                 settings.push(parse_set(text).map_err(|error| error.to_string())?);
             }
             worker_config(settings)?
         };
+
         config.own_secrets.extend(own_secrets::recorded());
         if !self.bootstrap.is_empty() {
             config.bootstrap = self.bootstrap;
         }
-
         if let Some(address) = self.listen {
             config.listeners = vec![address];
         }
@@ -126,13 +118,12 @@ impl RunConnect {
 }
 
 /// Runs until SIGINT or SIGTERM.
-pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
+pub async fn run(host: &Host, options: RunConnect) -> Result<(), Problem> {
     let runtime = host.runtime();
-    let config = asked.config(&runtime).await?;
-    config
-        .warnings
-        .iter()
-        .for_each(|warning| tracing::warn!("{warning}"));
+    let config = options.config(&runtime).await?;
+    for warning in &config.warnings {
+        tracing::warn!("{warning}");
+    }
 
     let mut signals = host
         .shutdown_signal()
@@ -151,6 +142,7 @@ pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
     let validators = milena_connect_postgres::validators();
     #[cfg(not(feature = "connect-postgres"))]
     let validators = Default::default();
+
     let worker = select! {
         started = Worker::start_with_validators(&runtime, config, plugins, validators) => {
             started.map_err(|error| format!("Connect cannot start: {error}"))?
@@ -168,6 +160,8 @@ pub async fn run(host: &Host, asked: RunConnect) -> Result<(), Problem> {
     signals.next().await;
     select! {
         () = worker.stop() => Ok(()),
-        _ = signals.next() => Err("stopped at once; the tasks continue from their last commits".to_owned()),
+        _ = signals.next() => {
+            Err("stopped at once; the tasks continue from their last commits".to_owned())
+        }
     }
 }

@@ -58,16 +58,15 @@ pub fn to_json(
 
 /// The settings in a JSON array of pairs.
 pub fn settings(pairs: &Value) -> Option<Vec<Setting>> {
-    let setting = |pair: &Value| {
-        let key = pair[0].as_str()?.to_owned();
-        let value = pair[1].as_str()?.to_owned();
-        Some(Setting {
-            key,
-            value,
+    let mut settings = Vec::new();
+    for pair in pairs.as_array()? {
+        settings.push(Setting {
+            key: pair[0].as_str()?.to_owned(),
+            value: pair[1].as_str()?.to_owned(),
             origin: Origin::CommandLine,
-        })
-    };
-    pairs.as_array()?.iter().map(setting).collect()
+        });
+    }
+    Some(settings)
 }
 
 impl NodeLogin {
@@ -75,8 +74,10 @@ impl NodeLogin {
     pub fn from_json(json: &Value) -> Option<NodeLogin> {
         let text = |key: &str| json[key].as_str().map(str::to_owned);
         let address = |key: &str| json[key].as_str()?.parse().ok();
+        let (config, _) = ServerConfig::new(settings(&json["settings"])?).ok()?;
+
         Some(NodeLogin {
-            config: ServerConfig::new(settings(&json["settings"])?).ok()?.0,
+            config,
             service: text("service")?,
             secret: text("secret")?,
             address: address("address")?,
@@ -99,26 +100,30 @@ impl NodeLogin {
     ) -> Result<ClusterLogin, Problem> {
         let advertised = vec![self.advertised.clone()];
         let (bootstrap, security) = if own.properties().contains_key("security.protocol") {
-            (
-                bootstrap.unwrap_or(advertised),
-                own.load(runtime).await.map_err(|error| error.to_string())?,
-            )
+            let security = own.load(runtime).await.map_err(|error| error.to_string())?;
+            (bootstrap.unwrap_or(advertised), security)
         } else {
             (advertised, self.security(runtime).await)
         };
 
-        let mechanisms = services::user_listener(&self.config)
-            .into_iter()
-            .flat_map(|(_, listener)| &listener.sasl);
-        let mechanisms =
-            Vec::from_iter(mechanisms.filter_map(|it| Mechanism::from_name(&it.mechanism)));
+        let mut mechanisms = Vec::new();
+        if let Some((_, listener)) = services::user_listener(&self.config) {
+            for sasl in &listener.sasl {
+                mechanisms.extend(Mechanism::from_name(&sasl.mechanism));
+            }
+        }
         let users = self.users.clone().map(|address| UserListener {
             bootstrap: vec![address],
             security: ClientSecurity::default(),
             mechanisms,
         });
 
-        let services = Vec::from_iter((self.service != CALLER).then(|| self.caller.clone()));
+        let services = if self.service == CALLER {
+            Vec::new()
+        } else {
+            vec![self.caller.clone()]
+        };
+
         Ok(ClusterLogin {
             bootstrap,
             security,

@@ -13,7 +13,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use milena_config::{ServerConfig, read_properties, resolve_providers};
+use milena_config::{ServerConfig, resolve_providers};
 use milena_connect::OwnSecrets;
 use milena_metadata::ConfigResource;
 use milena_node::Node;
@@ -83,18 +83,15 @@ fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
         own.add_named_by(key, value);
     }
 
-    let metadata_directory = config
-        .settings
-        .get("metadata.log.dir")
-        .filter(|path| !path.is_empty());
-    for directory in config
-        .log_dirs
-        .iter()
-        .map(String::as_str)
-        .chain(metadata_directory)
+    for directory in &config.log_dirs {
+        add_log_directory(&mut own, directory);
+    }
+    if let Some(directory) = config.settings.get("metadata.log.dir")
+        && !directory.is_empty()
     {
         add_log_directory(&mut own, directory);
     }
+
     add_sql_server(&mut own, config)?;
     add_environment(&mut own);
 
@@ -105,10 +102,10 @@ fn of_node(config: &ServerConfig) -> Result<OwnSecrets, Problem> {
 fn add_environment(own: &mut OwnSecrets) {
     own.variables.extend(JAVA_VARIABLES.map(str::to_owned));
     for (name, value) in sources::variables() {
-        if !VARIABLE_PREFIXES
+        let is_ours = VARIABLE_PREFIXES
             .iter()
-            .any(|prefix| name.starts_with(prefix))
-        {
+            .any(|prefix| name.starts_with(prefix));
+        if !is_ours {
             continue;
         }
 
@@ -141,22 +138,18 @@ fn add_sql_server(own: &mut OwnSecrets, config: &ServerConfig) -> Result<(), Pro
         own.paths
             .insert(format!("{}-sql-state", without_final_slash.display()));
     }
-    for at in &config.http.sql {
-        own.paths.insert(format!("/tmp/milena-sql-{}", at.port));
+    for address in &config.http.sql {
+        own.paths
+            .insert(format!("/tmp/milena-sql-{}", address.port));
     }
 
-    let Some(file) = config
-        .http
-        .sql_config
-        .as_deref()
-        .filter(|_| !config.http.sql.is_empty())
-    else {
+    if config.http.sql.is_empty() {
         return Ok(());
-    };
-    let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
-    let settings =
-        read_properties(&bytes, file).and_then(|all| resolve_providers(all, &LocalSources));
-    for setting in settings.map_err(|error| error.to_string())? {
+    }
+
+    let settings = sources::read_settings(config.http.sql_config.as_deref())?;
+    let settings = resolve_providers(settings, &LocalSources).map_err(|error| error.to_string())?;
+    for setting in settings {
         own.add_named_by(&setting.key, &setting.value);
     }
     Ok(())

@@ -7,8 +7,7 @@ use clap::Args;
 use milena_access::ClusterLogin;
 use milena_client::{HostPort, SecuritySettings};
 use milena_config::{
-    Endpoint, HttpConfig, RegistryConfig, Setting, Settings, parse_set, read_properties,
-    resolve_providers,
+    Endpoint, HttpConfig, RegistryConfig, Setting, Settings, parse_set, resolve_providers,
 };
 use milena_host::Host;
 use milena_http::Server;
@@ -59,33 +58,28 @@ pub struct RunRegistry {
 /// Confluent's prefix for the settings of the registry's own client.
 const STORE: &str = "kafkastore.";
 
+fn is_registry_key(key: &str) -> bool {
+    let is_of_store = key.strip_prefix(STORE).is_some_and(|key| {
+        key == "bootstrap.servers"
+            || (SecuritySettings::is_key(key) && !SecuritySettings::is_misspelt(key))
+    });
+    is_of_store || child::is_key("registry", key) || key.starts_with("config.providers")
+}
+
 impl RunRegistry {
     fn settings(&self) -> Result<Vec<Setting>, Problem> {
-        let mut all = Vec::new();
-        if let Some(file) = &self.config {
-            let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
-            all = read_properties(&bytes, file).map_err(|error| error.to_string())?;
-        }
-
+        let mut all = sources::read_settings(self.config.as_deref())?;
         for text in &self.settings {
             all.push(parse_set(text).map_err(|error| error.to_string())?);
         }
 
-        // ignoring the keys of Confluent's file would select another topic, or drop authentication
-        let is_foreign = |one: &&Setting| {
-            let is_of_store = |key| {
-                key == "bootstrap.servers"
-                    || (SecuritySettings::is_key(key) && !SecuritySettings::is_misspelt(key))
-            };
-            !child::is_key("registry", &one.key)
-                && !one.key.starts_with("config.providers")
-                && !one.key.strip_prefix(STORE).is_some_and(is_of_store)
-        };
-
-        if let Some(Setting { key, origin, .. }) = all.iter().find(is_foreign) {
-            return Err(format!(
-                "{origin}: `{key}` is not a key of the registry; see `milena registry --help`"
-            ));
+        // Ignoring the keys of Confluent's file would select another topic, or drop authentication.
+        for Setting { key, origin, .. } in &all {
+            if !is_registry_key(key) {
+                return Err(format!(
+                    "{origin}: `{key}` is not a key of the registry; see `milena registry --help`"
+                ));
+            }
         }
 
         resolve_providers(all, &LocalSources).map_err(|error| error.to_string())
@@ -110,41 +104,37 @@ impl RunRegistry {
         let (store, own): (Vec<_>, Vec<_>) = self
             .settings()?
             .into_iter()
-            .partition(|one| one.key.starts_with(STORE));
+            .partition(|setting| setting.key.starts_with(STORE));
         let store: BTreeMap<&str, &str> = store
             .iter()
-            .map(|one| (&one.key[STORE.len()..], &*one.value))
+            .map(|setting| (&setting.key[STORE.len()..], &*setting.value))
             .collect();
         let (settings, warnings) = Settings::from(own).map_err(|error| error.to_string())?;
-        warnings
-            .iter()
-            .for_each(|warning| tracing::warn!("{warning}"));
+        for warning in warnings {
+            tracing::warn!("{warning}");
+        }
 
-        let bootstrap = match store
-            .get("bootstrap.servers")
-            .filter(|_| self.bootstrap.is_empty())
-        {
-            Some(text) => {
+        let bootstrap = match store.get("bootstrap.servers") {
+            Some(text) if self.bootstrap.is_empty() => {
                 brokers(text).map_err(|error| format!("{STORE}bootstrap.servers: {error}"))?
             }
-            None => or_local(self.bootstrap.clone()),
+            _ => or_local(self.bootstrap.clone()),
         };
-        let login = ClusterLogin::new(runtime, bootstrap, &store.iter().collect()).await;
-        Ok((
-            settings,
-            login.map_err(|error| format!("the keys below {STORE} are wrong: {error}"))?,
-        ))
+        let login = ClusterLogin::new(runtime, bootstrap, &store.iter().collect())
+            .await
+            .map_err(|error| format!("the keys below {STORE} are wrong: {error}"))?;
+        Ok((settings, login))
     }
 }
 
 /// Runs until SIGINT or SIGTERM.
-pub async fn run(host: &Host, asked: RunRegistry) -> Result<(), Problem> {
+pub async fn run(host: &Host, options: RunRegistry) -> Result<(), Problem> {
     let runtime = host.runtime();
-    let (settings, login) = asked.settings_and_login(&runtime).await?;
+    let (settings, login) = options.settings_and_login(&runtime).await?;
     let http = HttpConfig::new(&settings).map_err(|error| error.to_string())?;
     let config = RegistryConfig::new(&settings).map_err(|error| error.to_string())?;
 
-    let addresses = match asked.listen {
+    let addresses = match options.listen {
         Some(address) => vec![address],
         None if http.registry.is_empty() => vec![Endpoint {
             host: "127.0.0.1".to_owned(),
@@ -160,14 +150,19 @@ pub async fn run(host: &Host, asked: RunRegistry) -> Result<(), Problem> {
     let protection = login
         .protection(&runtime, "registry", &http, &addresses)
         .await
-        .map_err(|it| failed(&it))?;
+        .map_err(|error| failed(&error))?;
 
     let registry = Registry::start(&runtime, login, &config);
     let mut servers = Vec::new();
-    for at in &addresses {
-        let server =
-            Server::start_protected(&runtime, at, &http, registry.clone(), protection.clone())
-                .await;
+    for address in &addresses {
+        let server = Server::start_protected(
+            &runtime,
+            address,
+            &http,
+            registry.clone(),
+            protection.clone(),
+        )
+        .await;
         servers.push(server.map_err(|error| failed(&error))?);
     }
 

@@ -7,8 +7,7 @@ use clap::Args;
 use milena_access::{ClusterLogin, https_settings};
 use milena_client::{HostPort, SecuritySettings};
 use milena_config::{
-    Endpoint, HttpConfig, HttpUser, Origin, Setting, Settings, parse_set, read_properties,
-    resolve_providers,
+    Endpoint, HttpConfig, HttpUser, Origin, Setting, Settings, parse_set, resolve_providers,
 };
 use milena_host::Host;
 use milena_http::Url;
@@ -69,15 +68,16 @@ pub struct Config {
     sql: milena_sql::Settings,
     /// `ksql.streams.state.dir`, if it is set.
     state_dir: Option<String>,
+    /// The keys that have no effect.
     ignored: Vec<String>,
 }
 
-fn read(file: Option<&str>) -> Result<Vec<Setting>, Problem> {
-    let Some(file) = file else {
-        return Ok(Vec::new());
-    };
-    let bytes = sources::read(file).map_err(|error| format!("{file}: {error}"))?;
-    read_properties(&bytes, file).map_err(|error| error.to_string())
+/// A configuration with its login and its state directory.
+struct Prepared {
+    config: Config,
+    login: ClusterLogin,
+    /// It must outlive the server, because a temporary directory is removed with it.
+    state: StateDirectory,
 }
 
 /// The prefixes of the keys for the services that the server calls.
@@ -88,16 +88,22 @@ const CONNECT: &str = "ksql.connect.";
 fn listeners(setting: &Setting) -> Result<(Vec<Endpoint>, bool), Problem> {
     let is_https = setting.value.trim().starts_with("https:");
     let scheme = if is_https { "https://" } else { "http://" };
-    let parse =
-        |text: &str| Endpoint::parse(text.trim().strip_prefix(scheme)?.trim_end_matches('/')).ok();
-    let all: Option<_> = setting.value.split(',').map(parse).collect();
-    let wrong = || {
-        format!(
-            "{}: listeners must be a list of http://host:port, or of https://host:port",
-            setting.origin
-        )
-    };
-    Ok((all.ok_or_else(wrong)?, is_https))
+
+    let mut addresses = Vec::new();
+    for url in setting.value.split(',') {
+        if let Some(address) = url.trim().strip_prefix(scheme)
+            && let Ok(address) = Endpoint::parse(address.trim_end_matches('/'))
+        {
+            addresses.push(address);
+        } else {
+            return Err(format!(
+                "{}: listeners must be a list of http://host:port, or of https://host:port",
+                setting.origin
+            ));
+        }
+    }
+
+    Ok((addresses, is_https))
 }
 
 /// `own` are the keys `milena.http.*`. As in ksqlDB, https listeners also take the `ssl.*` keys
@@ -108,16 +114,20 @@ fn http_config(
     values: &BTreeMap<String, String>,
 ) -> Result<HttpConfig, Problem> {
     let is_https = listeners.as_ref().map(|(_, is_https)| *is_https);
-    let shared = values
-        .iter()
-        .filter(|_| is_https == Some(true))
-        .map(|(key, value)| (key.as_str(), value.as_str()));
+    let mut shared = Vec::new();
+    if is_https == Some(true) {
+        shared.extend(
+            values
+                .iter()
+                .map(|(key, value)| (key.as_str(), value.as_str())),
+        );
+    }
 
-    let all = https_settings(shared, &Origin::Environment("the server's settings".into()))
-        .into_iter()
-        .chain(own);
+    let origin = Origin::Environment("the server's settings".into());
+    let all = https_settings(shared, &origin).into_iter().chain(own);
     let http = Settings::from(all).and_then(|(settings, _)| HttpConfig::new(&settings));
     let http = http.map_err(|error| error.to_string())?;
+
     match (is_https, http.tls.is_some()) {
         (Some(true), false) => Err("https listeners need ssl.keystore.location".to_owned()),
         (Some(false), true) => {
@@ -134,25 +144,26 @@ fn non_empty(value: &str) -> Option<String> {
     Some(value.trim().to_owned()).filter(|value| !value.is_empty())
 }
 
+/// Whether `key` configures the URL of the registry or of Connect.
+fn is_of_url(key: &str) -> bool {
+    [REGISTRY, CONNECT]
+        .iter()
+        .any(|prefix| key.strip_prefix(prefix).is_some_and(Url::is_key))
+}
+
 fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
+    let settings = resolve_providers(settings, &LocalSources).map_err(|error| error.to_string())?;
+    let values: BTreeMap<String, String> = settings
+        .iter()
+        .map(|setting| (setting.key.clone(), setting.value.clone()))
+        .collect();
+
     let mut sql = milena_sql::Settings::default();
     let mut bootstrap = Vec::new();
     let mut addresses = None;
     let mut http = Vec::new();
     let mut ignored = Vec::new();
     let mut security = SecuritySettings::default();
-    let settings = resolve_providers(settings, &LocalSources).map_err(|error| error.to_string())?;
-    let values = BTreeMap::from_iter(
-        settings
-            .iter()
-            .map(|one| (one.key.clone(), one.value.clone())),
-    );
-    let is_of_url = |key: &str| {
-        [REGISTRY, CONNECT]
-            .iter()
-            .any(|it| key.strip_prefix(it).is_some_and(Url::is_key))
-    };
-
     let mut state_dir = None;
     let mut queries_file = None;
     for setting in settings {
@@ -160,7 +171,7 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
         match setting.key.as_str() {
             "bootstrap.servers" => {
                 bootstrap = brokers(&setting.value)
-                    .map_err(|it| within(&format!("bootstrap.servers: {it}")))?;
+                    .map_err(|error| within(&format!("bootstrap.servers: {error}")))?;
             }
             "ksql.streams.state.dir" | "state.dir" => state_dir = non_empty(&setting.value),
             "ksql.queries.file" | "queries.file" => queries_file = non_empty(&setting.value),
@@ -172,27 +183,35 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
             key if SecuritySettings::is_misspelt(key) && key != "ssl.client.authentication" => {
                 ignored.push(setting.key)
             }
-            key if security.set(
-                key.strip_prefix("ksql.streams.").unwrap_or(key),
-                &setting.value,
-            ) => {}
-            key if sql
-                .set(key, setting.value.trim())
-                .map_err(|it| within(&it))? => {}
-            key if key.starts_with("milena.") => {
-                return Err(within(&format!("{key} is not a key of the SQL server")));
+            key => {
+                // Each `set` returns whether the key is one of its own.
+                let client_key = key.strip_prefix("ksql.streams.").unwrap_or(key);
+                if security.set(client_key, &setting.value) {
+                    continue;
+                }
+                if sql
+                    .set(key, setting.value.trim())
+                    .map_err(|error| within(&error))?
+                {
+                    continue;
+                }
+
+                if key.starts_with("milena.") {
+                    return Err(within(&format!("{key} is not a key of the SQL server")));
+                }
+                ignored.push(setting.key);
             }
-            _ => ignored.push(setting.key),
         }
     }
 
     security.parse().map_err(|error| error.to_string())?;
     for (url, prefix) in [(&mut sql.registry, REGISTRY), (&mut sql.connect, CONNECT)] {
-        let configured = url
-            .take()
-            .map(|url| url.with_settings(&service_keys(&values, prefix)))
-            .transpose();
-        *url = configured.map_err(|error| format!("the keys below {prefix} are wrong: {error}"))?;
+        if let Some(plain) = url.take() {
+            let configured = plain
+                .with_settings(&service_keys(&values, prefix))
+                .map_err(|error| format!("the keys below {prefix} are wrong: {error}"))?;
+            *url = Some(configured);
+        }
     }
 
     if let Some(path) = queries_file {
@@ -216,7 +235,7 @@ fn config(settings: Vec<Setting>) -> Result<Config, Problem> {
 /// `caller`, or else as the first of `milena.http.users`.
 pub fn of_node(node: &Settings, caller: Option<&HttpUser>) -> Result<Config, Problem> {
     let http = HttpConfig::new(node).map_err(|error| error.to_string())?;
-    let mut settings = read(http.sql_config.as_deref())?;
+    let mut settings = sources::read_settings(http.sql_config.as_deref())?;
     settings.retain(|setting| setting.key != "listeners");
 
     for (key, value, _) in node
@@ -231,49 +250,52 @@ pub fn of_node(node: &Settings, caller: Option<&HttpUser>) -> Result<Config, Pro
     }
 
     let mut config = config(settings)?;
-    let sibling = |addresses: &[Endpoint]| {
-        let mut at = addresses.iter().find(|at| at.port != 0)?.clone();
-        if ["", "0.0.0.0", "::"].contains(&at.host.as_str()) {
-            "127.0.0.1".clone_into(&mut at.host);
-        }
-
-        let url = match http.tls.clone() {
-            // the certificate need not name the address at which this machine reaches itself
-            Some(tls) => format!("https://{at}")
-                .parse::<Url>()
-                .ok()?
-                .with_tls(TlsConnector::pinned(tls)),
-            None => at.to_string().parse().ok()?,
-        };
-        Some(caller.or(http.users.first()).map_or(url.clone(), |user| {
-            url.with_user(&user.name, &user.password)
-        }))
-    };
-    config.sql.registry = config.sql.registry.or(sibling(&http.registry));
-    config.sql.connect = config.sql.connect.or(sibling(&http.connect));
+    let user = caller.or(http.users.first());
+    config.sql.registry = config
+        .sql
+        .registry
+        .or(sibling_url(&http, &http.registry, user));
+    config.sql.connect = config
+        .sql
+        .connect
+        .or(sibling_url(&http, &http.connect, user));
     config.http.sql.clone_from(&http.sql);
     Ok(config)
 }
 
+/// The URL of another service of the same node, which listens at `addresses`.
+fn sibling_url(http: &HttpConfig, addresses: &[Endpoint], user: Option<&HttpUser>) -> Option<Url> {
+    let mut address = addresses.iter().find(|address| address.port != 0)?.clone();
+    if ["", "0.0.0.0", "::"].contains(&address.host.as_str()) {
+        "127.0.0.1".clone_into(&mut address.host);
+    }
+
+    let url = match http.tls.clone() {
+        Some(tls) => {
+            // The certificate need not name the address at which this machine reaches itself.
+            let url: Url = format!("https://{address}").parse().ok()?;
+            url.with_tls(TlsConnector::pinned(tls))
+        }
+        None => address.to_string().parse().ok()?,
+    };
+
+    Some(match user {
+        Some(user) => url.with_user(&user.name, &user.password),
+        None => url,
+    })
+}
+
 impl RunSqlServer {
-    async fn config(
-        self,
-        runtime: &Runtime,
-    ) -> Result<(Config, ClusterLogin, StateDirectory), Problem> {
+    async fn prepare(self, runtime: &Runtime) -> Result<Prepared, Problem> {
         let mut log_dirs = None;
         let (mut config, node) = if self.child {
             let parent = child::attach_to_parent()?;
             log_dirs = Some(parent.settings.value("log.dirs").list().to_vec());
 
-            (
-                of_node(
-                    &parent.settings,
-                    parent.login.as_ref().map(|node| &node.caller),
-                )?,
-                parent.login,
-            )
+            let caller = parent.login.as_ref().map(|node| &node.caller);
+            (of_node(&parent.settings, caller)?, parent.login)
         } else {
-            let mut settings = read(self.config.as_deref())?;
+            let mut settings = sources::read_settings(self.config.as_deref())?;
             for text in &self.settings {
                 settings.push(parse_set(text).map_err(|error| error.to_string())?);
             }
@@ -288,9 +310,11 @@ impl RunSqlServer {
 
             (config(settings)?, None)
         };
+
         config.sql.authorizer = node
             .as_ref()
             .and_then(|node| node.config.security.authorizer.clone());
+
         let own = (!config.bootstrap.is_empty()).then(|| config.bootstrap.clone());
         let login = match node {
             Some(node) => node.login(runtime, &config.security, own).await?,
@@ -303,6 +327,7 @@ impl RunSqlServer {
                 ClusterLogin::new(runtime, or_local(bootstrap), &config.security).await?
             }
         };
+
         if self.listen.is_some() || config.http.sql.is_empty() {
             config.http.sql = vec![self.listen.unwrap_or(Endpoint {
                 host: "127.0.0.1".to_owned(),
@@ -316,25 +341,30 @@ impl RunSqlServer {
             (None, None) => StateDirectory::standalone(runtime, config.http.sql[0].port)?,
         };
         config.sql.streams.state_dir = state.path();
-        Ok((config, login, state))
+        Ok(Prepared {
+            config,
+            login,
+            state,
+        })
     }
 }
 
 /// Runs until SIGINT or SIGTERM.
-pub async fn run(host: &Host, asked: RunSqlServer) -> Result<(), Problem> {
+pub async fn run(host: &Host, options: RunSqlServer) -> Result<(), Problem> {
     let runtime = host.runtime();
     let failed = |error: &dyn std::fmt::Display| format!("the SQL server cannot start: {error}");
 
-    let (
-        Config {
-            http, sql, ignored, ..
-        },
+    let Prepared {
+        config,
         login,
-        _state,
-    ) = asked.config(&runtime).await?;
-    ignored
-        .iter()
-        .for_each(|key| tracing::warn!("{key} has no effect on the SQL server"));
+        state: _state,
+    } = options.prepare(&runtime).await?;
+    let Config {
+        http, sql, ignored, ..
+    } = config;
+    for key in ignored {
+        tracing::warn!("{key} has no effect on the SQL server");
+    }
 
     let mut signals = host
         .shutdown_signal()
@@ -346,10 +376,10 @@ pub async fn run(host: &Host, asked: RunSqlServer) -> Result<(), Problem> {
     let server = Server::new(&runtime, login, sql).map_err(|error| failed(&error))?;
 
     let mut listeners = Vec::new();
-    for at in &http.sql {
+    for address in &http.sql {
         let started = milena_http::Server::start_protected(
             &runtime,
-            at,
+            address,
             &http,
             server.clone(),
             protection.clone(),
@@ -373,6 +403,8 @@ pub async fn run(host: &Host, asked: RunSqlServer) -> Result<(), Problem> {
     signals.next().await;
     select! {
         () = server.stop() => Ok(()),
-        _ = signals.next() => Err("stopped at once; the queries continue from their last commits".to_owned()),
+        _ = signals.next() => {
+            Err("stopped at once; the queries continue from their last commits".to_owned())
+        }
     }
 }

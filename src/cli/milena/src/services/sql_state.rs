@@ -57,11 +57,11 @@ impl StateDirectory {
         };
         let base =
             variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")));
-        let path = base.map(|base| base.join(format!("milena/sql-{port}")));
-        StateDirectory::private_or_temporary(
-            runtime,
-            path.ok_or_else(|| io::Error::other("HOME is not set")),
-        )
+        let path = match base {
+            Some(base) => Ok(base.join(format!("milena/sql-{port}"))),
+            None => Err(io::Error::other("HOME is not set")),
+        };
+        StateDirectory::private_or_temporary(runtime, path)
     }
 
     pub fn path(&self) -> String {
@@ -128,6 +128,7 @@ impl Drop for StateDirectory {
     }
 }
 
+/// `DATA-sql-state` beside `DATA`, the first of `log_dirs`.
 fn beside(log_dirs: &[String]) -> io::Result<PathBuf> {
     let first = log_dirs
         .first()
@@ -137,6 +138,7 @@ fn beside(log_dirs: &[String]) -> io::Result<PathBuf> {
         // it ends in `..`
         first = first.canonicalize()?;
     }
+
     let mut name = first
         .file_name()
         .ok_or_else(|| io::Error::other("the log directory is /"))?

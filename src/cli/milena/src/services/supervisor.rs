@@ -100,13 +100,13 @@ pub struct Companions {
 struct Companion {
     service: &'static Service,
     /// What [`super::child::attach_to_parent`] reads.
-    told: Value,
+    message: Value,
     process: Option<Child>,
     /// When it was started, or may be started again.
     start: Instant,
     /// How often in a row it has ended soon after its start.
     failures: u32,
-    /// Whether it was asked to stop, so that it starts with what it is told now.
+    /// Whether it was asked to stop, so that it starts with its current `message`.
     is_restarting: bool,
 }
 
@@ -114,10 +114,11 @@ impl Companions {
     /// Fails if the settings of a service are wrong, or if one of its addresses cannot be bound.
     pub async fn of(runtime: &Runtime, config: &ServerConfig) -> Result<Companions, Problem> {
         let mut companions = Companions::default();
-        for service in SERVICES
-            .iter()
-            .filter(|service| !(service.addresses)(&config.http).is_empty())
-        {
+        for service in SERVICES {
+            let addresses = (service.addresses)(&config.http);
+            if addresses.is_empty() {
+                continue;
+            }
             if !config.roles.broker {
                 tracing::warn!("http.listeners is ignored, since this node is not a broker");
                 break;
@@ -125,22 +126,20 @@ impl Companions {
 
             (service.check)(&config.settings)
                 .map_err(|error| format!("{}: {error}", service.title))?;
-            let open = open_address(
-                &config.http,
-                services::is_protected(config),
-                (service.addresses)(&config.http),
-            );
 
-            if let Some(at) = open.filter(|_| !config.security.allows_open_listeners) {
+            let open = open_address(&config.http, services::is_protected(config), addresses);
+            if let Some(address) = open
+                && !config.security.allows_open_listeners
+            {
                 return Err(format!(
-                    "{} at {at} would be open to every client, and milena.allow.open.listeners is false: set \
-                     milena.http.users",
+                    "{} at {address} would be open to every client, and \
+                     milena.allow.open.listeners is false: set milena.http.users",
                     service.title
                 ));
             }
 
-            for at in (service.addresses)(&config.http) {
-                let bind = || runtime.network.listen(&at.host, at.port);
+            for address in addresses {
+                let bind = || runtime.network.listen(&address.host, address.port);
                 if bind().await.is_err() {
                     // the child of a node that was just killed may still be ending
                     runtime.sleep(Duration::from_secs(1)).await;
@@ -150,27 +149,22 @@ impl Companions {
                 }
             }
 
+            let mut settings = Vec::new();
+            for (key, value, _) in config.settings.iter() {
+                if is_key(service.command, key) {
+                    settings.push(json!([key, value]));
+                }
+            }
             // The SQL server keeps its state beside the log directories.
-            let log_dirs = config.log_dirs.join(",");
-            let of_sql = (
-                "log.dirs",
-                log_dirs.as_str(),
-                &milena_config::Origin::CommandLine,
-            );
-            let settings = config
-                .settings
-                .iter()
-                .filter(|(key, ..)| is_key(service.command, key));
+            if service.command == "sql-server" {
+                settings.push(json!(["log.dirs", config.log_dirs.join(",")]));
+            }
 
-            let settings = settings.chain((service.command == "sql-server").then_some(of_sql));
-            let settings: Value = settings.map(|(key, value, _)| vec![key, value]).collect();
-            let told = json!({ "settings": settings });
-            let start = runtime.clock.now();
             companions.all.push(Companion {
                 service,
-                told,
+                message: json!({ "settings": settings }),
                 process: None,
-                start,
+                start: runtime.clock.now(),
                 failures: 0,
                 is_restarting: false,
             });
@@ -181,13 +175,10 @@ impl Companions {
             companions.secured = services::is_secured(config).then(|| config.clone());
         }
 
-        if let Some(tls) = config
-            .http
-            .tls
-            .clone()
-            .filter(|_| !companions.all.is_empty())
+        if !companions.all.is_empty()
+            && let Some(tls) = &config.http.tls
         {
-            milena_tls::TlsAcceptor::load(runtime, tls)
+            milena_tls::TlsAcceptor::load(runtime, tls.clone())
                 .await
                 .map_err(|error| format!("milena.http.ssl: {error}"))?;
         }
@@ -217,15 +208,16 @@ impl Companions {
             .all
             .iter_mut()
             .find(|companion| companion.service.command == "connect");
-        let Some((worker, secrets)) = worker.zip(self.secrets.as_mut()) else {
+        let (Some(worker), Some(secrets)) = (worker, &mut self.secrets) else {
             return;
         };
+
         let own_secrets = json!(secrets.current(node));
-        if worker.told["own_secrets"] == own_secrets {
+        if worker.message["own_secrets"] == own_secrets {
             return;
         }
 
-        worker.told["own_secrets"] = own_secrets;
+        worker.message["own_secrets"] = own_secrets;
         if let Some(child) = &worker.process {
             tracing::info!(
                 "the Connect worker starts again, to keep connectors away from a new store"
@@ -252,7 +244,7 @@ impl Companions {
         let caller = services::new_secret(runtime);
         for companion in &mut self.all {
             let name = companion.service.command.trim_end_matches("-server");
-            companion.told["node"] =
+            companion.message["node"] =
                 node_login::to_json(config, &listeners, &advertised, name, &caller);
         }
 
@@ -294,17 +286,14 @@ impl Companions {
         let mut children: Vec<&mut Child> = self
             .all
             .iter_mut()
-            .filter_map(|one| one.process.as_mut())
+            .filter_map(|companion| companion.process.as_mut())
             .collect();
         for child in &children {
             let _ = kill_process(Pid::from_child(child), Signal::TERM);
         }
 
-        while runtime.clock.now() < until
-            && children
-                .iter_mut()
-                .any(|child| matches!(child.try_wait(), Ok(None)))
-        {
+        let is_running = |child: &mut &mut Child| matches!(child.try_wait(), Ok(None));
+        while runtime.clock.now() < until && children.iter_mut().any(is_running) {
             runtime.sleep(STOP_POLL_INTERVAL).await;
         }
 
@@ -319,29 +308,30 @@ impl Companion {
     /// Fails with the reason why the child has ended or cannot start.
     fn keep_running(&mut self, binary: &Path, broker: SocketAddr, now: Instant) -> io::Result<()> {
         if let Some(child) = &mut self.process {
-            return child
-                .try_wait()?
-                .map_or(Ok(()), |status| Err(io::Error::other(status.to_string())));
+            return match child.try_wait()? {
+                Some(status) => Err(io::Error::other(status.to_string())),
+                None => Ok(()),
+            };
+        }
+        if now < self.start {
+            return Ok(());
         }
 
-        if now >= self.start {
-            self.start = now;
-            let mut command = Command::new(binary);
-            command.args([
-                self.service.command,
-                "--child",
-                "--bootstrap",
-                &broker.to_string(),
-            ]);
+        self.start = now;
+        let mut command = Command::new(binary);
+        command.args([
+            self.service.command,
+            "--child",
+            "--bootstrap",
+            &broker.to_string(),
+        ]);
+        command.stdin(Stdio::piped());
+        // The child gets its own process group, so that Ctrl-C reaches only the parent.
+        command.process_group(0);
 
-            // its own group, so that Ctrl-C reaches only the parent
-            let child = self
-                .process
-                .insert(command.stdin(Stdio::piped()).process_group(0).spawn()?);
-            writeln!(child.stdin.as_mut().expect("it is piped"), "{}", self.told)?;
-        }
-
-        Ok(())
+        let child = self.process.insert(command.spawn()?);
+        let stdin = child.stdin.as_mut().expect("it is piped");
+        writeln!(stdin, "{}", self.message)
     }
 
     fn ended(&mut self, reason: &io::Error, now: Instant) {

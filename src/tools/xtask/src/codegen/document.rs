@@ -1,5 +1,5 @@
-//! Generates `docs/reference/protocol.md`, the table of APIs and versions, from Kafka's definitions and the
-//! list of served APIs in the broker's source.
+//! Generates `docs/reference/protocol.md`, the table of APIs and versions, from Kafka's definitions
+//! and the list of served APIs in the broker's source.
 
 use std::fmt::Write;
 use std::fs;
@@ -21,21 +21,22 @@ pub fn protocol(root: &Path, messages: &[(String, Message)]) -> Result<String, S
         .collect();
     requests.sort_by_key(|message| message.key);
 
-    let names: Vec<&str> = requests.iter().map(|one| api(one)).collect();
+    let names: Vec<&str> = requests.iter().map(|request| api(request)).collect();
     if let Some(unknown) = served.iter().find(|name| !names.contains(&name.as_str())) {
         return Err(format!("{SERVICE}: there is no API {unknown}"));
     }
 
+    let versions: usize = messages
+        .iter()
+        .map(|(_, message)| count(message.versions))
+        .sum();
     let mut out = String::from(HEAD);
     let _ = writeln!(
         out,
-        "\n{} APIs, {} messages at {} versions. Milena's broker serves {} APIs to clients now.\n",
+        "\n{} APIs, {} messages at {versions} versions. Milena's broker serves {} APIs to clients \
+         now.\n",
         requests.len(),
         messages.len(),
-        messages
-            .iter()
-            .map(|(_, one)| count(one.versions))
-            .sum::<usize>(),
         served.len()
     );
 
@@ -44,12 +45,12 @@ pub fn protocol(root: &Path, messages: &[(String, Message)]) -> Result<String, S
     );
     out.push_str("| ---: | --- | --- | --- | --- | ---: | --- | --- |\n");
 
-    for one in requests {
-        let key = one.key.expect("a request has an API key");
-        let known = one.versions;
+    for request in requests {
+        let key = request.key.expect("a request has an API key");
+        let known = request.versions;
         let stable = Versions {
             low: known.low,
-            high: known.high - i16::from(one.latest_is_unstable),
+            high: known.high - i16::from(request.latest_is_unstable),
         };
 
         // librdkafka derives a broker's features from the oldest version of Produce (KAFKA-18659)
@@ -57,12 +58,12 @@ pub fn protocol(root: &Path, messages: &[(String, Message)]) -> Result<String, S
             low: if key == 0 { 0 } else { stable.low },
             high: stable.high,
         };
-        let flexible = if one.flexible.is_empty() {
+        let flexible = if request.flexible.is_empty() {
             "never".into()
         } else {
-            one.flexible.low.to_string()
+            request.flexible.low.to_string()
         };
-        let served = if served.iter().any(|name| name == api(one)) {
+        let served = if served.iter().any(|name| name == api(request)) {
             "yes"
         } else {
             ""
@@ -71,11 +72,11 @@ pub fn protocol(root: &Path, messages: &[(String, Message)]) -> Result<String, S
         let _ = writeln!(
             out,
             "| {key} | {} | {} | {} | {} | {flexible} | {} | {served} |",
-            api(one),
+            api(request),
             words(known),
             words(stable),
             words(advertised),
-            one.listeners.join(", "),
+            request.listeners.join(", "),
         );
     }
 
@@ -111,14 +112,17 @@ fn count(versions: Versions) -> usize {
 
 /// The APIs in the list `SERVED` in `source`.
 fn served(source: &str) -> Result<Vec<String>, String> {
-    let list = source
+    let missing = || format!("{SERVICE}: the list SERVED was not found");
+    let (_, rest) = source
         .split_once("pub const SERVED: &[ApiKey] = &[")
-        .and_then(|(_, rest)| rest.split_once("];"))
-        .ok_or_else(|| format!("{SERVICE}: the list SERVED was not found"))?
-        .0;
-    Ok(list
-        .lines()
-        .filter_map(|line| line.trim().strip_prefix("ApiKey::"))
-        .map(|line| line.split(',').next().unwrap_or(line).to_owned())
-        .collect())
+        .ok_or_else(missing)?;
+    let (list, _) = rest.split_once("];").ok_or_else(missing)?;
+
+    let mut names = Vec::new();
+    for line in list.lines() {
+        if let Some(entry) = line.trim().strip_prefix("ApiKey::") {
+            names.push(entry.split(',').next().unwrap_or(entry).to_owned());
+        }
+    }
+    Ok(names)
 }

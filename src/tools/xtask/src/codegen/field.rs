@@ -12,16 +12,17 @@ use super::text::{Condition, condition, field_name, local_name, number, scalar, 
 /// Generates the code for one struct.
 pub struct Lines<'a> {
     message: &'a Message,
-    one: &'a Struct,
+    structure: &'a Struct,
 }
 
 impl<'a> Lines<'a> {
-    pub fn new(message: &'a Message, one: &'a Struct) -> Lines<'a> {
-        Lines { message, one }
+    pub fn new(message: &'a Message, structure: &'a Struct) -> Lines<'a> {
+        Lines { message, structure }
     }
 
+    /// The name of the field in errors, as a string literal.
     fn place(&self, field: &Field) -> String {
-        format!("\"{}.{}\"", self.one.name, field.name)
+        format!("\"{}.{}\"", self.structure.name, field.name)
     }
 
     /// An expression for whether the field is compact in the versions `possible`.
@@ -35,7 +36,7 @@ impl<'a> Lines<'a> {
 
     /// Adds `let flexible = …;` if `lines` use it.
     fn with_flexible(&self, lines: String) -> String {
-        match condition(self.message.flexible, self.one.versions) {
+        match condition(self.message.flexible, self.structure.versions) {
             Condition::If(text) if lines.contains("flexible") && uses_flexible(&lines) => {
                 format!("let flexible = {text};\n{lines}")
             }
@@ -43,40 +44,46 @@ impl<'a> Lines<'a> {
         }
     }
 
+    /// The body of `decode`.
     pub fn read(&self) -> String {
         let mut out = String::new();
-        let fields = live_fields(self.one);
+        let fields = live_fields(self.structure);
         for field in &fields {
             self.read_field(&mut out, field);
         }
 
-        if has_tags(self.message, self.one) {
+        if has_tags(self.message, self.structure) {
             self.read_tags(&mut out, &fields);
         }
 
         let mut names: Vec<String> = fields.iter().map(|field| initializer(field)).collect();
-        if has_tags(self.message, self.one) {
+        if has_tags(self.message, self.structure) {
             names.push("unknown_tagged_fields".into());
         }
 
-        let _ = writeln!(out, "Ok({} {{ {} }})", self.one.name, names.join(", "));
+        let _ = writeln!(
+            out,
+            "Ok({} {{ {} }})",
+            self.structure.name,
+            names.join(", ")
+        );
         self.with_flexible(out)
     }
 
     fn read_field(&self, out: &mut String, field: &Field) {
-        let present = field.versions.and(self.one.versions);
+        let present = field.versions.and(self.structure.versions);
         let tagged = field.tagged.and(present);
         let untagged = self.untagged(field);
         let name = local_name(&field.name);
-        let default = default_value(field, self.one.versions);
+        let default = default_value(field, self.structure.versions);
         let mutable = if tagged.is_empty() { "" } else { "mut " };
-        let _ = match condition(untagged, self.one.versions) {
+
+        let _ = match condition(untagged, self.structure.versions) {
             Condition::Never => writeln!(out, "let {mutable}{name} = {default};"),
-            Condition::Always => writeln!(
-                out,
-                "let {mutable}{name} = {};",
-                self.read_value(field, untagged)
-            ),
+            Condition::Always => {
+                let value = self.read_value(field, untagged);
+                writeln!(out, "let {mutable}{name} = {value};")
+            }
             Condition::If(test) => {
                 let value = self.read_value(field, untagged);
                 writeln!(
@@ -88,7 +95,7 @@ impl<'a> Lines<'a> {
     }
 
     fn read_value(&self, field: &Field, possible: Versions) -> String {
-        if !is_optional(field, self.one.versions) {
+        if !is_optional(field, self.structure.versions) {
             return self.read_plain(field, possible);
         }
 
@@ -97,11 +104,8 @@ impl<'a> Lines<'a> {
             Condition::Never => plain(),
             Condition::Always => self.read_nullable(field, possible),
             Condition::If(test) => {
-                format!(
-                    "if {test} {{ {} }} else {{ {} }}",
-                    self.read_nullable(field, possible),
-                    plain()
-                )
+                let nullable = self.read_nullable(field, possible);
+                format!("if {test} {{ {nullable} }} else {{ {} }}", plain())
             }
         }
     }
@@ -122,10 +126,10 @@ impl<'a> Lines<'a> {
                     format!("d.array({compact}, {place}, |d| {read})?")
                 }
             },
-            kind => format!(
-                "d.{}({place})?",
-                scalar(kind).expect("the rest are scalars")
-            ),
+            kind => {
+                let scalar = scalar(kind).expect("the rest are scalars");
+                format!("d.{scalar}({place})?")
+            }
         }
     }
 
@@ -160,19 +164,19 @@ impl<'a> Lines<'a> {
             Type::String => format!("d.string({compact}, {place})"),
             Type::Bytes => format!("d.bytes({compact}, {place})"),
             Type::Struct(name) => format!("{name}::decode(d, version)"),
-            kind => format!(
-                "d.{}({place})",
-                scalar(kind).expect("no definition has arrays of arrays")
-            ),
+            kind => {
+                let scalar = scalar(kind).expect("no definition has arrays of arrays");
+                format!("d.{scalar}({place})")
+            }
         }
     }
 
     fn read_tags(&self, out: &mut String, fields: &[&Field]) {
-        let place = format!("\"{}.tags\"", self.one.name);
+        let place = format!("\"{}.tags\"", self.structure.name);
         let mut arms = String::new();
-        for field in sorted_by_tag(fields, self.one.versions) {
-            let present = field.tagged.and(self.one.versions);
-            let possible = self.message.flexible.and(self.one.versions);
+        for field in sorted_by_tag(fields, self.structure.versions) {
+            let present = field.tagged.and(self.structure.versions);
+            let possible = self.message.flexible.and(self.structure.versions);
             let tag = field.tag;
             let name = local_name(&field.name);
             let value = self.read_value(field, present);
@@ -199,7 +203,7 @@ impl<'a> Lines<'a> {
             )
         };
 
-        let _ = match condition(self.message.flexible, self.one.versions) {
+        let _ = match condition(self.message.flexible, self.structure.versions) {
             Condition::Always => writeln!(out, "let unknown_tagged_fields = {read};"),
             _ => writeln!(
                 out,
@@ -208,9 +212,10 @@ impl<'a> Lines<'a> {
         };
     }
 
+    /// The body of `encode`. Consecutive fields of fixed size form a run, which is written at once.
     pub fn write(&self) -> String {
         let mut out = String::new();
-        let fields = live_fields(self.one);
+        let fields = live_fields(self.structure);
         let mut run = Vec::new();
         for field in &fields {
             if self.is_fixed(field) {
@@ -219,14 +224,14 @@ impl<'a> Lines<'a> {
             }
 
             // a field that is only in tags writes nothing here and does not end the run
-            if !self.untagged(field).and(self.one.versions).is_empty() {
+            if !self.untagged(field).and(self.structure.versions).is_empty() {
                 self.write_run(&mut out, &std::mem::take(&mut run));
             }
             self.write_field(&mut out, field);
         }
 
         self.write_run(&mut out, &run);
-        if has_tags(self.message, self.one) {
+        if has_tags(self.message, self.structure) {
             self.write_tags(&mut out, &fields);
         }
 
@@ -237,7 +242,7 @@ impl<'a> Lines<'a> {
     /// The versions in which the field is not tagged. Once a field is tagged, it stays so in all
     /// later versions, so the result is a range.
     fn untagged(&self, field: &Field) -> Versions {
-        let present = field.versions.and(self.one.versions);
+        let present = field.versions.and(self.structure.versions);
         let tagged = field.tagged.and(present);
         if tagged.is_empty() {
             return present;
@@ -251,42 +256,41 @@ impl<'a> Lines<'a> {
 
     /// Whether the field has a fixed size and is never tagged.
     fn is_fixed(&self, field: &Field) -> bool {
-        let tagged = field.tagged.and(field.versions).and(self.one.versions);
+        let tagged = field
+            .tagged
+            .and(field.versions)
+            .and(self.structure.versions);
         scalar_size(&field.kind).is_some() && tagged.is_empty()
     }
 
     /// Writes consecutive fields of fixed size together.
     fn write_run(&self, out: &mut String, run: &[&Field]) {
         if run.len() < 2 {
-            return run.iter().for_each(|field| self.write_field(out, field));
+            for field in run {
+                self.write_field(out, field);
+            }
+            return;
         }
 
         let mut lines = String::new();
+        // The checks that a field has its default value in the versions that lack it.
         let mut lost = String::new();
         for field in run {
             let kind = scalar(&field.kind).expect("only numbers are in a run");
             let line = format!("w.{kind}(self.{});", field_name(&field.name));
 
-            match condition(self.untagged(field), self.one.versions) {
-                Condition::If(test) => {
-                    let _ = writeln!(lines, "if {test} {{ {line} }}");
-                }
-                _ => {
-                    let _ = writeln!(lines, "{line}");
-                }
-            }
+            let present = condition(self.untagged(field), self.structure.versions);
+            let Condition::If(test) = &present else {
+                let _ = writeln!(lines, "{line}");
+                continue;
+            };
 
-            if let (here @ Condition::If(_), false) = (
-                condition(self.untagged(field), self.one.versions),
-                field.ignorable,
-            ) {
+            let _ = writeln!(lines, "if {test} {{ {line} }}");
+            if !field.ignorable {
+                let absent = present.negated().text();
                 let is_default = self.is_default(field);
                 let place = self.place(field);
-                let _ = writeln!(
-                    lost,
-                    "if {} {{ e.absent({is_default}, {place})?; }}",
-                    here.negated().text()
-                );
+                let _ = writeln!(lost, "if {absent} {{ e.absent({is_default}, {place})?; }}");
             }
         }
 
@@ -298,7 +302,7 @@ impl<'a> Lines<'a> {
     }
 
     fn write_field(&self, out: &mut String, field: &Field) {
-        let present = field.versions.and(self.one.versions);
+        let present = field.versions.and(self.structure.versions);
         let tagged = field.tagged.and(present);
         let untagged = self.untagged(field);
         let lost = format!(
@@ -308,10 +312,12 @@ impl<'a> Lines<'a> {
         );
 
         let write = self.write_value(field, untagged);
-        let _ = match (
-            condition(untagged, self.one.versions),
-            condition(present, self.one.versions),
-        ) {
+
+        // In a version that lacks the field, a value other than the default would be lost. That is
+        // an error, unless the field is ignorable.
+        let is_untagged = condition(untagged, self.structure.versions);
+        let is_present = condition(present, self.structure.versions);
+        let _ = match (is_untagged, is_present) {
             (Condition::Always, _) => writeln!(out, "{write}"),
             (Condition::Never, Condition::Always) => Ok(()),
             (Condition::Never, _) if field.ignorable => Ok(()),
@@ -335,7 +341,7 @@ impl<'a> Lines<'a> {
     /// An expression for whether the field has its default value.
     fn is_default(&self, field: &Field) -> String {
         let name = field_name(&field.name);
-        let default = default_value(field, self.one.versions);
+        let default = default_value(field, self.structure.versions);
         if default == "None" {
             return format!("self.{name}.is_none()");
         }
@@ -349,7 +355,7 @@ impl<'a> Lines<'a> {
                 Type::String if !field.default.is_empty() => {
                     format!("self.{name}.as_ref() == Some(&{inner})")
                 }
-                _ => format!("self.{name}.as_ref().is_some_and(|it| it.is_empty())"),
+                _ => format!("self.{name}.as_ref().is_some_and(|value| value.is_empty())"),
             };
         }
 
@@ -369,13 +375,9 @@ impl<'a> Lines<'a> {
         }
 
         let name = field_name(&field.name);
-        if !is_optional(field, self.one.versions) {
-            return self.write_plain(
-                field,
-                possible,
-                &format!("&self.{name}"),
-                &format!("self.{name}"),
-            );
+        if !is_optional(field, self.structure.versions) {
+            let value = format!("self.{name}");
+            return self.write_plain(field, possible, &format!("&{value}"), &value);
         }
 
         let plain = || {
@@ -387,11 +389,8 @@ impl<'a> Lines<'a> {
             Condition::Never => plain(),
             Condition::Always => self.write_nullable(field, possible),
             Condition::If(test) => {
-                format!(
-                    "if {test} {{ {} }} else {{ {} }}",
-                    self.write_nullable(field, possible),
-                    plain()
-                )
+                let nullable = self.write_nullable(field, possible);
+                format!("if {test} {{ {nullable} }} else {{ {} }}", plain())
             }
         }
     }
@@ -414,20 +413,18 @@ impl<'a> Lines<'a> {
             Type::Struct(_) => format!("{value}.encode(e, version)?;"),
             Type::Array(element) => match number(element) {
                 Some(number) => {
-                    format!(
-                        "e.numbers({compact}, {by_reference}, {place}, {})?;",
-                        number.writer()
-                    )
+                    let writer = number.writer();
+                    format!("e.numbers({compact}, {by_reference}, {place}, {writer})?;")
                 }
                 None => {
                     let write = write_element(element, &compact, &place);
-                    format!("e.array({compact}, {by_reference}, {place}, |e, it| {write})?;")
+                    format!("e.array({compact}, {by_reference}, {place}, |e, item| {write})?;")
                 }
             },
-            kind => format!(
-                "e.{}({value});",
-                scalar(kind).expect("the rest are scalars")
-            ),
+            kind => {
+                let scalar = scalar(kind).expect("the rest are scalars");
+                format!("e.{scalar}({value});")
+            }
         }
     }
 
@@ -442,18 +439,18 @@ impl<'a> Lines<'a> {
             Type::Records => format!("e.nullable_records({compact}, &self.{name}, {place})?;"),
             Type::Struct(_) => {
                 let writer = null_marker(field, possible);
-                format!("e.{writer}(&self.{name}, |e, it| it.encode(e, version))?;")
+                format!("e.{writer}(&self.{name}, |e, value| value.encode(e, version))?;")
             }
             Type::Array(element) => match number(element) {
                 Some(number) => {
-                    format!(
-                        "e.nullable_numbers({compact}, &self.{name}, {place}, {})?;",
-                        number.writer()
-                    )
+                    let writer = number.writer();
+                    format!("e.nullable_numbers({compact}, &self.{name}, {place}, {writer})?;")
                 }
                 None => {
                     let write = write_element(element, &compact, &place);
-                    format!("e.nullable_array({compact}, &self.{name}, {place}, |e, it| {write})?;")
+                    format!(
+                        "e.nullable_array({compact}, &self.{name}, {place}, |e, item| {write})?;"
+                    )
                 }
             },
             kind => panic!("{}: {kind:?} is never null", field.name),
@@ -461,16 +458,19 @@ impl<'a> Lines<'a> {
     }
 
     fn write_tags(&self, out: &mut String, fields: &[&Field]) {
-        let place = format!("\"{}.tags\"", self.one.name);
-        let possible = self.message.flexible.and(self.one.versions);
+        let place = format!("\"{}.tags\"", self.structure.name);
+        let possible = self.message.flexible.and(self.structure.versions);
 
         let mut known = String::new();
-        for field in sorted_by_tag(fields, self.one.versions) {
-            let present = field.tagged.and(self.one.versions);
+        for field in sorted_by_tag(fields, self.structure.versions) {
+            let present = field.tagged.and(self.structure.versions);
             let here = match condition(present, possible) {
                 Condition::If(test) => format!("{test} && "),
                 _ => String::new(),
             };
+
+            // The closure must return a result: that of a single fallible call, or `Ok` after other
+            // statements.
             let write = self.write_value(field, present);
             let write = match write.strip_suffix("?;") {
                 Some(fallible) if !write.starts_with("if ") => fallible.to_owned(),
@@ -492,7 +492,7 @@ impl<'a> Lines<'a> {
             )
         };
 
-        let _ = match condition(self.message.flexible, self.one.versions) {
+        let _ = match condition(self.message.flexible, self.structure.versions) {
             Condition::Always => writeln!(out, "{write}"),
             _ => writeln!(
                 out,
@@ -523,13 +523,13 @@ fn initializer(field: &Field) -> String {
 
 fn write_element(element: &Type, compact: &str, place: &str) -> String {
     match element {
-        Type::String => format!("e.string({compact}, it, {place})"),
-        Type::Bytes => format!("e.bytes({compact}, it, {place})"),
-        Type::Struct(_) => "it.encode(e, version)".into(),
-        kind => format!(
-            "{{ e.{}(*it); Ok(()) }}",
-            scalar(kind).expect("no definition has arrays of arrays")
-        ),
+        Type::String => format!("e.string({compact}, item, {place})"),
+        Type::Bytes => format!("e.bytes({compact}, item, {place})"),
+        Type::Struct(_) => "item.encode(e, version)".into(),
+        kind => {
+            let scalar = scalar(kind).expect("no definition has arrays of arrays");
+            format!("{{ e.{scalar}(*item); Ok(()) }}")
+        }
     }
 }
 

@@ -1,11 +1,11 @@
 //! Generates the Rust file of a message: its structs, their defaults, and their codec. rustfmt
 //! formats the output.
 
+use std::fmt::Write;
+
 use milena_definitions::{Field, Message, Struct, Versions};
 
 use super::field::Lines;
-use std::fmt::Write;
-
 use super::shape::{default_value, has_tags, is_optional, live_fields};
 use super::text::{
     Condition, condition, doc, field_name, prose, rust_type, snake_case, version_words,
@@ -14,13 +14,14 @@ use super::text::{
 /// The file of a message.
 pub fn file(message: &Message, source: &str) -> String {
     let mut body = String::new();
-    for (i, one) in message.structs.iter().enumerate() {
-        if i > 0 {
+    for (index, structure) in message.structs.iter().enumerate() {
+        let is_top = index == 0;
+        if !is_top {
             body.push('\n');
         }
-        struct_item(&mut body, message, one, i == 0);
-        default_impl(&mut body, message, one);
-        codec_impl(&mut body, message, one, i == 0);
+        struct_item(&mut body, message, structure, is_top);
+        default_impl(&mut body, message, structure);
+        codec_impl(&mut body, message, structure, is_top);
     }
 
     let mut out = String::new();
@@ -49,13 +50,8 @@ fn headline(message: &Message) -> String {
     let mut text = match (message.role.as_str(), message.key) {
         ("request" | "response", Some(key)) => format!("API {key}"),
         (_, Some(key)) => format!("record type {key}"),
-        (role, None) => {
-            if role == "header" {
-                "a header".into()
-            } else {
-                "data".to_owned()
-            }
-        }
+        ("header", None) => "a header".to_owned(),
+        (_, None) => "data".to_owned(),
     };
 
     let Versions { low, high } = message.versions;
@@ -80,11 +76,11 @@ fn headline(message: &Message) -> String {
     text
 }
 
+/// Whether `body` has `word` as a whole word.
 fn mentions(body: &str, word: &str) -> bool {
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    body.match_indices(word).any(|(at, _)| {
-        !body[..at].chars().next_back().is_some_and(is_word)
-            && !body[at + word.len()..].chars().next().is_some_and(is_word)
+    let is_word = |character: char| character.is_alphanumeric() || character == '_';
+    body.match_indices(word).any(|(start, _)| {
+        !body[..start].ends_with(is_word) && !body[start + word.len()..].starts_with(is_word)
     })
 }
 
@@ -96,7 +92,7 @@ fn imports(body: &str, message: &Message) -> String {
         .collect::<Vec<_>>()
         .join("\n");
 
-    let mut ours: Vec<&str> = [
+    let mut ours = vec![
         "DecodeError",
         "DecodeProblem",
         "Decoder",
@@ -104,28 +100,26 @@ fn imports(body: &str, message: &Message) -> String {
         "Encoder",
         "Message",
         "Records",
-    ]
-    .into_iter()
-    .chain(["Str", "Tags", "UnknownTags"])
-    .filter(|word| mentions(&code, word))
-    .collect();
+        "Str",
+        "Tags",
+        "UnknownTags",
+    ];
+    ours.retain(|word| mentions(&code, word));
 
     match (message.role.as_str(), message.key) {
         ("request", Some(_)) => ours.extend(["ApiKey", "Request"]),
         ("response", _) | (_, None) => {}
         (_, Some(_)) => ours.push("Record"),
     }
-
     ours.sort_unstable();
+
     let mut out = String::new();
     if mentions(&code, "Bytes") {
         out.push_str("use bytes::Bytes;\n");
     }
-
     if mentions(&code, "Uuid") {
         out.push_str("use milena_types::Uuid;\n");
     }
-
     if !out.is_empty() {
         out.push('\n');
     }
@@ -139,34 +133,39 @@ fn imports(body: &str, message: &Message) -> String {
     out
 }
 
-fn struct_item(out: &mut String, message: &Message, one: &Struct, is_top: bool) {
+fn struct_item(out: &mut String, message: &Message, structure: &Struct, is_top: bool) {
     if is_top {
-        let _ = writeln!(out, "/// Kafka's `{}`: {}.", one.name, headline(message));
+        let _ = writeln!(
+            out,
+            "/// Kafka's `{}`: {}.",
+            structure.name,
+            headline(message)
+        );
     } else {
-        let about = if one.about.is_empty() {
-            format!("`{}` of `{}`.", one.name, message.name)
+        let about = if structure.about.is_empty() {
+            format!("`{}` of `{}`.", structure.name, message.name)
         } else {
-            prose(&one.about)
+            prose(&structure.about)
         };
-        let when = version_words(one.versions, message.versions);
-        let suffix = when
-            .map(|words| format!(" ({})", capitalised(&words) + "."))
-            .unwrap_or_default();
+        let suffix = match version_words(structure.versions, message.versions) {
+            Some(words) => format!(" ({}.)", capitalised(&words)),
+            None => String::new(),
+        };
         out.push_str(&doc(&format!("{about}{suffix}"), 0));
     }
 
-    let default = if is_plain(message, one) {
+    let default = if can_derive_default(structure) {
         ", Default"
     } else {
         ""
     };
     let _ = writeln!(out, "#[derive(Clone, Debug{default}, PartialEq)]");
-    let _ = writeln!(out, "pub struct {} {{", one.name);
+    let _ = writeln!(out, "pub struct {} {{", structure.name);
 
-    for field in live_fields(one) {
-        out.push_str(&doc(&field_doc(field, one), 4));
+    for field in live_fields(structure) {
+        out.push_str(&doc(&field_doc(field, structure), 4));
         let kind = rust_type(&field.kind);
-        let kind = if is_optional(field, one.versions) {
+        let kind = if is_optional(field, structure.versions) {
             format!("Option<{kind}>")
         } else {
             kind
@@ -174,7 +173,7 @@ fn struct_item(out: &mut String, message: &Message, one: &Struct, is_top: bool) 
         let _ = writeln!(out, "    pub {}: {kind},", field_name(&field.name));
     }
 
-    if has_tags(message, one) {
+    if has_tags(message, structure) {
         out.push_str("    /// Tagged fields that this definition does not know.\n");
         out.push_str("    pub unknown_tagged_fields: UnknownTags,\n");
     }
@@ -182,22 +181,20 @@ fn struct_item(out: &mut String, message: &Message, one: &Struct, is_top: bool) 
     out.push_str("}\n\n");
 }
 
-fn field_doc(field: &Field, one: &Struct) -> String {
+fn field_doc(field: &Field, structure: &Struct) -> String {
     let mut text = if field.about.is_empty() {
         format!("`{}`.", field.name)
     } else {
         prose(&field.about)
     };
     let mut notes = Vec::new();
-    if let Some(words) = version_words(field.versions, one.versions) {
+    if let Some(words) = version_words(field.versions, structure.versions) {
         notes.push(words);
     }
 
-    let present = field.versions.and(one.versions);
-    if let (true, Some(words)) = (
-        !field.nullable.and(present).is_empty(),
-        version_words(field.nullable, present),
-    ) {
+    let present = field.versions.and(structure.versions);
+    let is_nullable = !field.nullable.and(present).is_empty();
+    if is_nullable && let Some(words) = version_words(field.nullable, present) {
         notes.push(format!("may be null in {words}"));
     }
 
@@ -221,53 +218,54 @@ fn capitalised(text: &str) -> String {
 }
 
 /// Whether `#[derive(Default)]` gives Kafka's default values.
-fn is_plain(_: &Message, one: &Struct) -> bool {
-    live_fields(one).iter().all(|field| {
-        let value = default_value(field, one.versions);
-        value.ends_with("::new()") && !value.starts_with("Some")
-            || matches!(
-                value.as_str(),
-                "0" | "0.0" | "false" | "None" | "Uuid::ZERO"
-            )
-            || value.ends_with("::default()") && !value.starts_with("Some")
+fn can_derive_default(structure: &Struct) -> bool {
+    live_fields(structure).iter().all(|field| {
+        let value = default_value(field, structure.versions);
+        if value.starts_with("Some") {
+            return false;
+        }
+
+        let is_zero = matches!(
+            value.as_str(),
+            "0" | "0.0" | "false" | "None" | "Uuid::ZERO"
+        );
+        is_zero || value.ends_with("::new()") || value.ends_with("::default()")
     })
 }
 
-fn default_impl(out: &mut String, message: &Message, one: &Struct) {
-    if is_plain(message, one) {
+fn default_impl(out: &mut String, message: &Message, structure: &Struct) {
+    if can_derive_default(structure) {
         return;
     }
 
     let _ = writeln!(
         out,
         "impl Default for {} {{\nfn default() -> Self {{\n{} {{",
-        one.name, one.name
+        structure.name, structure.name
     );
 
-    for field in live_fields(one) {
-        let _ = writeln!(
-            out,
-            "{}: {},",
-            field_name(&field.name),
-            default_value(field, one.versions)
-        );
+    for field in live_fields(structure) {
+        let name = field_name(&field.name);
+        let value = default_value(field, structure.versions);
+        let _ = writeln!(out, "{name}: {value},");
     }
 
-    if has_tags(message, one) {
+    if has_tags(message, structure) {
         out.push_str("unknown_tagged_fields: UnknownTags::new(),\n");
     }
 
     out.push_str("}\n}\n}\n\n");
 }
 
-fn codec_impl(out: &mut String, message: &Message, one: &Struct, is_top: bool) {
-    let lines = Lines::new(message, one);
+fn codec_impl(out: &mut String, message: &Message, structure: &Struct, is_top: bool) {
+    let lines = Lines::new(message, structure);
     let mut read = lines.read();
     let mut write = lines.write();
+
     if is_top {
-        let _ = writeln!(out, "impl Message for {} {{", one.name);
-        let _ = writeln!(out, "const NAME: &'static str = \"{}\";", one.name);
-        let Versions { low, high } = one.versions;
+        let _ = writeln!(out, "impl Message for {} {{", structure.name);
+        let _ = writeln!(out, "const NAME: &'static str = \"{}\";", structure.name);
+        let Versions { low, high } = structure.versions;
         let _ = writeln!(
             out,
             "const VERSIONS: std::ops::RangeInclusive<i16> = {low}..={high};\n"
@@ -275,7 +273,7 @@ fn codec_impl(out: &mut String, message: &Message, one: &Struct, is_top: bool) {
         read.insert_str(0, "d.begin(Self::NAME, Self::VERSIONS, version)?;\n");
         write.insert_str(0, "e.begin(Self::NAME, Self::VERSIONS, version)?;\n");
     } else {
-        let _ = writeln!(out, "impl {} {{", one.name);
+        let _ = writeln!(out, "impl {} {{", structure.name);
     }
 
     let version = |body: &str| {

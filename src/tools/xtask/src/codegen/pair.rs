@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use milena_definitions::Message;
 
-use super::table::header;
+use super::table::{Method, header};
 use super::text::snake_case;
 
 /// Name of the enum, topic, and directory of the definitions.
@@ -40,10 +40,10 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
         "#[derive(Clone, Debug, PartialEq)]\npub enum {name} {{"
     );
 
-    for one in &keys {
-        let short = short(one);
-        let key = path(&one.name);
-        let value = path(&value(one));
+    for record in &keys {
+        let short = short(record);
+        let key = path(&record.name);
+        let value = path(&value(record));
         let _ = writeln!(
             out,
             "    /// `{short}`.\n    {short}({key}, Option<{value}>),"
@@ -51,67 +51,39 @@ pub fn record_enum(name: &str, topic: &str, keys: &[&Message]) -> String {
     }
 
     let _ = writeln!(out, "}}\n\nimpl {name} {{");
-    each(
-        &mut out,
-        name,
-        &keys,
-        "Kafka's name of the record.",
-        "fn name(&self) -> &'static str",
-        "..",
-        &|one| format!("{:?}", short(one)),
-    );
-
-    each(
-        &mut out,
-        name,
-        &keys,
-        "The number of its type.",
-        "fn record_type(&self) -> i16",
-        "..",
-        &|one| format!("{}::TYPE", path(&one.name)),
-    );
-
-    let newest = "The newest version of its value. Older brokers may not be able to read it.";
-    each(
-        &mut out,
-        name,
-        &keys,
-        newest,
-        "fn version_newest(&self) -> i16",
-        "..",
-        &|one| format!("*{}::VERSIONS.end()", path(&value(one))),
-    );
-
-    let head = "fn encode(&self, version: i16) -> Result<KeyValue, EncodeError>";
-    each(
-        &mut out,
-        name,
-        &keys,
-        "Encodes the record, with its value in `version`.",
-        head,
-        "key, value",
-        &|_| "coordinator::encode(key, value, version)".into(),
-    );
+    let methods = [
+        Method {
+            doc: "Kafka's name of the record.",
+            signature: "fn name(&self) -> &'static str",
+            binding: "..",
+            arm: |key| format!("{:?}", short(key)),
+        },
+        Method {
+            doc: "The number of its type.",
+            signature: "fn record_type(&self) -> i16",
+            binding: "..",
+            arm: |key| format!("{}::TYPE", path(&key.name)),
+        },
+        Method {
+            doc: "The newest version of its value. Older brokers may not be able to read it.",
+            signature: "fn version_newest(&self) -> i16",
+            binding: "..",
+            arm: |key| format!("*{}::VERSIONS.end()", path(&value(key))),
+        },
+        Method {
+            doc: "Encodes the record, with its value in `version`.",
+            signature: "fn encode(&self, version: i16) -> Result<KeyValue, EncodeError>",
+            binding: "key, value",
+            arm: |_| "coordinator::encode(key, value, version)".into(),
+        },
+    ];
+    for method in methods {
+        method.write(&mut out, name, &keys, short);
+    }
 
     decode(&mut out, name, topic, &keys);
     out.push_str("}\n");
     out
-}
-
-fn each(
-    out: &mut String,
-    name: &str,
-    keys: &[&Message],
-    doc: &str,
-    head: &str,
-    binding: &str,
-    arm: &dyn Fn(&Message) -> String,
-) {
-    let _ = writeln!(out, "/// {doc}\npub {head} {{\nmatch self {{");
-    for one in keys {
-        let _ = writeln!(out, "{name}::{}({binding}) => {},", short(one), arm(one));
-    }
-    out.push_str("}\n}\n\n");
 }
 
 fn decode(out: &mut String, name: &str, topic: &str, keys: &[&Message]) {
@@ -126,22 +98,24 @@ fn decode(out: &mut String, name: &str, topic: &str, keys: &[&Message]) {
     );
     out.push_str("Ok(match record_type {\n");
 
-    for one in keys {
-        let key = one.key.expect("a record has a type");
+    for record in keys {
+        let key = record.key.expect("a record has a type");
         let _ = writeln!(
             out,
             "{key} => {{ let (key, value) = coordinator::decode(d, value)?; {name}::{}(key, value) }}",
-            short(one)
+            short(record)
         );
     }
 
     out.push_str("unknown => return Err(coordinator::unknown(&d, unknown)),\n})\n}\n");
 }
 
+/// The name of the record whose key is `key`.
 fn short(key: &Message) -> String {
     key.name.trim_end_matches("Key").to_owned()
 }
 
+/// The name of the value that belongs to `key`.
 fn value(key: &Message) -> String {
     format!("{}Value", short(key))
 }

@@ -4,10 +4,11 @@
 use milena_definitions::{Field, Message, Struct, Type, Versions};
 
 /// The fields that exist in any version of the struct.
-pub fn live_fields(one: &Struct) -> Vec<&Field> {
-    one.fields
+pub fn live_fields(structure: &Struct) -> Vec<&Field> {
+    structure
+        .fields
         .iter()
-        .filter(|field| !field.versions.and(one.versions).is_empty())
+        .filter(|field| !field.versions.and(structure.versions).is_empty())
         .collect()
 }
 
@@ -17,8 +18,8 @@ pub fn is_optional(field: &Field, possible: Versions) -> bool {
 }
 
 /// Whether any version of the struct is flexible, and so has tagged fields.
-pub fn has_tags(message: &Message, one: &Struct) -> bool {
-    !message.flexible.and(one.versions).is_empty()
+pub fn has_tags(message: &Message, structure: &Struct) -> bool {
+    !message.flexible.and(structure.versions).is_empty()
 }
 
 /// An expression for the default value of a field.
@@ -29,12 +30,7 @@ pub fn default_value(field: &Field, possible: Versions) -> String {
     }
 
     let value = match &field.kind {
-        Type::Bool => if field.default == "true" {
-            "true"
-        } else {
-            "false"
-        }
-        .into(),
+        Type::Bool => (field.default == "true").to_string(),
         Type::Float64 if field.default.is_empty() => "0.0".into(),
         Type::Int8
         | Type::Int16

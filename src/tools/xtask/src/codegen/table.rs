@@ -53,12 +53,12 @@ pub fn api_key(messages: &[(String, Message)]) -> String {
     out.push_str("use crate::api::{ApiFacts, ApiListener};\n\n");
     out.push_str("/// An API of Kafka.\n");
     out.push_str("#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]\n#[repr(i16)]\npub enum ApiKey {\n");
+
     let api = |message: &Message| message.name.trim_end_matches("Request").to_owned();
     let key = |message: &Message| message.key.expect("a request has an API key");
-
-    for one in &requests {
-        let Versions { low, high } = one.versions;
-        let unstable = if one.latest_is_unstable {
+    for request in &requests {
+        let Versions { low, high } = request.versions;
+        let unstable = if request.latest_is_unstable {
             format!(", {high} unstable")
         } else {
             String::new()
@@ -66,60 +66,61 @@ pub fn api_key(messages: &[(String, Message)]) -> String {
         let _ = writeln!(
             out,
             "    /// Versions {low} to {high}{unstable}.\n    {} = {},",
-            api(one),
-            key(one)
+            api(request),
+            key(request)
         );
     }
 
     out.push_str("}\n\nimpl ApiKey {\n    /// Every API, in the order of their numbers.\n");
     let _ = writeln!(out, "    pub const ALL: [ApiKey; {}] = [", requests.len());
-    for one in &requests {
-        let _ = writeln!(out, "ApiKey::{},", api(one));
+    for request in &requests {
+        let _ = writeln!(out, "ApiKey::{},", api(request));
     }
 
     out.push_str(
         "];\n\n/// The API with the number `code`; `None` if Kafka 4.4 has no such API.\n",
     );
     out.push_str("pub const fn from_wire(code: i16) -> Option<ApiKey> {\nSome(match code {\n");
-    for one in &requests {
-        let _ = writeln!(out, "{} => ApiKey::{},", key(one), api(one));
+    for request in &requests {
+        let _ = writeln!(out, "{} => ApiKey::{},", key(request), api(request));
     }
 
     out.push_str(
         "_ => return None,\n})\n}\n\npub(crate) const fn facts(self) -> ApiFacts {\nmatch self {\n",
     );
 
-    for one in &requests {
+    for request in &requests {
         let response = messages
             .iter()
             .map(|(_, message)| message)
-            .find(|message| message.role == "response" && message.key == one.key)
+            .find(|message| message.role == "response" && message.key == request.key)
             .expect("every request has a response");
         assert_eq!(
-            response.versions, one.versions,
+            response.versions, request.versions,
             "{}: request and response differ in versions",
-            one.name
+            request.name
         );
 
-        let listeners: Vec<&str> = one
+        let listeners: Vec<&str> = request
             .listeners
             .iter()
             .map(|listener| match listener.as_str() {
                 "broker" => "ApiListener::Broker",
                 "controller" => "ApiListener::Controller",
-                other => panic!("{}: unknown listener {other}", one.name),
+                other => panic!("{}: unknown listener {other}", request.name),
             })
             .collect();
 
         let _ = writeln!(
             out,
-            "ApiKey::{0} => ApiFacts {{ name: \"{0}\", version_min: {1}, version_max: {2}, latest_is_unstable: {3}, \
-             request_flexible_from: {4}, response_flexible_from: {5}, listeners: &[{6}] }},",
-            api(one),
-            one.versions.low,
-            one.versions.high,
-            one.latest_is_unstable,
-            flexible_from(one),
+            "ApiKey::{0} => ApiFacts {{ name: \"{0}\", version_min: {1}, version_max: {2}, \
+             latest_is_unstable: {3}, request_flexible_from: {4}, response_flexible_from: {5}, \
+             listeners: &[{6}] }},",
+            api(request),
+            request.versions.low,
+            request.versions.high,
+            request.latest_is_unstable,
+            flexible_from(request),
             flexible_from(response),
             listeners.join(", "),
         );
@@ -154,13 +155,13 @@ pub fn record_enum(name: &str, what: &str, records: &[&Message]) -> String {
         "#[derive(Clone, Debug, PartialEq)]\npub enum {name} {{"
     );
 
-    for one in &records {
+    for record in &records {
         let _ = writeln!(
             out,
             "    /// `{}`.\n    {}({}),",
-            one.name,
-            variant(name, one),
-            path(one)
+            record.name,
+            variant(name, record),
+            path(record)
         );
     }
 
@@ -169,12 +170,12 @@ pub fn record_enum(name: &str, what: &str, records: &[&Message]) -> String {
     record_decode(&mut out, name, &records);
     out.push_str("}\n\n");
 
-    for one in &records {
+    for record in &records {
         let _ = writeln!(
             out,
             "impl From<{0}> for {name} {{\nfn from(record: {0}) -> {name} {{\n{name}::{1}(record)\n}}\n}}\n",
-            path(one),
-            variant(name, one)
+            path(record),
+            variant(name, record)
         );
     }
 
@@ -196,56 +197,83 @@ fn path(record: &Message) -> String {
     format!("{}::{}", snake_case(&record.name), record.name)
 }
 
-fn record_methods(out: &mut String, name: &str, records: &[&Message]) {
-    let mut each = |doc: &str, head: &str, binding: &str, arm: &dyn Fn(&Message) -> String| {
-        let _ = writeln!(out, "/// {doc}\npub {head} {{\nmatch self {{");
-        for one in records {
+/// A generated method that matches on all variants of an enum of records.
+pub struct Method {
+    pub doc: &'static str,
+    pub signature: &'static str,
+    /// The pattern for the fields of each variant.
+    pub binding: &'static str,
+    /// The expression for the variant of a record.
+    pub arm: fn(&Message) -> String,
+}
+
+impl Method {
+    /// Writes the method for the enum `name`. `variant` gives the name of a record's variant.
+    pub fn write(
+        self,
+        out: &mut String,
+        name: &str,
+        records: &[&Message],
+        variant: impl Fn(&Message) -> String,
+    ) {
+        let Method {
+            doc,
+            signature,
+            binding,
+            arm,
+        } = self;
+
+        let _ = writeln!(out, "/// {doc}\npub {signature} {{\nmatch self {{");
+        for record in records {
             let _ = writeln!(
                 out,
                 "{name}::{}({binding}) => {},",
-                variant(name, one),
-                arm(one)
+                variant(record),
+                arm(record)
             );
         }
-
         out.push_str("}\n}\n\n");
-    };
+    }
+}
 
-    let newest = |one: &Message| {
+fn record_methods(out: &mut String, name: &str, records: &[&Message]) {
+    for record in records {
         assert!(
-            !one.latest_is_unstable,
+            !record.latest_is_unstable,
             "{}: no record has an unstable version",
-            one.name
+            record.name
         );
-        format!("*{}::VERSIONS.end()", path(one))
-    };
+    }
 
-    each(
-        "Kafka's name of the record.",
-        "fn name(&self) -> &'static str",
-        "_",
-        &|one| format!("{}::NAME", path(one)),
-    );
-    each(
-        "The number of its type.",
-        "fn record_type(&self) -> i16",
-        "_",
-        &|one| format!("{}::TYPE", path(one)),
-    );
-    each(
-        "Its newest version.",
-        "fn version_newest(&self) -> i16",
-        "_",
-        &newest,
-    );
-
-    let head = "fn encode_at(&self, version: i16) -> Result<Bytes, EncodeError>";
-    each(
-        "Encodes the record in `version`, with its frame.",
-        head,
-        "it",
-        &|_| "record::encode(it, version)".into(),
-    );
+    let methods = [
+        Method {
+            doc: "Kafka's name of the record.",
+            signature: "fn name(&self) -> &'static str",
+            binding: "_",
+            arm: |record| format!("{}::NAME", path(record)),
+        },
+        Method {
+            doc: "The number of its type.",
+            signature: "fn record_type(&self) -> i16",
+            binding: "_",
+            arm: |record| format!("{}::TYPE", path(record)),
+        },
+        Method {
+            doc: "Its newest version.",
+            signature: "fn version_newest(&self) -> i16",
+            binding: "_",
+            arm: |record| format!("*{}::VERSIONS.end()", path(record)),
+        },
+        Method {
+            doc: "Encodes the record in `version`, with its frame.",
+            signature: "fn encode_at(&self, version: i16) -> Result<Bytes, EncodeError>",
+            binding: "body",
+            arm: |_| "record::encode(body, version)".into(),
+        },
+    ];
+    for method in methods {
+        method.write(out, name, records, |record| variant(name, record));
+    }
 }
 
 fn record_decode(out: &mut String, name: &str, records: &[&Message]) {
@@ -258,12 +286,12 @@ fn record_decode(out: &mut String, name: &str, records: &[&Message]) {
         "let (record_type, version, d) = record::decode_header(&frame)?;\nOk(match record_type {\n",
     );
 
-    for one in records {
-        let key = one.key.expect("a record has a type");
+    for record in records {
+        let key = record.key.expect("a record has a type");
         let _ = writeln!(
             out,
             "{key} => {name}::{}(record::decode_body(d, version)?),",
-            variant(name, one)
+            variant(name, record)
         );
     }
 

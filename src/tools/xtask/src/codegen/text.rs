@@ -5,11 +5,11 @@ use milena_definitions::{Type, Versions};
 /// `KRaftVersionRecord` → `k_raft_version_record`.
 pub fn snake_case(name: &str) -> String {
     let mut snake = String::with_capacity(name.len() + 8);
-    for c in name.chars() {
-        if c.is_ascii_uppercase() && !snake.is_empty() {
+    for character in name.chars() {
+        if character.is_ascii_uppercase() && !snake.is_empty() {
             snake.push('_');
         }
-        snake.push(c.to_ascii_lowercase());
+        snake.push(character.to_ascii_lowercase());
     }
     snake
 }
@@ -66,20 +66,18 @@ pub fn condition(inside: Versions, possible: Versions) -> Condition {
 impl Condition {
     /// The opposite.
     pub fn negated(&self) -> Condition {
-        let opposites = [(" >= ", " < "), (" <= ", " > "), (" == ", " != ")];
-        match self {
-            Condition::Always => Condition::Never,
-            Condition::Never => Condition::Always,
-            Condition::If(text) => Condition::If(
-                opposites
-                    .iter()
-                    .find(|(one, _)| text.contains(one))
-                    .map_or_else(
-                        || format!("!{text}"),
-                        |(one, other)| text.replacen(one, other, 1),
-                    ),
-            ),
+        let text = match self {
+            Condition::Always => return Condition::Never,
+            Condition::Never => return Condition::Always,
+            Condition::If(text) => text,
+        };
+
+        for (operator, opposite) in [(" >= ", " < "), (" <= ", " > "), (" == ", " != ")] {
+            if text.contains(operator) {
+                return Condition::If(text.replacen(operator, opposite, 1));
+            }
         }
+        Condition::If(format!("!{text}"))
     }
 
     /// The condition as an expression.
@@ -165,7 +163,7 @@ impl Number {
     pub fn writer(&self) -> String {
         match self {
             Number::Primitive(name) => format!("{name}::to_be_bytes"),
-            Number::Uuid => "|it| it.0".into(),
+            Number::Uuid => "|uuid| uuid.0".into(),
         }
     }
 }
@@ -176,7 +174,7 @@ pub fn doc(text: &str, indent: usize) -> String {
 
     let mut out = String::new();
     let mut line = String::new();
-    let room = WIDTH - indent - 4;
+    let room = WIDTH - indent - "/// ".len();
 
     for word in text.split_whitespace() {
         if !line.is_empty() && line.chars().count() + 1 + word.chars().count() > room {
@@ -204,13 +202,13 @@ fn push_doc_line(out: &mut String, line: &str, indent: usize) {
 pub fn prose(about: &str) -> String {
     let mut text = String::with_capacity(about.len() + 8);
     let mut in_code = false;
-    for c in about.chars() {
-        match c {
+    for character in about.chars() {
+        match character {
             '`' => in_code = !in_code,
             '<' | '>' | '[' | ']' | '*' if !in_code => text.push('\\'),
             _ => {}
         }
-        text.push(c);
+        text.push(character);
     }
 
     if !text.is_empty() && !text.ends_with(['.', '!', '?', ')']) {

@@ -3,7 +3,7 @@
 mod selection;
 
 use clap::{Args, Subcommand};
-use milena_client::{AclBinding, Client, Permission};
+use milena_client::{AclBinding, AclFilter, Client, Permission};
 use milena_runtime::Runtime;
 use serde_json::json;
 
@@ -71,10 +71,9 @@ pub async fn run(runtime: &Runtime, acl: Acl) -> Result<(), Problem> {
         Action::Deny(common) => add(runtime, &common, Permission::Deny).await,
         Action::List { common, matching } => {
             let filters = common.selection.filters(Permission::Any, matching)?;
-            print(
-                &find(&common.bootstrap.client(runtime).await?, &filters).await?,
-                common.json,
-            );
+            let client = common.bootstrap.client(runtime).await?;
+            let acls = find(&client, &filters).await?;
+            print(&acls, common.json);
             Ok(())
         }
         Action::Remove {
@@ -82,11 +81,12 @@ pub async fn run(runtime: &Runtime, acl: Acl) -> Result<(), Problem> {
             deny,
             dry_run,
         } => {
-            let filters = common.selection.removal(if deny {
+            let permission = if deny {
                 Permission::Deny
             } else {
                 Permission::Allow
-            })?;
+            };
+            let filters = common.selection.removal(permission)?;
 
             let client = common.bootstrap.client(runtime).await?;
             let removed = if dry_run {
@@ -113,10 +113,8 @@ pub async fn run(runtime: &Runtime, acl: Acl) -> Result<(), Problem> {
 
 async fn add(runtime: &Runtime, common: &Common, permission: Permission) -> Result<(), Problem> {
     let acls = common.selection.acls(permission)?;
-    common
-        .bootstrap
-        .client(runtime)
-        .await?
+    let client = common.bootstrap.client(runtime).await?;
+    client
         .create_acls(&acls)
         .await
         .map_err(|error| error.to_string())?;
@@ -125,13 +123,12 @@ async fn add(runtime: &Runtime, common: &Common, permission: Permission) -> Resu
     Ok(())
 }
 
-async fn find(
-    client: &Client,
-    filters: &[milena_client::AclFilter],
-) -> Result<Vec<AclBinding>, Problem> {
+/// The ACLs that match any of the filters.
+async fn find(client: &Client, filters: &[AclFilter]) -> Result<Vec<AclBinding>, Problem> {
+    // A request holds one filter, so several are applied here.
     let all = match filters {
         [only] => client.describe_acls(only).await,
-        _ => client.describe_acls(&milena_client::AclFilter::ANY).await,
+        _ => client.describe_acls(&AclFilter::ANY).await,
     };
     let mut all = all.map_err(|error| error.to_string())?;
     all.retain(|acl| filters.iter().any(|filter| filter.matches(acl)));
@@ -139,26 +136,16 @@ async fn find(
 }
 
 fn print(acls: &[AclBinding], as_json: bool) {
-    let cells = |acl: &AclBinding| {
-        let permission = acl.permission.name();
-        let operation = acl.operation.name();
-        [
-            &acl.principal,
-            permission,
-            operation,
-            acl.resource_type.name(),
-            &acl.name,
-            acl.pattern_type.name(),
-            &acl.host,
-        ]
-        .map(str::to_owned)
-    };
-
     if as_json {
-        output::json_array(acls.iter().map(cells).map(|[principal, permission, operation, kind, name, pattern, host]| {
+        output::json_array(acls.iter().map(|acl| {
             json!({
-                "principal": principal, "permission": permission, "operation": operation, "resource_type": kind,
-                "name": name, "pattern_type": pattern, "host": host,
+                "principal": acl.principal,
+                "permission": acl.permission.name(),
+                "operation": acl.operation.name(),
+                "resource_type": acl.resource_type.name(),
+                "name": acl.name,
+                "pattern_type": acl.pattern_type.name(),
+                "host": acl.host,
             })
         }));
         return;
@@ -173,9 +160,18 @@ fn print(acls: &[AclBinding], as_json: bool) {
         "PATTERN",
         "HOST",
     ];
-
-    output::table(
-        &heading,
-        &Vec::from_iter(acls.iter().map(|acl| cells(acl).to_vec())),
-    );
+    let mut rows = Vec::new();
+    for acl in acls {
+        let cells = [
+            &acl.principal,
+            acl.permission.name(),
+            acl.operation.name(),
+            acl.resource_type.name(),
+            &acl.name,
+            acl.pattern_type.name(),
+            &acl.host,
+        ];
+        rows.push(cells.map(str::to_owned).to_vec());
+    }
+    output::table(&heading, &rows);
 }

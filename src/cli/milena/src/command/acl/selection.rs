@@ -84,7 +84,7 @@ fn parse_owner(text: &str) -> Result<String, &'static str> {
 
 fn parse_operation(text: &str) -> Result<Operation, &'static str> {
     Operation::from_name(text.trim())
-        .filter(|it| *it != Operation::Any)
+        .filter(|operation| *operation != Operation::Any)
         .ok_or("see --help for the operations")
 }
 
@@ -108,28 +108,30 @@ impl Selection {
             (ResourceType::DelegationToken, &self.delegation_token),
             (ResourceType::User, &self.user_principal),
         ];
-        let named = named
-            .into_iter()
-            .flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.as_str())));
-        named
-            .chain(
-                (self.cluster || self.idempotent).then_some((ResourceType::Cluster, CLUSTER_NAME)),
-            )
-            .collect()
+
+        let mut resources = Vec::new();
+        for (kind, names) in named {
+            resources.extend(names.iter().map(|name| (kind, name.as_str())));
+        }
+        if self.cluster || self.idempotent {
+            resources.push((ResourceType::Cluster, CLUSTER_NAME));
+        }
+        resources
     }
 
     /// Empty if no option names any.
     fn operations(&self, kind: ResourceType) -> Result<Vec<Operation>, Problem> {
         use Operation::{All, Create, Describe, IdempotentWrite, Read, Write};
 
-        if let Some(wrong) = self
-            .operation
-            .iter()
-            .find(|it| **it != All && !kind.operations().contains(it))
-            && kind != ResourceType::Any
-        {
-            let known = Vec::from_iter(kind.operations().iter().map(|it| it.name())).join(", ");
-            return Err(format!("a {kind} has no operation {wrong}; it has {known}"));
+        for operation in &self.operation {
+            let applies = *operation == All || kind.operations().contains(operation);
+            if !applies && kind != ResourceType::Any {
+                let known: Vec<_> = kind.operations().iter().map(|known| known.name()).collect();
+                let known = known.join(", ");
+                return Err(format!(
+                    "a {kind} has no operation {operation}; it has {known}"
+                ));
+            }
         }
 
         let (of_producer, of_consumer): (&[Operation], &[Operation]) = match kind {
@@ -141,14 +143,15 @@ impl Selection {
         };
 
         let mut all = self.operation.clone();
-        all.extend(
-            of_producer
-                .iter()
-                .filter(|_| self.producer)
-                .chain(of_consumer.iter().filter(|_| self.consumer)),
-        );
+        if self.producer {
+            all.extend(of_producer);
+        }
+        if self.consumer {
+            all.extend(of_consumer);
+        }
         all.sort();
         all.dedup();
+
         if all.is_empty() && (self.producer || self.consumer) {
             return Err(format!(
                 "this role needs nothing on a {kind}; name the operations with --operation"
@@ -170,56 +173,51 @@ impl Selection {
     pub fn acls(&self, permission: Permission) -> Result<Vec<AclBinding>, Problem> {
         if self.principals.is_empty() {
             return Err("name a principal, such as ann or 'User:*'".to_owned());
-        } else if self.resources().is_empty() {
+        }
+        if self.resources().is_empty() {
             return Err(
                 "name a resource with --topic, --group, --transactional-id or --cluster".to_owned(),
             );
-        } else if self.operation.is_empty() && !self.producer && !self.consumer {
+        }
+        if self.operation.is_empty() && !self.producer && !self.consumer {
             return Err("say what for with --producer, --consumer or --operation".to_owned());
         }
 
-        let is_mistaken =
-            |name: &&String| name.contains(WILDCARD) && (*name != WILDCARD || self.prefixed);
-        if let Some(name) = self.topic.iter().find(is_mistaken) {
-            return Err(format!(
-                "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed without it"
-            ));
+        for name in &self.topic {
+            let is_lone_wildcard = name == WILDCARD && !self.prefixed;
+            if name.contains(WILDCARD) && !is_lone_wildcard {
+                return Err(format!(
+                    "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed without it"
+                ));
+            }
         }
 
-        // `.` is no topic name, but a topic name can start with it
-        let is_illegal = |name: &&String| {
-            matches!(
+        for name in &self.topic {
+            // `.` is no topic name, but a topic name can start with it.
+            let is_illegal = matches!(
                 TopicName::new(name),
                 Err(InvalidTopicName::Character(_) | InvalidTopicName::TooLong(_))
-            )
-        };
-
-        if let Some(name) = self
-            .topic
-            .iter()
-            .filter(|name| *name != WILDCARD)
-            .find(is_illegal)
-        {
-            return Err(format!(
-                "no topic can have the name `{name}`; for several topics, repeat --topic"
-            ));
+            );
+            if is_illegal && name != WILDCARD {
+                return Err(format!(
+                    "no topic can have the name `{name}`; for several topics, repeat --topic"
+                ));
+            }
         }
 
-        let acl = |filter: AclFilter| AclBinding {
-            resource_type: filter.resource_type,
-            name: filter.name.unwrap_or_default(),
-            pattern_type: self.pattern_type(filter.resource_type),
-            principal: filter.principal.unwrap_or_default(),
-            host: filter.host.unwrap_or_else(|| WILDCARD.to_owned()),
-            operation: filter.operation,
-            permission,
-        };
-
-        Ok(self
-            .filters(permission, false)?
-            .into_iter()
-            .map(acl)
-            .collect())
+        let mut acls = Vec::new();
+        for filter in self.filters(permission, false)? {
+            acls.push(AclBinding {
+                resource_type: filter.resource_type,
+                name: filter.name.unwrap_or_default(),
+                pattern_type: self.pattern_type(filter.resource_type),
+                principal: filter.principal.unwrap_or_default(),
+                host: filter.host.unwrap_or_else(|| WILDCARD.to_owned()),
+                operation: filter.operation,
+                permission,
+            });
+        }
+        Ok(acls)
     }
 
     /// The filters of a removal. Without `--prefixed`, a name selects only literal ACLs.
@@ -260,15 +258,17 @@ impl Selection {
                 };
 
                 for operation in or_any(&self.operations(resource_type)?) {
-                    filters.extend(or_any(&self.host).into_iter().map(|host| AclFilter {
-                        resource_type,
-                        name: resource.map(|(_, name)| name.to_owned()),
-                        pattern_type,
-                        principal: principal.clone(),
-                        host,
-                        operation: operation.unwrap_or(Operation::Any),
-                        permission,
-                    }));
+                    for host in or_any(&self.host) {
+                        filters.push(AclFilter {
+                            resource_type,
+                            name: resource.map(|(_, name)| name.to_owned()),
+                            pattern_type,
+                            principal: principal.clone(),
+                            host,
+                            operation: operation.unwrap_or(Operation::Any),
+                            permission,
+                        });
+                    }
                 }
             }
         }

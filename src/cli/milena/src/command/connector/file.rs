@@ -84,7 +84,8 @@ pub fn json(bytes: &[u8], name: &str) -> Result<Value, Problem> {
 fn parse(bytes: &[u8], name: &str) -> Result<Described, Problem> {
     // skips a byte order mark, and the zeros of UTF-16
     let first = bytes.iter().find(|byte| byte.is_ascii_graphic());
-    if !matches!(first, Some(b'{' | b'[')) && !name.ends_with(".json") {
+    let is_json = matches!(first, Some(b'{' | b'[')) || name.ends_with(".json");
+    if !is_json {
         let settings = read_properties(bytes, name).map_err(|error| error.to_string())?;
         let config = settings
             .into_iter()
@@ -100,6 +101,7 @@ fn parse(bytes: &[u8], name: &str) -> Result<Described, Problem> {
         return Err(format!("{name} must hold one JSON object"));
     };
 
+    // The object is either the configuration itself, or a request that holds it under `config`.
     let Some(Value::Object(mut config)) = fields.get("config").cloned() else {
         return Ok(Described {
             config: fields.into_iter().collect(),
@@ -107,10 +109,11 @@ fn parse(bytes: &[u8], name: &str) -> Result<Described, Problem> {
         });
     };
 
-    if let Some(outer) = fields.remove("name")
-        && *config.entry("name").or_insert(outer.clone()) != outer
-    {
-        return Err(format!("{name} gives the connector two different names"));
+    if let Some(outer_name) = fields.remove("name") {
+        let inner_name = config.entry("name").or_insert(outer_name.clone());
+        if *inner_name != outer_name {
+            return Err(format!("{name} gives the connector two different names"));
+        }
     }
 
     Ok(Described {

@@ -146,10 +146,11 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
             replace,
         } => api.create(definition.read()?, replace).await,
         Action::Validate(definition) => api.validate(definition.read()?).await,
-        Action::List => api
-            .get("/connectors?expand=status")
-            .await
-            .map(|all| api.print(&all, show::list)),
+        Action::List => {
+            let all = api.get("/connectors?expand=status").await?;
+            api.print(&all, show::list);
+            Ok(())
+        }
         Action::Status(named) => api.status(&named).await,
         Action::Pause(named) => api.order(Method::PUT, &named, "/pause", "paused").await,
         Action::Resume(named) => api.order(Method::PUT, &named, "/resume", "resumed").await,
@@ -161,13 +162,8 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
             ..
         } => {
             let done = format!("restarted task {task} of");
-            api.order(
-                Method::POST,
-                &named,
-                &format!("/tasks/{task}/restart"),
-                &done,
-            )
-            .await
+            let path = format!("/tasks/{task}/restart");
+            api.order(Method::POST, &named, &path, &done).await
         }
         Action::Restart {
             named, only_failed, ..
@@ -175,9 +171,9 @@ pub async fn run(runtime: &Runtime, connector: Connector) -> Result<(), Problem>
             let path = named.path(&format!(
                 "/restart?includeTasks=true&onlyFailed={only_failed}"
             ));
-            api.call(Method::POST, &path, None)
-                .await
-                .map(|plan| api.print(&plan, show::status))
+            let plan = api.call(Method::POST, &path, None).await?;
+            api.print(&plan, show::status);
+            Ok(())
         }
         Action::Logs { named, task } => api.logs(&named, task).await,
         Action::Offsets {
@@ -207,6 +203,7 @@ impl Api {
                 ),
                 _ => error.to_string(),
             })?;
+
         let status = response.status();
         let url = self.client.url();
 
@@ -226,12 +223,13 @@ impl Api {
 
     fn print(&self, answer: &Value, for_people: impl FnOnce(&Value)) {
         if self.json {
-            _ = output::line(answer)
+            output::line(answer);
         } else {
-            for_people(answer)
+            for_people(answer);
         }
     }
 
+    /// Sends a request without a body to the connector's path plus `rest`, and prints `done`.
     async fn order(
         &self,
         method: Method,
@@ -246,46 +244,40 @@ impl Api {
         Ok(())
     }
 
-    async fn create(
-        &self,
-        Described {
+    async fn create(&self, described: Described, replace: bool) -> Result<(), Problem> {
+        let Described {
             config,
             initial_state,
-        }: Described,
-        replace: bool,
-    ) -> Result<(), Problem> {
+        } = described;
         let name = config
             .get("name")
             .map(show::text)
-            .filter(|name| !name.trim().is_empty());
-        let name = name.ok_or("the configuration has no name; add one, or --set name=NAME")?;
+            .filter(|name| !name.trim().is_empty())
+            .ok_or("the configuration has no name; add one, or --set name=NAME")?;
         let named = Named {
             name: name.trim().to_owned(),
         };
-        let exists = replace
-            && self
-                .get("/connectors")
-                .await?
-                .as_array()
-                .is_some_and(|all| all.contains(&json!(named.name)));
+
+        let mut exists = false;
+        if replace {
+            let names = self.get("/connectors").await?;
+            exists = show::items(&names).any(|name| *name == named.name);
+        }
+
         let mut request = json!({ "name": named.name, "config": config });
         request["config"]["name"] = json!(named.name);
-
         let answer = if exists {
-            self.call(
-                Method::PUT,
-                &named.path("/config"),
-                Some(request["config"].take()),
-            )
-            .await?
+            let config = request["config"].take();
+            self.call(Method::PUT, &named.path("/config"), Some(config))
+                .await?
         } else {
             request["initial_state"] = initial_state.into();
             self.call(Method::POST, "/connectors", Some(request))
                 .await?
         };
-        self.print(&answer, |_| {
-            show::done(if exists { "updated" } else { "created" }, &named.name)
-        });
+
+        let done = if exists { "updated" } else { "created" };
+        self.print(&answer, |_| show::done(done, &named.name));
         show::warnings(&answer);
         Ok(())
     }
@@ -314,10 +306,8 @@ impl Api {
         let status = self.get(&named.path("/status")).await?;
         self.print(&status, show::status);
 
-        if show::items(&status["tasks"])
-            .chain([&status["connector"]])
-            .any(|one| one["state"] == "FAILED")
-        {
+        let is_failed = |part: &Value| part["state"] == "FAILED";
+        if is_failed(&status["connector"]) || show::items(&status["tasks"]).any(is_failed) {
             Err(format!(
                 "{} has failed; fix the cause and restart it",
                 named.name
@@ -328,9 +318,14 @@ impl Api {
     }
 
     async fn logs(&self, named: &Named, task: Option<usize>) -> Result<(), Problem> {
-        let count = show::items(&self.get(&named.path("")).await?["tasks"]).count();
+        let connector = self.get(&named.path("")).await?;
+        let tasks = match task {
+            Some(task) => vec![task],
+            None => (0..show::items(&connector["tasks"]).count()).collect(),
+        };
+
         let mut lines = Vec::new();
-        for task in task.map_or_else(|| (0..count).collect(), |task| vec![task]) {
+        for task in tasks {
             let log = self
                 .get(&named.path(&format!("/tasks/{task}/logs")))
                 .await?;
@@ -359,8 +354,8 @@ impl Api {
             self.call(Method::DELETE, &path, None).await?;
         }
 
-        self.get(&path)
-            .await
-            .map(|offsets| self.print(&offsets, show::offsets))
+        let offsets = self.get(&path).await?;
+        self.print(&offsets, show::offsets);
+        Ok(())
     }
 }

@@ -41,8 +41,9 @@ pub fn warnings(answer: &Value) {
 }
 
 pub fn list(all: &Value) {
-    let row = |(name, one): (&String, &Value)| {
-        let status = &one["status"];
+    let mut rows = Vec::new();
+    for (name, connector) in all.as_object().into_iter().flatten() {
+        let status = &connector["status"];
         let mut states: Vec<String> = items(&status["tasks"])
             .map(|task| text(&task["state"]))
             .collect();
@@ -52,24 +53,23 @@ pub fn list(all: &Value) {
             .chunk_by(PartialEq::eq)
             .map(|same| format!("{} {}", same.len(), same[0]))
             .collect();
-        vec![
+        rows.push(vec![
             name.clone(),
             text(&status["type"]),
             text(&status["connector"]["state"]),
             counts.join(", "),
-        ]
-    };
-    let rows: Vec<_> = all.as_object().into_iter().flatten().map(row).collect();
+        ]);
+    }
     output::table(&["NAME", "TYPE", "STATE", "TASKS"], &rows);
 }
 
 pub fn status(status: &Value) {
-    let row = |part: String, one: &Value| {
+    let row = |part: String, status: &Value| {
         vec![
             part,
-            text(&one["state"]),
-            text(&one["worker_id"]),
-            refusal(&one["trace"]),
+            text(&status["state"]),
+            text(&status["worker_id"]),
+            refusal(&status["trace"]),
         ]
     };
     let mut rows = vec![row("connector".to_owned(), &status["connector"])];
@@ -78,38 +78,39 @@ pub fn status(status: &Value) {
 }
 
 pub fn validation(answer: &Value) {
-    let rows = |one: &Value| {
-        let value = &one["value"];
-        items(&value["errors"])
-            .map(|error| vec![text(&value["name"]), text(error)])
-            .collect::<Vec<_>>()
-    };
+    let mut rows = Vec::new();
+    for config in items(&answer["configs"]) {
+        let value = &config["value"];
+        for error in items(&value["errors"]) {
+            rows.push(vec![text(&value["name"]), text(error)]);
+        }
+    }
 
-    match items(&answer["configs"]).flat_map(rows).collect::<Vec<_>>() {
-        none if none.is_empty() => output::line("the configuration is valid"),
-        rows => output::table(&["KEY", "PROBLEM"], &rows),
-    };
+    if rows.is_empty() {
+        output::line("the configuration is valid");
+    } else {
+        output::table(&["KEY", "PROBLEM"], &rows);
+    }
 }
 
 pub fn log(lines: &Value) {
-    let row = |line: &Value| {
+    let mut rows = Vec::new();
+    for line in items(lines) {
         let time = show_time(Timestamp(line["time"].as_i64().unwrap_or_default()));
-        vec![
+        rows.push(vec![
             time,
             text(&line["task"]),
             text(&line["worker_id"]),
             refusal(&line["message"]),
-        ]
-    };
-
-    output::table(
-        &["TIME", "TASK", "WORKER", "MESSAGE"],
-        &items(lines).map(row).collect::<Vec<_>>(),
-    );
+        ]);
+    }
+    output::table(&["TIME", "TASK", "WORKER", "MESSAGE"], &rows);
 }
 
 pub fn offsets(answer: &Value) {
-    let rows =
-        items(&answer["offsets"]).map(|one| vec![text(&one["partition"]), text(&one["offset"])]);
-    output::table(&["PARTITION", "OFFSET"], &rows.collect::<Vec<_>>());
+    let mut rows = Vec::new();
+    for entry in items(&answer["offsets"]) {
+        rows.push(vec![text(&entry["partition"]), text(&entry["offset"])]);
+    }
+    output::table(&["PARTITION", "OFFSET"], &rows);
 }

@@ -25,11 +25,8 @@ impl Decoder {
     /// A decoder with the registry that the options name.
     pub fn new(runtime: &Runtime, consume: &Consume) -> Result<Decoder, Problem> {
         let file = consume.bootstrap.file.read()?;
-        let url = schema::url(
-            consume.registry.as_deref(),
-            &file,
-            &consume.login.settings(&file)?,
-        )?;
+        let login = consume.login.settings(&file)?;
+        let url = schema::url(consume.registry.as_deref(), &file, &login)?;
         Ok(Decoder {
             registry: Registry::new(runtime, url),
             unusable: BTreeSet::new(),
@@ -72,34 +69,12 @@ impl Decoder {
             return Ok(None);
         };
 
-        let reason = match self
-            .registry
-            .schema(id)
-            .await
-            .map(|schema| schema.decode(&payload))
-        {
-            Ok(Ok(json)) => {
-                return Ok(Some(match id {
-                    SchemaId::Id(number) => Decoded {
-                        json,
-                        id_kind: "id",
-                        id: number.into(),
-                    },
-                    SchemaId::Guid(_) => Decoded {
-                        json,
-                        id_kind: "guid",
-                        id: id.to_string().into(),
-                    },
-                }));
-            }
-            Ok(Err(error)) => error.to_string(),
-            Err(
-                error @ (RegistryError::Refused {
-                    code: 40401..=40403,
-                    ..
-                }
-                | RegistryError::Schema(_)),
-            ) => {
+        let reason = match self.registry.schema(id).await {
+            Ok(schema) => match schema.decode(&payload) {
+                Ok(json) => return Ok(Some(decoded(json, id))),
+                Err(error) => error.to_string(),
+            },
+            Err(error) if is_unusable(&error) => {
                 if self.unusable.len() < UNUSABLE_MAX {
                     self.unusable.insert(id);
                 }
@@ -123,4 +98,30 @@ impl Decoder {
 
         Ok(None)
     }
+}
+
+fn decoded(json: String, id: SchemaId) -> Decoded {
+    match id {
+        SchemaId::Id(number) => Decoded {
+            json,
+            id_kind: "id",
+            id: number.into(),
+        },
+        SchemaId::Guid(_) => Decoded {
+            json,
+            id_kind: "guid",
+            id: id.to_string().into(),
+        },
+    }
+}
+
+/// Whether the registry does not have the schema, or the schema cannot be used.
+fn is_unusable(error: &RegistryError) -> bool {
+    matches!(
+        error,
+        RegistryError::Refused {
+            code: 40401..=40403,
+            ..
+        } | RegistryError::Schema(_)
+    )
 }

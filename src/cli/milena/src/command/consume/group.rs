@@ -16,7 +16,7 @@ use super::{Consume, From, Printer, partitions};
 use crate::{Problem, output};
 
 /// The interval for checking whether the end of the topic is reached.
-const LOOK: Duration = Duration::from_millis(100);
+const END_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The values of `--group-protocol`.
 #[derive(Clone, Copy, clap::ValueEnum)]
@@ -43,17 +43,14 @@ pub async fn run(
     let client = consume.bootstrap.client(&runtime).await?;
     let partitions = partitions(&client, topic, None).await?;
     let ends = if consume.exit {
-        Some(
-            ends(
-                &client,
-                partitions
-                    .into_iter()
-                    .map(|index| at(topic, index))
-                    .collect(),
-                consume.isolation(),
-            )
-            .await?,
-        )
+        let partitions = partitions
+            .into_iter()
+            .map(|partition| TopicPartition {
+                topic: topic.clone(),
+                partition,
+            })
+            .collect();
+        Some(ends(&client, partitions, consume.isolation()).await?)
     } else {
         None
     };
@@ -62,11 +59,8 @@ pub async fn run(
         Protocol::Classic => GroupProtocol::Classic,
         Protocol::Consumer => GroupProtocol::Consumer { assignor: None },
     };
-    let mut consumer = Consumer::with_protocol(
-        &client,
-        config(consume, group, runtime.clock.wall())?,
-        protocol,
-    );
+    let config = config(consume, group, runtime.clock.wall())?;
+    let mut consumer = Consumer::with_protocol(&client, config, protocol);
     consumer
         .subscribe([topic.as_str()])
         .map_err(|error| error.to_string())?;
@@ -77,7 +71,7 @@ pub async fn run(
         let assigned = ends.as_ref().map(|_| consumer.assignment());
         if is_assigned
             && is_at_end(&runtime, &consumer, ends.as_ref()).await
-            && is_whole(&client, &consumer, assigned).await
+            && is_assignment_complete(&client, &consumer, assigned).await
         {
             break;
         }
@@ -85,7 +79,7 @@ pub async fn run(
         let event = select! {
             event = consumer.next_event() => event,
             _ = signals.next() => break,
-            () = runtime.sleep(LOOK), if ends.is_some() => continue,
+            () = runtime.sleep(END_CHECK_INTERVAL), if ends.is_some() => continue,
         };
 
         match event {
@@ -95,7 +89,8 @@ pub async fn run(
                     consumer
                         .seek(&batch.partition, offset)
                         .map_err(|error| error.to_string())?;
-                    return outcome.and(consumer.close().await.map_err(|error| error.to_string()));
+                    let closed = consumer.close().await.map_err(|error| error.to_string());
+                    return outcome.and(closed);
                 }
 
                 left = left.saturating_sub(batch.records.len() as u64);
@@ -114,13 +109,6 @@ pub async fn run(
     consumer.close().await.map_err(|error| error.to_string())
 }
 
-fn at(topic: &TopicName, partition: PartitionIndex) -> TopicPartition {
-    TopicPartition {
-        topic: topic.clone(),
-        partition,
-    }
-}
-
 /// The current ends of the partitions.
 async fn ends(
     client: &Client,
@@ -129,14 +117,15 @@ async fn ends(
 ) -> Result<BTreeMap<TopicPartition, Offset>, Problem> {
     let found = client
         .partition_offsets(&partitions, OffsetSpec::Latest, isolation)
-        .await;
-    let ends = found.and_then(|found| {
-        found
-            .into_iter()
-            .map(|(at, end)| Ok((at, end?.offset)))
-            .collect()
-    });
-    ends.map_err(|error| error.to_string())
+        .await
+        .map_err(|error| error.to_string())?;
+
+    let mut ends = BTreeMap::new();
+    for (partition, end) in found {
+        let end = end.map_err(|error| error.to_string())?;
+        ends.insert(partition, end.offset);
+    }
+    Ok(ends)
 }
 
 fn config(consume: &Consume, group: &str, now: Timestamp) -> Result<ConsumerConfig, Problem> {
@@ -156,15 +145,14 @@ fn config(consume: &Consume, group: &str, now: Timestamp) -> Result<ConsumerConf
 
     let mut config = ConsumerConfig {
         offset_reset,
+        isolation: consume.isolation(),
         ..ConsumerConfig::new(group)
     };
-
     if consume.count.is_some() {
         // a batch is committed as a whole
         config.max_batch_records = 1;
     }
 
-    config.isolation = consume.isolation();
     Ok(config)
 }
 
@@ -175,11 +163,15 @@ async fn is_at_end(
     ends: Option<&BTreeMap<TopicPartition, Offset>>,
 ) -> bool {
     let Some(ends) = ends else { return false };
-    for at in consumer.assignment() {
-        // the position is unknown until the start is found
-        let position = runtime.timeout(LOOK, consumer.position(&at)).await;
-        let is_read = matches!(position, Ok(Ok(position)) if ends.get(&at).is_none_or(|end| position >= *end));
-        if !is_read {
+    for partition in consumer.assignment() {
+        // The position is unknown until the start is found.
+        let Ok(Ok(position)) = runtime
+            .timeout(END_CHECK_INTERVAL, consumer.position(&partition))
+            .await
+        else {
+            return false;
+        };
+        if ends.get(&partition).is_some_and(|end| position < *end) {
             return false;
         }
     }
@@ -189,7 +181,7 @@ async fn is_at_end(
 
 /// Whether the consumer gets no other partitions than `assigned`. In a group of the type `consumer`
 /// they arrive in steps, and the first step may have none.
-async fn is_whole(
+async fn is_assignment_complete(
     client: &Client,
     consumer: &Consumer,
     assigned: Option<Vec<TopicPartition>>,

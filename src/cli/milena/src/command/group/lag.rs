@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use milena_client::{Client, GroupLag, GroupMember, Isolation, Lag, PartitionLag};
+use milena_client::{Client, GroupLag, GroupMember, Isolation, Lag};
 use milena_runtime::Runtime;
 use milena_types::{Offset, TopicPartition};
 use serde_json::{Value, json};
@@ -32,25 +32,28 @@ pub struct ShowLag {
 }
 
 /// Shows the lag once, or until standard output is closed.
-pub async fn run(runtime: &Runtime, asked: ShowLag) -> Result<(), Problem> {
-    let client = asked.bootstrap.client(runtime).await?;
+pub async fn run(runtime: &Runtime, options: ShowLag) -> Result<(), Problem> {
+    let client = options.bootstrap.client(runtime).await?;
     loop {
-        let is_printed = show(&client, &asked).await?;
-        let Some(seconds) = asked.watch.filter(|_| is_printed) else {
+        let is_printed = show(&client, &options).await?;
+        let Some(seconds) = options.watch else {
             return Ok(());
         };
+        if !is_printed {
+            return Ok(());
+        }
 
         runtime.sleep(Duration::from_secs(seconds)).await;
-        if !asked.json && !output::line("") {
+        if !options.json && !output::line("") {
             return Ok(());
         }
     }
 }
 
 /// Returns false if standard output is closed.
-async fn show(client: &Client, asked: &ShowLag) -> Result<bool, Problem> {
-    let groups = named_or_all(client, &asked.groups).await?;
-    let isolation = if asked.read_committed {
+async fn show(client: &Client, options: &ShowLag) -> Result<bool, Problem> {
+    let groups = named_or_all(client, &options.groups).await?;
+    let isolation = if options.read_committed {
         Isolation::ReadCommitted
     } else {
         Isolation::ReadUncommitted
@@ -60,45 +63,46 @@ async fn show(client: &Client, asked: &ShowLag) -> Result<bool, Problem> {
         .await
         .map_err(|error| error.to_string())?;
 
-    let (lag, problems) = found(client, &asked.groups, lag).await;
-    let is_detailed = !asked.groups.is_empty();
-    let is_printed = match (asked.json, is_detailed) {
-        (true, _) => output::json_array(
+    let (lag, problems) = found(client, &options.groups, lag).await;
+    let is_detailed = !options.groups.is_empty();
+    let is_printed = if options.json {
+        output::json_array(
             lag.iter()
                 .map(|(id, group)| to_json(id, group, is_detailed)),
-        ),
-        (false, true) => output::table(
-            &[
-                "GROUP",
-                "TOPIC",
-                "PARTITION",
-                "COMMITTED",
-                "END",
-                "LAG",
-                "MEMBER",
-                "CLIENT",
-                "HOST",
-            ],
-            &lag.iter()
-                .flat_map(|(id, group)| partition_rows(id, group))
-                .collect::<Vec<_>>(),
-        ),
-        (false, false) => output::table(
-            &[
-                "GROUP",
-                "STATE",
-                "MEMBERS",
-                "PARTITIONS",
-                "LAG",
-                "NO COMMIT",
-                "OUT OF RANGE",
-            ],
-            &lag.iter()
-                .map(|(id, group)| total_row(id, group))
-                .collect::<Vec<_>>(),
-        ),
+        )
+    } else if is_detailed {
+        let heading = [
+            "GROUP",
+            "TOPIC",
+            "PARTITION",
+            "COMMITTED",
+            "END",
+            "LAG",
+            "MEMBER",
+            "CLIENT",
+            "HOST",
+        ];
+        let rows: Vec<_> = lag
+            .iter()
+            .flat_map(|(id, group)| partition_rows(id, group))
+            .collect();
+        output::table(&heading, &rows)
+    } else {
+        let heading = [
+            "GROUP",
+            "STATE",
+            "MEMBERS",
+            "PARTITIONS",
+            "LAG",
+            "NO COMMIT",
+            "OUT OF RANGE",
+        ];
+        let rows: Vec<_> = lag.iter().map(|(id, group)| total_row(id, group)).collect();
+        output::table(&heading, &rows)
     };
-    report(problems).map(|()| is_printed)
+
+    report(problems)?;
+    Ok(is_printed)
 }
 
 /// The sums over the partitions of a group.
@@ -149,16 +153,13 @@ fn total_row(id: &str, group: &GroupLag) -> Vec<String> {
 
 /// The member that reads each partition.
 fn readers(group: &GroupLag) -> BTreeMap<&TopicPartition, &GroupMember> {
-    let members = group.group.members.iter();
-    members
-        .flat_map(|member| {
-            member
-                .assignment
-                .iter()
-                .flatten()
-                .map(move |at| (at, member))
-        })
-        .collect()
+    let mut readers = BTreeMap::new();
+    for member in &group.group.members {
+        for partition in member.assignment.iter().flatten() {
+            readers.insert(partition, member);
+        }
+    }
+    readers
 }
 
 fn partition_rows(id: &str, group: &GroupLag) -> Vec<Vec<String>> {
@@ -166,28 +167,24 @@ fn partition_rows(id: &str, group: &GroupLag) -> Vec<Vec<String>> {
     let number = |offset: Option<Offset>| {
         offset.map_or_else(|| NONE.to_owned(), |offset| offset.to_string())
     };
-    let row = |(at, partition): (&TopicPartition, &PartitionLag)| {
-        let reader = readers.get(at);
-        let cell =
-            |text: fn(&GroupMember) -> &str| or_none(reader.map_or("", |member| text(member)));
-        vec![
+
+    let mut rows = Vec::new();
+    for (partition, lag) in &group.partitions {
+        let reader = readers.get(partition);
+        let committed = lag.committed.as_ref().map(|committed| committed.offset);
+        rows.push(vec![
             id.to_owned(),
-            at.topic.to_string(),
-            at.partition.to_string(),
-            number(
-                partition
-                    .committed
-                    .as_ref()
-                    .map(|committed| committed.offset),
-            ),
-            number(partition.log_end),
-            in_words(&partition.lag),
-            cell(|member| &member.id),
-            cell(|member| &member.client_id),
-            cell(|member| &member.host),
-        ]
-    };
-    group.partitions.iter().map(row).collect()
+            partition.topic.to_string(),
+            partition.partition.to_string(),
+            number(committed),
+            number(lag.log_end),
+            in_words(&lag.lag),
+            or_none(reader.map_or("", |member| &member.id)),
+            or_none(reader.map_or("", |member| &member.client_id)),
+            or_none(reader.map_or("", |member| &member.host)),
+        ]);
+    }
+    rows
 }
 
 fn in_words(lag: &Lag) -> String {
@@ -219,29 +216,28 @@ fn to_json(id: &str, group: &GroupLag, is_detailed: bool) -> Value {
     }
 
     let readers = readers(group);
-    let partition = |(at, partition): (&TopicPartition, &PartitionLag)| {
-        let committed = partition.committed.as_ref();
+    let mut partitions = Vec::new();
+    for (partition, state) in &group.partitions {
+        let committed = state.committed.as_ref();
         let leader_epoch = committed.map(|committed| committed.leader_epoch.get());
-        let lag = if let Lag::Records(lag) = partition.lag {
-            Some(lag)
-        } else {
-            None
+        let (lag, problem) = match &state.lag {
+            Lag::Records(lag) => (Some(*lag), None),
+            other => (None, Some(in_words(other))),
         };
 
-        let problem = (lag.is_none()).then(|| in_words(&partition.lag));
-        json!({
-            "topic": at.topic.as_str(),
-            "partition": at.partition.get(),
+        partitions.push(json!({
+            "topic": partition.topic.as_str(),
+            "partition": partition.partition.get(),
             "committed": committed.map(|committed| committed.offset.get()),
             "leader_epoch": leader_epoch.filter(|epoch| *epoch >= 0),
             "metadata": committed.map(|committed| &committed.metadata),
-            "start": partition.log_start.map(Offset::get),
-            "end": partition.log_end.map(Offset::get),
+            "start": state.log_start.map(Offset::get),
+            "end": state.log_end.map(Offset::get),
             "lag": lag,
             "problem": problem,
-            "member": readers.get(at).map(|member| &member.id),
-        })
-    };
-    value["partitions"] = group.partitions.iter().map(partition).collect();
+            "member": readers.get(partition).map(|member| &member.id),
+        }));
+    }
+    value["partitions"] = Value::Array(partitions);
     value
 }

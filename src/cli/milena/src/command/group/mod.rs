@@ -16,7 +16,7 @@ use milena_client::{
     GroupType, PerGroup,
 };
 use milena_runtime::Runtime;
-use milena_types::ErrorCode;
+use milena_types::{ErrorCode, TopicPartition};
 use serde_json::{Value, json};
 
 use super::Bootstrap;
@@ -36,9 +36,9 @@ pub struct Group {
 #[derive(Subcommand)]
 enum Action {
     /// List all groups
-    #[command(
-        after_help = "Examples:\n  milena group list\n  milena group list --state stable --type consumer"
-    )]
+    #[command(after_help = "Examples:
+  milena group list
+  milena group list --state stable --type consumer")]
     List {
         /// Only groups in these states, separated by commas: empty, stable, preparingrebalance, …
         #[arg(long, value_name = "STATES", value_delimiter = ',')]
@@ -81,9 +81,9 @@ enum Action {
   milena group reset billing --from-file offsets.csv --execute")]
     Reset(reset::Reset),
     /// Delete groups with their committed offsets, or only the offsets of some topics
-    #[command(
-        after_help = "Examples:\n  milena group delete billing reports\n  milena group delete billing --topic orders"
-    )]
+    #[command(after_help = "Examples:
+  milena group delete billing reports
+  milena group delete billing --topic orders")]
     Delete {
         /// The groups
         #[arg(required = true)]
@@ -110,9 +110,8 @@ pub async fn run(runtime: &Runtime, group: Group) -> Result<(), Problem> {
                 states: state,
                 types: group_type,
             };
-            let groups = bootstrap
-                .client(runtime)
-                .await?
+            let client = bootstrap.client(runtime).await?;
+            let groups = client
                 .list_groups(&filter)
                 .await
                 .map_err(|error| error.to_string())?;
@@ -156,19 +155,16 @@ fn list(groups: &[GroupListing], json: bool) {
         return;
     }
 
-    let row = |group: &GroupListing| {
-        let protocol = or_none(&group.protocol_type);
-        let kind = group.group_type.to_string();
-        let state = group.state.to_string();
-        vec![
+    let mut rows = Vec::new();
+    for group in groups {
+        rows.push(vec![
             group.id.clone(),
-            kind,
-            state,
-            protocol,
+            group.group_type.to_string(),
+            group.state.to_string(),
+            or_none(&group.protocol_type),
             group.coordinator.to_string(),
-        ]
-    };
-    let rows: Vec<Vec<String>> = groups.iter().map(row).collect();
+        ]);
+    }
     output::table(
         &["GROUP", "TYPE", "STATE", "PROTOCOL", "COORDINATOR"],
         &rows,
@@ -204,7 +200,9 @@ async fn found<T>(
     let mut failed = Vec::new();
     for (group, answer) in answers {
         match answer {
-            Ok(answer) => drop(found.insert(group, answer)),
+            Ok(answer) => {
+                found.insert(group, answer);
+            }
             Err(error) if named.is_empty() && is_missing(&error) => {}
             Err(error) => failed.push((group, error)),
         }
@@ -269,23 +267,23 @@ async fn describe(client: &Client, named: &[String], json: bool) -> Result<(), P
         .await
         .map_err(|error| error.to_string())?;
     let (mut described, mut problems) = found(client, named, described).await;
-    let streams = described
+
+    let streams_ids: Vec<String> = described
         .iter()
-        .filter(|(_, group)| group.group_type == GroupType::Streams);
-    let streams: Vec<String> = streams.map(|(id, _)| id.clone()).collect();
+        .filter(|(_, group)| group.group_type == GroupType::Streams)
+        .map(|(id, _)| id.clone())
+        .collect();
     let streams = client
-        .describe_streams_groups(&streams)
+        .describe_streams_groups(&streams_ids)
         .await
         .map_err(|error| error.to_string())?;
     let (streams, more_problems) = found(client, named, streams).await;
     problems.extend(more_problems);
 
-    // members and their tasks must be from the same moment
-    described.extend(
-        streams
-            .iter()
-            .map(|(id, streams)| (id.clone(), streams.group.clone())),
-    );
+    // Members and their tasks must be from the same moment.
+    for (id, streams_group) in &streams {
+        described.insert(id.clone(), streams_group.group.clone());
+    }
 
     if json {
         output::json_array(described.iter().map(|(id, group)| {
@@ -306,9 +304,10 @@ async fn describe(client: &Client, named: &[String], json: bool) -> Result<(), P
         let group_cells = [id.clone(), kind, state, or_none(&group.assignor)];
         let row = |cells: [String; 5]| group_cells.iter().cloned().chain(cells).collect::<Vec<_>>();
         if group.members.is_empty() {
-            rows.push(row([NONE; 5].map(str::to_owned)))
-        } else {
-            rows.extend(group.members.iter().map(|member| row(member_cells(member))))
+            rows.push(row([NONE; 5].map(str::to_owned)));
+        }
+        for member in &group.members {
+            rows.push(row(member_cells(member)));
         }
     }
 
@@ -340,23 +339,21 @@ fn member_cells(member: &GroupMember) -> [String; 5] {
 }
 
 fn details(id: &str, group: &GroupDescription) -> Value {
-    let members = group.members.iter().map(|member| {
-        let assignment = member.assignment.as_ref().map(|partitions| {
-            let partition = |at: &milena_types::TopicPartition| {
-                json!({ "topic": at.topic.as_str(), "partition": at.partition.get() })
-            };
-            partitions.iter().map(partition).collect::<Vec<_>>()
-        });
-
-        json!({
+    let mut members = Vec::new();
+    for member in &group.members {
+        let assignment: Option<Value> = member
+            .assignment
+            .as_ref()
+            .map(|partitions| partitions.iter().map(partition_json).collect());
+        members.push(json!({
             "member": member.id,
             "instance": member.instance_id,
             "client_id": member.client_id,
             "host": member.host,
             "epoch": member.epoch,
             "partitions": assignment,
-        })
-    });
+        }));
+    }
 
     json!({
         "group": id,
@@ -366,8 +363,12 @@ fn details(id: &str, group: &GroupDescription) -> Value {
         "assignor": group.assignor,
         "epoch": group.epoch,
         "coordinator": group.coordinator.get(),
-        "members": members.collect::<Vec<_>>(),
+        "members": members,
     })
+}
+
+pub(super) fn partition_json(partition: &TopicPartition) -> Value {
+    json!({ "topic": partition.topic.as_str(), "partition": partition.partition.get() })
 }
 
 fn or_none(text: &str) -> String {
@@ -405,14 +406,16 @@ async fn delete_offsets(
                 continue;
             }
         };
-        for (at, error) in &refused {
-            problems.push(format!("{at}: {}", explain(client, group, error).await));
+
+        for (partition, error) in &refused {
+            let reason = explain(client, group, error).await;
+            problems.push(format!("{partition}: {reason}"));
         }
 
         if refused.len() < partitions.len() {
             let deleted = partitions
                 .iter()
-                .filter(|at| refused.iter().all(|(other, _)| other != *at));
+                .filter(|partition| refused.iter().all(|(other, _)| other != *partition));
             let deleted = scope::show(deleted);
             let group = output::printable(group);
             output::line(format_args!("deleted the offsets of {group} in {deleted}"));

@@ -29,7 +29,7 @@ pub struct FileOffset {
     /// The group, if the file has a column for it.
     pub group: Option<String>,
     /// The partition.
-    pub at: TopicPartition,
+    pub partition: TopicPartition,
     /// The offset.
     pub offset: Offset,
 }
@@ -46,39 +46,23 @@ struct Columns {
 /// Reads the offsets in a file. The error names the line.
 pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
     let text = decode(bytes).ok_or("it is not text in UTF-8: save it as CSV (UTF-8)")?;
-    let (text, named) = match text.strip_prefix("sep=") {
-        // the first line of files for Excel may name the separator
-        Some(rest) => (text.as_str(), rest.chars().next()),
-        None => (text.as_str(), None),
-    };
-    let begin = text
-        .char_indices()
-        .nth(SAMPLE)
-        .map_or(text, |(end, _)| &text[..end]);
 
-    let count = |separator: &char| {
-        let rows = Vec::from_iter(csv::rows(begin, *separator, Spaces::Trim));
-        let columns = heading(&rows).map(|(_, columns)| columns);
-        rows.iter()
-            .filter(|row| read_row(row, columns).is_ok())
-            .count()
-    };
-
-    // `max_by_key` returns the last of several equal ones
-    let separator = named
-        .or_else(|| SEPARATORS.into_iter().rev().max_by_key(count))
-        .unwrap_or(',');
-    let mut rows = Vec::from_iter(csv::rows(text, separator, Spaces::Trim));
+    // The first line of files for Excel may name the separator.
+    let named = text
+        .strip_prefix("sep=")
+        .and_then(|rest| rest.chars().next());
+    let separator = named.unwrap_or_else(|| guess_separator(&text));
+    let mut rows = Vec::from_iter(csv::rows(&text, separator, Spaces::Trim));
     rows.retain(|row| row.fields.iter().any(|cell| !cell.is_empty()));
     if named.is_some() {
         rows.remove(0);
     }
 
     let mut columns = None;
-    if let Some((at, found)) = heading(&rows) {
+    if let Some((index, found)) = heading(&rows) {
         columns = Some(found);
         // a title may stand above the heading
-        rows.drain(..=at);
+        rows.drain(..=index);
     }
 
     let mut offsets = Vec::new();
@@ -86,13 +70,13 @@ pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
     for row in &rows {
         let found =
             read_row(row, columns).map_err(|error| format!("line {}: {error}", row.line))?;
-        let key = (found.group.clone(), found.at.clone());
+        let key = (found.group.clone(), found.partition.clone());
         match lines.insert(key, (row.line, found.offset)) {
             Some((_, other)) if other == found.offset => continue,
             Some((line, other)) => {
                 return Err(format!(
                     "line {}: {} has the offset {other} in line {line}",
-                    row.line, found.at
+                    row.line, found.partition
                 ));
             }
             None => offsets.push(found),
@@ -106,29 +90,53 @@ pub fn read(bytes: &[u8]) -> Result<Vec<FileOffset>, String> {
     }
 }
 
-/// The first row with names of columns, if the file starts with one.
-fn heading(rows: &[Row]) -> Option<(usize, Columns)> {
-    let columns = |row: &Row| {
-        let plain = |cell: &String| {
-            cell.chars()
-                .filter(|c| c.is_alphanumeric())
-                .flat_map(char::to_lowercase)
-                .collect::<String>()
-        };
-        let names: Vec<String> = row.fields.iter().map(plain).collect();
-        let find = |wanted: &str| names.iter().position(|name| name == wanted);
-        Some(Columns {
-            group: find("group"),
-            topic: find("topic")?,
-            partition: find("partition")?,
-            offset: OFFSET_NAMES.into_iter().find_map(find)?,
-        })
+/// The separator with which the most rows at the beginning of `text` can be read.
+fn guess_separator(text: &str) -> char {
+    let sample = match text.char_indices().nth(SAMPLE) {
+        Some((end, _)) => &text[..end],
+        None => text,
+    };
+    let readable_rows = |separator: &char| {
+        let rows = Vec::from_iter(csv::rows(sample, *separator, Spaces::Trim));
+        let columns = heading(&rows).map(|(_, columns)| columns);
+        rows.iter()
+            .filter(|row| read_row(row, columns).is_ok())
+            .count()
     };
 
-    rows.iter()
-        .take(HEADING_MAX)
-        .enumerate()
-        .find_map(|(at, row)| Some((at, columns(row)?)))
+    // Reversed, because `max_by_key` returns the last of several equal ones.
+    SEPARATORS
+        .into_iter()
+        .rev()
+        .max_by_key(readable_rows)
+        .unwrap_or(',')
+}
+
+/// The first row with names of columns, if the file starts with one.
+fn heading(rows: &[Row]) -> Option<(usize, Columns)> {
+    for (index, row) in rows.iter().take(HEADING_MAX).enumerate() {
+        if let Some(columns) = named_columns(row) {
+            return Some((index, columns));
+        }
+    }
+    None
+}
+
+/// The columns, if `row` has their names. Case, spaces and punctuation do not count.
+fn named_columns(row: &Row) -> Option<Columns> {
+    let mut names: Vec<String> = Vec::new();
+    for cell in &row.fields {
+        let letters = cell.chars().filter(|character| character.is_alphanumeric());
+        names.push(letters.flat_map(char::to_lowercase).collect());
+    }
+
+    let find = |wanted: &str| names.iter().position(|name| name == wanted);
+    Some(Columns {
+        group: find("group"),
+        topic: find("topic")?,
+        partition: find("partition")?,
+        offset: OFFSET_NAMES.into_iter().find_map(find)?,
+    })
 }
 
 fn read_row(row: &Row, columns: Option<Columns>) -> Result<FileOffset, String> {
@@ -166,26 +174,19 @@ fn read_row(row: &Row, columns: Option<Columns>) -> Result<FileOffset, String> {
         }
     };
 
-    let cell = |at: usize| row.fields.get(at).map(String::as_str).unwrap_or_default();
-    let number = |what: &str, text: &str| {
-        // programs that keep numbers as floats write whole numbers like this
-        let text = text.strip_suffix(".0").unwrap_or(text);
-        let is_number = !text.is_empty() && text.bytes().all(|digit| digit.is_ascii_digit());
-        let number = text.parse::<i64>().ok().filter(|_| is_number);
-        number.ok_or_else(|| format!("`{text}` is not {what}: write it with digits only"))
-    };
-
+    let cell = |index: usize| row.fields.get(index).map_or("", String::as_str);
     let topic = TopicName::new(cell(columns.topic)).map_err(|error| error.to_string())?;
     let partition = cell(columns.partition);
-    let index = i32::try_from(number("a partition", partition)?);
-    let index = index.map_err(|_| format!("`{partition}` is not a partition: it is too large"))?;
-    let offset = Offset(number("an offset", cell(columns.offset))?);
+    let index = i32::try_from(read_number("a partition", partition)?)
+        .map_err(|_| format!("`{partition}` is not a partition: it is too large"))?;
+    let offset = Offset(read_number("an offset", cell(columns.offset))?);
     let group = columns
         .group
         .map(|group| csv::unescape_formula(cell(group)).to_owned());
+
     Ok(FileOffset {
         group,
-        at: TopicPartition {
+        partition: TopicPartition {
             topic,
             partition: PartitionIndex(index),
         },
@@ -193,8 +194,17 @@ fn read_row(row: &Row, columns: Option<Columns>) -> Result<FileOffset, String> {
     })
 }
 
+fn read_number(what: &str, text: &str) -> Result<i64, String> {
+    // Programs that keep numbers as floats write whole numbers like this.
+    let text = text.strip_suffix(".0").unwrap_or(text);
+    match text.parse() {
+        Ok(number) if text.bytes().all(|digit| digit.is_ascii_digit()) => Ok(number),
+        _ => Err(format!("`{text}` is not {what}: write it with digits only")),
+    }
+}
+
 /// Writes a line. Apache Kafka's tool reads it too.
-pub fn write(group: Option<&str>, at: &TopicPartition, offset: Offset) -> String {
+pub fn write(group: Option<&str>, partition: &TopicPartition, offset: Offset) -> String {
     let mut line = String::new();
     if let Some(group) = group.map(csv::escape_formula) {
         let is_plain =
@@ -202,7 +212,7 @@ pub fn write(group: Option<&str>, at: &TopicPartition, offset: Offset) -> String
         csv::push_field(&group, !group.chars().all(is_plain), &mut line);
         line.push(',');
     }
-    format!("{line}{},{},{offset}", at.topic, at.partition)
+    format!("{line}{},{},{offset}", partition.topic, partition.partition)
 }
 
 #[cfg(test)]
@@ -216,7 +226,7 @@ mod tests {
                 .as_deref()
                 .map(|group| format!("{group}/"))
                 .unwrap_or_default();
-            format!("{group}{}@{}", found.at, found.offset)
+            format!("{group}{}@{}", found.partition, found.offset)
         };
         Ok(read(bytes)?.iter().map(line).collect())
     }
@@ -327,7 +337,7 @@ mod tests {
 
             let expected = FileOffset {
                 group: Some(group.to_owned()),
-                at: at.clone(),
+                partition: at.clone(),
                 offset: Offset(7),
             };
             assert_eq!(read(line.as_bytes()), Ok(vec![expected]), "{line}");

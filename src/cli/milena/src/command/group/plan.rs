@@ -41,12 +41,11 @@ impl FromStr for Target {
             return Ok(Target::Offset(Offset(offset)));
         }
 
-        let time = parse_time(text).map_err(|_| {
+        parse_time(text).map(Target::Time).map_err(|_| {
             "expected earliest, latest, current, an offset, a time like 2026-11-05T14:30:00+01:00, or \
              @milliseconds since 1970"
                 .to_owned()
-        });
-        time.map(Target::Time)
+        })
     }
 }
 
@@ -78,7 +77,6 @@ pub fn new_offset(target: Target, known: Known) -> Result<NewOffset, String> {
         offset,
         note: String::new(),
     };
-
     let noted = |offset, note| NewOffset { offset, note };
     let within = |offset: Offset| {
         if offset < known.start {

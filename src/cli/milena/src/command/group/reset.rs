@@ -26,7 +26,8 @@ const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// The arguments of `milena group reset`.
 #[derive(Args)]
-#[command(group = ArgGroup::new("scope").required(true), group = ArgGroup::new("target").required(true))]
+#[command(group = ArgGroup::new("scope").required(true))]
+#[command(group = ArgGroup::new("target").required(true))]
 pub struct Reset {
     /// The groups; with --from-file, all groups in the file by default
     #[arg(required_unless_present = "from_file")]
@@ -93,6 +94,7 @@ pub async fn run(runtime: &Runtime, reset: Reset) -> Result<(), Problem> {
         }
         None => Vec::new(),
     };
+
     let groups = groups(&reset, &in_file)?;
     check_inactive(&client, &groups).await?;
 
@@ -102,6 +104,7 @@ pub async fn run(runtime: &Runtime, reset: Reset) -> Result<(), Problem> {
         None => of_scope(&client, &reset, runtime.clock.wall(), &committed).await?,
     };
     let plan = plan(&client, targets, committed, reset.all_topics).await?;
+
     let is_printed = print(&reset, &plan);
     if reset.execute {
         return commit(&client, &plan).await;
@@ -138,25 +141,28 @@ fn read_file(name: &str) -> Result<Vec<u8>, Problem> {
 /// The groups to reset: those in the arguments, or those in the file.
 fn groups(reset: &Reset, in_file: &[FileOffset]) -> Result<Vec<String>, Problem> {
     let named: BTreeSet<String> = reset.groups.iter().cloned().collect();
-    let filed: BTreeSet<String> = in_file.iter().filter_map(|one| one.group.clone()).collect();
+    let in_file_groups: BTreeSet<String> = in_file
+        .iter()
+        .filter_map(|offset| offset.group.clone())
+        .collect();
     let file = reset.from_file.as_deref().unwrap_or_default();
-    if !in_file.is_empty() && filed.is_empty() && named.len() != 1 {
-        return Err(format!(
-            "{file} does not say which group the offsets are for: name one group"
-        ));
-    }
 
-    if let Some(missing) = named
-        .difference(&filed)
-        .next()
-        .filter(|_| !filed.is_empty())
-    {
+    if in_file_groups.is_empty() {
+        if !in_file.is_empty() && named.len() != 1 {
+            return Err(format!(
+                "{file} does not say which group the offsets are for: name one group"
+            ));
+        }
+    } else if let Some(missing) = named.difference(&in_file_groups).next() {
         return Err(format!("{file} has no offsets of group {missing:?}"));
     }
 
-    Ok(if named.is_empty() { filed } else { named }
-        .into_iter()
-        .collect())
+    let groups = if named.is_empty() {
+        in_file_groups
+    } else {
+        named
+    };
+    Ok(groups.into_iter().collect())
 }
 
 /// Fails if a group has members, since their next commit would replace the new offsets. A group
@@ -214,10 +220,12 @@ async fn committed(
         .committed_offsets(groups)
         .await
         .map_err(|error| error.to_string())?;
-    committed
-        .into_iter()
-        .map(|(group, offsets)| Ok((group, offsets.map_err(|error| error.to_string())?)))
-        .collect()
+
+    let mut by_group = BTreeMap::new();
+    for (group, offsets) in committed {
+        by_group.insert(group, offsets.map_err(|error| error.to_string())?);
+    }
+    Ok(by_group)
 }
 
 /// The same target for all partitions that the arguments select.
@@ -227,12 +235,17 @@ async fn of_scope(
     now: Timestamp,
     committed: &BTreeMap<String, CommittedOffsets>,
 ) -> Result<Targets, Problem> {
-    let back = reset
-        .by_duration
-        .map(|by| i64::try_from(by.as_millis()).unwrap_or(i64::MAX));
-    let back = back.map(|by| Target::Time(Timestamp(now.get().saturating_sub(by).max(0))));
-    let target = reset.to.or(back).or(reset.shift_by.map(Target::Shift));
-    let target = target.ok_or("no position is given")?;
+    let target = if let Some(target) = reset.to {
+        target
+    } else if let Some(duration) = reset.by_duration {
+        let millis = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
+        Target::Time(Timestamp(now.get().saturating_sub(millis).max(0)))
+    } else if let Some(shift) = reset.shift_by {
+        Target::Shift(shift)
+    } else {
+        return Err("no position is given".to_owned());
+    };
+
     let selected = if reset.all_topics {
         BTreeSet::new()
     } else {
@@ -252,13 +265,10 @@ async fn of_scope(
             ));
         }
 
-        targets.insert(
-            group.clone(),
-            partitions
-                .into_iter()
-                .map(|at| (at.clone(), target))
-                .collect(),
-        );
+        let of_group = partitions
+            .into_iter()
+            .map(|partition| (partition.clone(), target));
+        targets.insert(group.clone(), of_group.collect());
     }
 
     Ok(targets)
@@ -272,14 +282,21 @@ fn from_file(groups: &[String], in_file: Vec<FileOffset>) -> Result<Targets, Pro
         .collect();
 
     let mut left_out = 0;
-    for FileOffset { group, at, offset } in in_file {
+    for FileOffset {
+        group,
+        partition,
+        offset,
+    } in in_file
+    {
         let group = group
             .as_ref()
             .or(groups.first())
             .ok_or("no group is given")?;
 
         match targets.get_mut(group) {
-            Some(targets) => drop(targets.insert(at, Target::Offset(offset))),
+            Some(targets) => {
+                targets.insert(partition, Target::Offset(offset));
+            }
             None => left_out += 1,
         }
     }
@@ -330,22 +347,24 @@ async fn plan(
     let mut plan = Plan::new();
     for (group, targets) in targets {
         let changes = plan.entry(group.clone()).or_default();
-        for (at, target) in targets {
+        for (partition, target) in targets {
             let before = committed
                 .get(&group)
-                .and_then(|offsets| offsets.get(&at))
+                .and_then(|offsets| offsets.get(&partition))
                 .map(|found| found.offset);
 
-            match known(&at, before, (&starts, &ends), times.as_ref()) {
+            match known(&partition, before, &starts, &ends, times.as_ref()) {
                 Ok(known) => {
                     let after = new_offset(target, known)
-                        .map_err(|error| format!("{group:?}, {at}: {error}"))?;
-                    changes.insert(at, Change { before, after });
+                        .map_err(|error| format!("{group:?}, {partition}: {error}"))?;
+                    changes.insert(partition, Change { before, after });
                 }
                 Err(error)
                     if may_skip && error.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
                 {
-                    output::problem(format_args!("{at} does not exist any more and is left out"));
+                    output::problem(format_args!(
+                        "{partition} does not exist any more and is left out"
+                    ));
                 }
                 Err(error) => return Err(error.to_string()),
             }
@@ -356,21 +375,25 @@ async fn plan(
 }
 
 fn known(
-    at: &TopicPartition,
+    partition: &TopicPartition,
     committed: Option<Offset>,
-    (starts, ends): (&PerPartition<OffsetAt>, &PerPartition<OffsetAt>),
+    starts: &PerPartition<OffsetAt>,
+    ends: &PerPartition<OffsetAt>,
     times: Option<&PerPartition<OffsetAt>>,
 ) -> Result<Known, ClientError> {
-    let find = |offsets: &PerPartition<OffsetAt>| match offsets.get(at) {
+    let find = |offsets: &PerPartition<OffsetAt>| match offsets.get(partition) {
         Some(found) => found.clone().map(|found| found.offset),
-        None => Err(ClientError::Incomplete(format!("listing offsets of {at}"))),
+        None => Err(ClientError::Incomplete(format!(
+            "listing offsets of {partition}"
+        ))),
     };
 
-    // -1: there is no such record
-    let at_time = times
-        .map(find)
-        .transpose()?
-        .filter(|offset| offset.get() >= 0);
+    // The offset is -1 if there is no such record.
+    let at_time = match times {
+        Some(times) => Some(find(times)?).filter(|offset| offset.get() >= 0),
+        None => None,
+    };
+
     Ok(Known {
         committed,
         start: find(starts)?,
@@ -381,25 +404,30 @@ fn known(
 
 /// Returns false if standard output is closed.
 fn print(reset: &Reset, plan: &Plan) -> bool {
-    let changes = || {
-        plan.iter()
-            .flat_map(|(group, changes)| changes.iter().map(move |(at, one)| (group, at, one)))
-    };
+    let mut changes = Vec::new();
+    for (group, of_group) in plan {
+        for (partition, change) in of_group {
+            changes.push((group, partition, change));
+        }
+    }
 
     if reset.csv {
-        let is_single = plan.len() == 1;
-        return changes().all(|(group, at, change)| {
-            let group = Some(group.as_str()).filter(|_| !is_single);
-            output::line(offsets_file::write(group, at, change.after.offset))
-        });
+        let has_group_column = plan.len() != 1;
+        for (group, partition, change) in changes {
+            let group = has_group_column.then_some(group.as_str());
+            if !output::line(offsets_file::write(group, partition, change.after.offset)) {
+                return false;
+            }
+        }
+        return true;
     }
 
     if reset.json {
-        return output::json_array(changes().map(|(group, at, change)| {
+        return output::json_array(changes.into_iter().map(|(group, partition, change)| {
             json!({
                 "group": group,
-                "topic": at.topic.as_str(),
-                "partition": at.partition.get(),
+                "topic": partition.topic.as_str(),
+                "partition": partition.partition.get(),
                 "committed": change.before.map(Offset::get),
                 "new": change.after.offset.get(),
                 "note": Some(&change.after.note).filter(|note| !note.is_empty()),
@@ -407,22 +435,20 @@ fn print(reset: &Reset, plan: &Plan) -> bool {
         }));
     }
 
-    let row = |(group, at, change): (&String, &TopicPartition, &Change)| {
+    let mut rows = Vec::new();
+    for (group, partition, change) in changes {
         let before = change
             .before
             .map_or_else(|| NONE.to_owned(), |offset| offset.to_string());
-        let topic = at.topic.to_string();
-        let index = at.partition.to_string();
-        vec![
+        rows.push(vec![
             group.clone(),
-            topic,
-            index,
+            partition.topic.to_string(),
+            partition.partition.to_string(),
             before,
             change.after.offset.to_string(),
             change.after.note.clone(),
-        ]
-    };
-    let rows: Vec<Vec<String>> = changes().map(row).collect();
+        ]);
+    }
     output::table(
         &["GROUP", "TOPIC", "PARTITION", "COMMITTED", "NEW", "NOTE"],
         &rows,
@@ -433,15 +459,18 @@ async fn commit(client: &Client, plan: &Plan) -> Result<(), Problem> {
     let mut count = 0;
     let mut problems = Vec::new();
     for (group, changes) in plan {
-        let offset = |(at, change): (&TopicPartition, &Change)| {
-            (at.clone(), CommittedOffset::new(change.after.offset))
-        };
-        let offsets: CommittedOffsets = changes.iter().map(offset).collect();
+        let mut offsets = CommittedOffsets::new();
+        for (partition, change) in changes {
+            offsets.insert(partition.clone(), CommittedOffset::new(change.after.offset));
+        }
+
         match client.alter_offsets(group, &offsets).await {
             Err(error) => problems.push(explain(client, group, &error).await),
             Ok(refused) => {
                 count += offsets.len() - refused.len();
-                problems.extend(refused.iter().map(|(at, error)| format!("{at}: {error}")));
+                for (partition, error) in &refused {
+                    problems.push(format!("{partition}: {error}"));
+                }
             }
         }
     }

@@ -23,9 +23,10 @@ impl FromStr for Scope {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Scope, String> {
-        let (topic, list) = text
-            .split_once(':')
-            .map_or((text, None), |(topic, list)| (topic, Some(list)));
+        let (topic, list) = match text.split_once(':') {
+            Some((topic, list)) => (topic, Some(list)),
+            None => (text, None),
+        };
         let topic = TopicName::new(topic).map_err(|error| error.to_string())?;
 
         let mut partitions = BTreeSet::new();
@@ -79,13 +80,14 @@ pub async fn partitions(
             ));
         }
 
-        let wanted = known
-            .keys()
-            .filter(|index| partitions.is_empty() || partitions.contains(*index));
-        selected.extend(wanted.map(|index| TopicPartition {
-            topic: topic.clone(),
-            partition: *index,
-        }));
+        for index in known.keys() {
+            if partitions.is_empty() || partitions.contains(index) {
+                selected.insert(TopicPartition {
+                    topic: topic.clone(),
+                    partition: *index,
+                });
+            }
+        }
     }
 
     Ok(selected)
@@ -95,9 +97,11 @@ pub async fn partitions(
 pub fn show<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> String {
     let sorted: BTreeSet<&TopicPartition> = partitions.into_iter().collect();
     let sorted: Vec<&TopicPartition> = sorted.into_iter().collect();
-    let follows = |one: &&TopicPartition, next: &&TopicPartition| {
-        one.topic == next.topic && one.partition.get().checked_add(1) == Some(next.partition.get())
+    let follows = |previous: &&TopicPartition, next: &&TopicPartition| {
+        previous.topic == next.topic
+            && previous.partition.get().checked_add(1) == Some(next.partition.get())
     };
+
     let mut shown = String::new();
     let mut topic: Option<&TopicName> = None;
     for range in sorted.chunk_by(follows) {

@@ -15,7 +15,7 @@ fn names(tasks: &BTreeSet<TaskId>) -> Vec<String> {
 /// Prints a table of the tasks of each member, and one of the subtopologies.
 pub fn print(groups: &BTreeMap<String, StreamsGroupDescription>) {
     let mut members = Vec::new();
-    let mut parts = Vec::new();
+    let mut subtopologies = Vec::new();
     for (group, described) in groups {
         for (id, member) in &described.members {
             let Tasks {
@@ -27,69 +27,74 @@ pub fn print(groups: &BTreeMap<String, StreamsGroupDescription>) {
             members.push([[group.clone(), id.clone(), or_none(&member.process)], tasks].concat());
         }
 
-        for (id, part) in &described.topology {
-            let topics: [Vec<String>; 3] = [
-                part.sources
-                    .iter()
-                    .chain(part.repartition_sources.keys())
-                    .cloned()
-                    .collect(),
-                part.repartition_sinks.iter().cloned().collect(),
-                part.changelogs.keys().cloned().collect(),
-            ];
-            let topics = topics.map(|names| or_none(&names.join(",")));
-            parts.push(
-                [group.clone(), id.clone()]
-                    .into_iter()
-                    .chain(topics)
-                    .collect(),
-            );
+        for (id, subtopology) in &described.topology {
+            let sources = subtopology
+                .sources
+                .iter()
+                .chain(subtopology.repartition_sources.keys());
+            subtopologies.push(vec![
+                group.clone(),
+                id.clone(),
+                topics_cell(sources),
+                topics_cell(subtopology.repartition_sinks.iter()),
+                topics_cell(subtopology.changelogs.keys()),
+            ]);
         }
     }
 
-    let tables: [(&[&str], Vec<Vec<String>>); 2] = [
-        (
-            &["GROUP", "MEMBER", "PROCESS", "ACTIVE", "STANDBY", "WARM-UP"],
-            members,
-        ),
-        (
-            &[
-                "GROUP",
-                "SUBTOPOLOGY",
-                "READS",
-                "REPARTITIONS TO",
-                "CHANGELOGS",
-            ],
-            parts,
-        ),
-    ];
-
-    for (heading, rows) in tables.iter().filter(|(_, rows)| !rows.is_empty()) {
+    if !members.is_empty() {
         output::line("");
-        output::table(heading, rows);
+        output::table(
+            &["GROUP", "MEMBER", "PROCESS", "ACTIVE", "STANDBY", "WARM-UP"],
+            &members,
+        );
     }
+
+    if !subtopologies.is_empty() {
+        let heading = [
+            "GROUP",
+            "SUBTOPOLOGY",
+            "READS",
+            "REPARTITIONS TO",
+            "CHANGELOGS",
+        ];
+        output::line("");
+        output::table(&heading, &subtopologies);
+    }
+}
+
+fn topics_cell<'a>(topics: impl Iterator<Item = &'a String>) -> String {
+    let topics: Vec<&str> = topics.map(String::as_str).collect();
+    or_none(&topics.join(","))
+}
+
+fn tasks_json(tasks: &Tasks) -> Value {
+    json!({
+        "active": names(&tasks.active),
+        "standby": names(&tasks.standby),
+        "warmup": names(&tasks.warmup),
+    })
 }
 
 /// Adds the topology and the tasks to the JSON of a group.
 pub fn add_details(value: &mut Value, described: &StreamsGroupDescription) {
-    let tasks = |of: &Tasks| json!({ "active": names(&of.active), "standby": names(&of.standby), "warmup": names(&of.warmup) });
     for (index, member) in described.group.members.iter().enumerate() {
         let value = &mut value["members"][index];
         let member = &described.members[&member.id];
         value["process"] = json!(member.process);
         value["endpoint"] = json!(member.endpoint.as_ref().map(ToString::to_string));
-        value["tasks"] = tasks(&member.tasks);
-        value["target_tasks"] = tasks(&member.target);
+        value["tasks"] = tasks_json(&member.tasks);
+        value["target_tasks"] = tasks_json(&member.target);
     }
 
-    let parts = described.topology.iter().map(|(id, part)| {
+    let subtopologies = described.topology.iter().map(|(id, subtopology)| {
         json!({
             "subtopology": id,
-            "sources": part.sources,
-            "repartition_sources": Vec::from_iter(part.repartition_sources.keys()),
-            "repartition_sinks": part.repartition_sinks,
-            "changelogs": Vec::from_iter(part.changelogs.keys()),
+            "sources": subtopology.sources,
+            "repartition_sources": Vec::from_iter(subtopology.repartition_sources.keys()),
+            "repartition_sinks": subtopology.repartition_sinks,
+            "changelogs": Vec::from_iter(subtopology.changelogs.keys()),
         })
     });
-    value["topology"] = parts.collect();
+    value["topology"] = subtopologies.collect();
 }

@@ -33,17 +33,14 @@ pub struct Diff {
     options: FileOptions,
 }
 
-pub async fn run(
-    registry: &Registry,
-    Diff {
+pub async fn run(registry: &Registry, diff: Diff, json: bool) -> Outcome {
+    let Diff {
         subject,
         old,
         new,
         file,
         options,
-    }: Diff,
-    json: bool,
-) -> Outcome {
+    } = diff;
     let old = match (old, &file) {
         (Some(old), _) => old,
         (None, Some(_)) => Version::Latest,
@@ -62,14 +59,14 @@ pub async fn run(
     let old = registry.version(&subject, old).await?;
 
     let (new_title, new) = match &file {
-        Some(path) => (
-            path.display().to_string(),
-            options.read(registry, &subject, path).await?,
-        ),
-        None => registry
-            .version(&subject, new)
-            .await
-            .map(|found| (title(found.version), found.source))?,
+        Some(path) => {
+            let source = options.read(registry, &subject, path).await?;
+            (path.display().to_string(), source)
+        }
+        None => {
+            let found = registry.version(&subject, new).await?;
+            (title(found.version), found.source)
+        }
     };
 
     let before = registry.parse(&subject, &old.source).await?;
@@ -86,14 +83,9 @@ pub async fn run(
 
     let earlier = [(old.version, before)];
     let verdicts = [Level::Backward, Level::Forward].map(|level| {
-        (
-            level,
-            after
-                .check(level, Policy::Strict, &earlier)
-                .iter()
-                .map(ToString::to_string)
-                .collect::<Vec<_>>(),
-        )
+        let reasons = after.check(level, Policy::Strict, &earlier);
+        let reasons: Vec<String> = reasons.iter().map(ToString::to_string).collect();
+        (level, reasons)
     });
 
     if json {
@@ -110,27 +102,27 @@ pub async fn run(
     };
 
     for (level, reasons) in verdicts {
-        text += &format!(
-            "{level}: {}compatible\n",
-            if reasons.is_empty() { "" } else { "not " }
-        );
-        text.extend(reasons.iter().flat_map(|reason| ["  ", reason, "\n"]));
+        let not = if reasons.is_empty() { "" } else { "not " };
+        text += &format!("{level}: {not}compatible\n");
+        for reason in reasons {
+            text += &format!("  {reason}\n");
+        }
     }
 
     print(&text);
     Ok(())
 }
 
+/// The text that is compared: a line for each reference, then the schema.
 fn lines(schema: &Schema, source: &SchemaSource) -> String {
-    let line = |Reference {
-                    name,
-                    subject,
-                    version,
-                }: &Reference| format!("reference {name}={subject}@{version}\n");
-    source
-        .references
-        .iter()
-        .map(line)
-        .chain([schema.pretty()])
-        .collect()
+    let mut text = String::new();
+    for Reference {
+        name,
+        subject,
+        version,
+    } in &source.references
+    {
+        text += &format!("reference {name}={subject}@{version}\n");
+    }
+    text + &schema.pretty()
 }

@@ -24,16 +24,33 @@ pub struct FileOptions {
     format: Option<Format>,
     /// A type, $ref or import of the file, and the subject that defines it; may be given several
     /// times
-    #[arg(long = "reference", value_name = "NAME=SUBJECT[@VERSION]", value_parser = parse_reference, requires = "file")]
-    references: Vec<(String, String, Version)>,
+    #[arg(
+        long = "reference",
+        value_name = "NAME=SUBJECT[@VERSION]",
+        value_parser = parse_reference,
+        requires = "file"
+    )]
+    references: Vec<ReferenceOption>,
 }
 
-fn parse_reference(text: &str) -> Result<(String, String, Version), String> {
+/// A value of `--reference`.
+#[derive(Clone)]
+struct ReferenceOption {
+    name: String,
+    subject: String,
+    version: Version,
+}
+
+fn parse_reference(text: &str) -> Result<ReferenceOption, String> {
     let (name, target) = text
         .split_once('=')
         .ok_or("expected NAME=SUBJECT or NAME=SUBJECT@VERSION")?;
     let (subject, version) = target.rsplit_once('@').unwrap_or((target, "latest"));
-    Ok((name.into(), subject.into(), parse_version(version)?))
+    Ok(ReferenceOption {
+        name: name.into(),
+        subject: subject.into(),
+        version: parse_version(version)?,
+    })
 }
 
 impl FileOptions {
@@ -55,10 +72,11 @@ impl FileOptions {
         })?;
 
         let mut source = SchemaSource::new(format, text);
-        for (name, target, version) in &self.references {
-            source
-                .references
-                .push(registry.reference(subject, name, target, *version).await?);
+        for option in &self.references {
+            let reference = registry
+                .reference(subject, &option.name, &option.subject, option.version)
+                .await?;
+            source.references.push(reference);
         }
 
         Ok(source)
@@ -73,11 +91,10 @@ fn read_text(path: &Path) -> Outcome<String> {
     };
 
     let mut bytes = Vec::new();
-    if input
+    input
         .take(FILE_BYTES_MAX as u64 + 1)
-        .read_to_end(&mut bytes)?
-        > FILE_BYTES_MAX
-    {
+        .read_to_end(&mut bytes)?;
+    if bytes.len() > FILE_BYTES_MAX {
         return Err(format!("a schema has at most {MAX_TEXT_BYTES} bytes").into());
     }
 
@@ -94,12 +111,8 @@ fn read_text(path: &Path) -> Outcome<String> {
 
 /// Avro schemas are often saved as `.json`, so that name decides nothing.
 fn detect(path: &Path, text: &str) -> Option<Format> {
-    match path
-        .extension()
-        .unwrap_or_default()
-        .to_ascii_lowercase()
-        .to_str()
-    {
+    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+    match extension.to_str() {
         Some("avsc" | "avro") => return Some(Format::Avro),
         Some("proto") => return Some(Format::Protobuf),
         _ => {}
@@ -108,13 +121,15 @@ fn detect(path: &Path, text: &str) -> Option<Format> {
     let json = match serde_json::from_str(text) {
         Ok(Value::String(_) | Value::Array(_)) => return Some(Format::Avro),
         Ok(json) => json,
-        Err(_) => {
-            return (!text.trim_start().starts_with(['{', '[', '"'])).then_some(Format::Protobuf);
-        }
+        // Text that starts like JSON is broken JSON.
+        Err(_) if text.trim_start().starts_with(['{', '[', '"']) => return None,
+        Err(_) => return Some(Format::Protobuf),
     };
 
+    if json.get("$schema").is_some() {
+        return Some(Format::Json);
+    }
     match json["type"].as_str() {
-        _ if json.get("$schema").is_some() => Some(Format::Json),
         Some(
             "record" | "error" | "enum" | "fixed" | "map" | "int" | "long" | "float" | "double"
             | "bytes",

@@ -8,9 +8,7 @@ use std::error::Error;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use milena_client::registry::{
-    Registry, RegistryError, SchemaId, SchemaSource, SubjectVersion, Url, Version,
-};
+use milena_client::registry::{Registry, RegistryError, SchemaId, SchemaSource, Url, Version};
 use milena_runtime::Runtime;
 use serde_json::json;
 
@@ -111,7 +109,8 @@ fn parse_version(text: &str) -> Result<Version, String> {
 /// `schema.registry.url`.
 pub fn url(given: Option<&str>, file: &ClientFile, http: &HttpSettings) -> Result<Url, Problem> {
     const KEY: &str = "schema.registry.url";
-    match (given, file.get(KEY).and_then(|all| all.split(',').next())) {
+    let in_file = file.get(KEY).and_then(|all| all.split(',').next());
+    match (given, in_file) {
         (None, Some(first)) => http.url(KEY, first),
         _ => http.url("--registry", given.unwrap_or(DEFAULT_URL)),
     }
@@ -129,21 +128,17 @@ pub fn explain(error: &RegistryError) -> Problem {
 }
 
 /// Runs the action.
-pub async fn run(
-    runtime: &Runtime,
-    Schema {
+pub async fn run(runtime: &Runtime, schema: Schema) -> Result<(), Problem> {
+    let Schema {
         action,
         registry,
         login,
         file,
         json,
-    }: Schema,
-) -> Result<(), Problem> {
+    } = schema;
     let file = file.read()?;
-    let registry = Registry::new(
-        runtime,
-        url(registry.as_deref(), &file, &login.settings(&file)?)?,
-    );
+    let url = url(registry.as_deref(), &file, &login.settings(&file)?)?;
+    let registry = Registry::new(runtime, url);
 
     let outcome = match action {
         Action::Register(candidate) => {
@@ -166,32 +161,31 @@ pub async fn run(
         } => delete(&registry, &subject, version, permanent, json).await,
     };
 
-    outcome.map_err(|error| {
-        error
-            .downcast_ref()
-            .map_or_else(|| error.to_string(), explain)
+    outcome.map_err(|error| match error.downcast_ref::<RegistryError>() {
+        Some(error) => explain(error),
+        None => error.to_string(),
     })
 }
 
-async fn register(
-    registry: &Registry,
-    Candidate {
+async fn register(registry: &Registry, candidate: &Candidate, json: bool) -> Outcome {
+    let Candidate {
         subject,
         file,
         options,
         ..
-    }: &Candidate,
-    json: bool,
-) -> Outcome {
+    } = candidate;
     let source = options.read(registry, subject, file).await?;
+
     let registered = registry.register(subject, &source).await;
-    if let Err(RegistryError::Refused { status: 409, .. }) = registered
-        && let reasons @ [_, ..] = &reasons(registry, subject, &source).await?[..]
-    {
-        reasons.iter().for_each(output::problem);
-        return Err(
-            format!("the schema is not compatible with {subject}; nothing was registered").into(),
-        );
+    if let Err(RegistryError::Refused { status: 409, .. }) = registered {
+        let reasons = reasons(registry, subject, &source).await?;
+        if !reasons.is_empty() {
+            reasons.iter().for_each(output::problem);
+            return Err(format!(
+                "the schema is not compatible with {subject}; nothing was registered"
+            )
+            .into());
+        }
     }
 
     let id = registered?;
@@ -208,22 +202,15 @@ async fn register(
     Ok(())
 }
 
-async fn check(
-    registry: &Registry,
-    Candidate {
+async fn check(registry: &Registry, candidate: &Candidate, json: bool) -> Outcome {
+    let Candidate {
         subject,
         file,
         options,
         ..
-    }: &Candidate,
-    json: bool,
-) -> Outcome {
-    let reasons = reasons(
-        registry,
-        subject,
-        &options.read(registry, subject, file).await?,
-    )
-    .await?;
+    } = candidate;
+    let source = options.read(registry, subject, file).await?;
+    let reasons = reasons(registry, subject, &source).await?;
 
     if json {
         output::line(
@@ -254,20 +241,23 @@ async fn reasons(
     source: &SchemaSource,
 ) -> Outcome<Vec<String>> {
     let messages = registry.check(subject, source).await?;
-    let sentences = |message: &String| {
-        let (_, rest) = message
-            .strip_prefix("{errorType:")?
-            .strip_suffix("'}")?
-            .split_once("description:'")?;
-        rest.rsplit_once("', additionalInfo:'")
-            .map(|(description, remedy)| format!("{description}. {remedy}."))
-    };
-    let reasons: Vec<_> = messages.iter().filter_map(sentences).collect();
+    let reasons: Vec<_> = messages
+        .iter()
+        .filter_map(|message| sentences(message))
+        .collect();
     Ok(if reasons.is_empty() {
         messages
     } else {
         reasons
     })
+}
+
+/// Reads a message of the form `{errorType:'…', description:'…', additionalInfo:'…'}`.
+fn sentences(message: &str) -> Option<String> {
+    let fields = message.strip_prefix("{errorType:")?.strip_suffix("'}")?;
+    let (_, rest) = fields.split_once("description:'")?;
+    let (description, remedy) = rest.rsplit_once("', additionalInfo:'")?;
+    Some(format!("{description}. {remedy}."))
 }
 
 async fn list(registry: &Registry, subject: Option<String>, json: bool) -> Outcome {
@@ -280,35 +270,28 @@ async fn list(registry: &Registry, subject: Option<String>, json: bool) -> Outco
         found = registry.latest_versions().await?;
     }
 
-    let found = found.into_iter();
     if json {
-        output::json_array(found.map(
-            |SubjectVersion {
-                 subject,
-                 version,
-                 id,
-                 source,
-                 ..
-             }| {
-                json!({ "subject": subject, "version": version, "id": id, "type": source.format })
-            },
-        ));
-    } else {
-        let rows = found.map(|each| {
-            vec![
-                each.subject,
-                each.version.to_string(),
-                each.id.to_string(),
-                each.source.format.to_string(),
-            ]
-        });
-
-        output::table(
-            &["SUBJECT", "VERSION", "ID", "TYPE"],
-            &rows.collect::<Vec<_>>(),
-        );
+        output::json_array(found.iter().map(|schema| {
+            json!({
+                "subject": schema.subject,
+                "version": schema.version,
+                "id": schema.id,
+                "type": schema.source.format,
+            })
+        }));
+        return Ok(());
     }
 
+    let mut rows = Vec::new();
+    for schema in found {
+        rows.push(vec![
+            schema.subject,
+            schema.version.to_string(),
+            schema.id.to_string(),
+            schema.source.format.to_string(),
+        ]);
+    }
+    output::table(&["SUBJECT", "VERSION", "ID", "TYPE"], &rows);
     Ok(())
 }
 
@@ -321,10 +304,10 @@ async fn show(
 ) -> Outcome {
     let (version, id, source) = match id {
         Some(id) => (None, id, registry.source(SchemaId::Id(id)).await?),
-        None => registry
-            .version(subject, version)
-            .await
-            .map(|found| (Some(found.version), found.id, found.source))?,
+        None => {
+            let found = registry.version(subject, version).await?;
+            (Some(found.version), found.id, found.source)
+        }
     };
 
     if json {

@@ -100,12 +100,8 @@ impl Sql {
 
         let mut brokers = None;
         if self.server.is_none() || !self.bootstrap.is_empty() {
-            let login = ClusterLogin::new(
-                runtime,
-                or_local(file.bootstrap(&self.bootstrap)?),
-                &file.security(),
-            )
-            .await;
+            let addresses = or_local(file.bootstrap(&self.bootstrap)?);
+            let login = ClusterLogin::new(runtime, addresses, &file.security()).await;
             brokers = Some(login.map_err(|error| file.problem(error))?);
         }
 
@@ -150,7 +146,7 @@ impl Runner {
                 Some(event) = events.recv() => if !printer.print(event) { break Ok(None) },
                 outcome = &mut running => break outcome.map_err(|error| error.to_string()),
                 // rows of a push query must not wait for more
-                () = printer.runtime.sleep(print::PATIENCE), if printer.is_holding_rows() => {
+                () = printer.runtime.sleep(print::HOLD_TIME), if printer.is_holding_rows() => {
                     printer.flush();
                 }
             }
@@ -170,8 +166,11 @@ impl Runner {
         file: Option<&str>,
         depth: usize,
     ) -> Result<(), Problem> {
-        let within =
-            |problem: String| file.map_or(problem.clone(), |file| format!("{file}: {problem}"));
+        let within = |problem: String| match file {
+            Some(file) => format!("{file}: {problem}"),
+            None => problem,
+        };
+
         for (line, text) in statements(script).map_err(|error| within(error.to_string()))? {
             let problem = |problem| within(print::moved(problem, line, script, text));
             match self.statement(text).await.map_err(problem)? {
@@ -200,8 +199,12 @@ impl Runner {
         });
 
         let mut text = String::new();
-        while output::bytes(&[if text.is_empty() { b"sql> " } else { b"   > " }]) && output::flush()
-        {
+        loop {
+            let prompt = if text.is_empty() { b"sql> " } else { b"   > " };
+            if !output::bytes(&[prompt]) || !output::flush() {
+                return;
+            }
+
             let line = select! {
                 _ = self.signals.next() => {
                     text.clear();
@@ -211,64 +214,68 @@ impl Runner {
                 line = lines.recv() => line,
             };
 
-            let is_exit = |line: &String| {
-                ["exit", "quit"]
-                    .contains(&line.trim().trim_end_matches(';').to_lowercase().as_str())
-            };
-            let Some(line) = line.filter(|line| !(text.is_empty() && is_exit(line))) else {
+            let Some(line) = line else { return };
+            if text.is_empty() && is_exit(&line) {
                 return;
-            };
+            }
 
             text = format!("{text}{line}\n").trim_start().to_owned();
             if Shell::is_complete(&text) {
-                self.script(&std::mem::take(&mut text), None, 0)
-                    .await
-                    .unwrap_or_else(output::problem);
+                let script = std::mem::take(&mut text);
+                if let Err(problem) = self.script(&script, None, 0).await {
+                    output::problem(problem);
+                }
             }
         }
     }
 }
 
+fn is_exit(line: &str) -> bool {
+    let word = line.trim().trim_end_matches(';').to_lowercase();
+    word == "exit" || word == "quit"
+}
+
 /// Runs the statements up to the first that fails.
-pub async fn run(host: &Host, asked: Sql) -> Result<(), Problem> {
+pub async fn run(host: &Host, options: Sql) -> Result<(), Problem> {
     let runtime = host.runtime();
-    let script = match (&asked.text, &asked.file, &asked.test) {
-        (.., Some(file)) => return test::run(&runtime, file, &asked.session()?),
-        (Some(text), ..) => Some(text.clone()),
-        (_, Some(file), _) => Some(read(file)?),
-        _ if io::stdin().is_terminal() => None,
-        _ => {
-            // one byte more, so that a longer script is refused
-            let mut bytes = Vec::new();
-            io::stdin()
-                .take(SCRIPT_BYTES_MAX + 1)
-                .read_to_end(&mut bytes)
-                .map_err(|it| format!("standard input: {it}"))?;
-            Some(text_of(bytes, "standard input")?)
-        }
+    if let Some(file) = &options.test {
+        return test::run(&runtime, file, &options.session()?);
+    }
+
+    let script = if let Some(text) = &options.text {
+        Some(text.clone())
+    } else if let Some(file) = &options.file {
+        Some(read(file)?)
+    } else if io::stdin().is_terminal() {
+        None
+    } else {
+        // one byte more, so that a longer script is refused
+        let mut bytes = Vec::new();
+        io::stdin()
+            .take(SCRIPT_BYTES_MAX + 1)
+            .read_to_end(&mut bytes)
+            .map_err(|error| format!("standard input: {error}"))?;
+        Some(text_of(bytes, "standard input")?)
     };
 
     let signals = host
         .shutdown_signal()
         .map_err(|error| format!("cannot wait for signals: {error}"))?;
 
-    let printer = Printer::new(
-        &runtime,
-        if asked.json {
-            Format::Json
-        } else {
-            asked.format
-        },
-    );
-
+    let format = if options.json {
+        Format::Json
+    } else {
+        options.format
+    };
+    let printer = Printer::new(&runtime, format);
     let mut runner = Runner {
-        shell: asked.shell(&runtime).await?,
+        shell: options.shell(&runtime).await?,
         printer,
         signals,
     };
 
     match script {
-        Some(script) => runner.script(&script, asked.file.as_deref(), 0).await,
+        Some(script) => runner.script(&script, options.file.as_deref(), 0).await,
         None => {
             runner.prompt().await;
             Ok(())

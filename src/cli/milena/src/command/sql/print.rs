@@ -14,7 +14,7 @@ use unicode_width::UnicodeWidthStr;
 use crate::output::{self, printable};
 
 /// How long the first rows of a table wait for more, which could be wider.
-pub const PATIENCE: Duration = Duration::from_millis(200);
+pub const HOLD_TIME: Duration = Duration::from_millis(200);
 const HELD_ROWS_MAX: usize = 1000;
 /// A wider cell does not widen its column.
 const WIDTH_MAX: usize = 80;
@@ -33,9 +33,11 @@ pub enum Format {
 pub struct Printer {
     pub runtime: Runtime,
     format: Format,
+    /// The names of the columns, as JSON strings.
     names: Vec<String>,
     /// The lines of a table that are not printed yet; at first its heading.
     held: Vec<Vec<String>>,
+    /// Empty until the first lines of a table are printed.
     widths: Vec<usize>,
     last_progress: Instant,
     shows_progress: bool,
@@ -45,9 +47,10 @@ pub struct Printer {
 
 /// The text of a JSON string. `None` for other values.
 fn string(cell: &str) -> Option<String> {
-    cell.starts_with('"')
-        .then(|| serde_json::from_str(cell).ok())
-        .flatten()
+    if !cell.starts_with('"') {
+        return None;
+    }
+    serde_json::from_str(cell).ok()
 }
 
 fn csv_text(text: &str, for_terminal: bool) -> String {
@@ -63,22 +66,20 @@ fn csv_text(text: &str, for_terminal: bool) -> String {
     };
 
     // An empty field without quotes stands for NULL.
+    let needs_quotes = shown.is_empty() || csv::has_any_separator(&shown);
     let mut field = String::new();
-    csv::push_field(
-        &shown,
-        shown.is_empty() || csv::has_any_separator(&shown),
-        &mut field,
-    );
+    csv::push_field(&shown, needs_quotes, &mut field);
     field
 }
 
+/// The field for a cell, which is JSON text: `null`, a string, array or object, or a plain value.
 fn csv_cell(cell: &str, for_terminal: bool) -> String {
     match cell.chars().next() {
         Some('n') => String::new(),
-        Some('"' | '[' | '{') => csv_text(
-            &string(cell).unwrap_or_else(|| cell.to_owned()),
-            for_terminal,
-        ),
+        Some('"' | '[' | '{') => {
+            let text = string(cell).unwrap_or_else(|| cell.to_owned());
+            csv_text(&text, for_terminal)
+        }
         _ => cell.to_owned(),
     }
 }
@@ -86,23 +87,12 @@ fn csv_cell(cell: &str, for_terminal: bool) -> String {
 /// An error whose place counts from the start of the script instead of from that of `statement`,
 /// which is a part of it.
 pub fn moved(problem: String, first_line: usize, script: &str, statement: &str) -> String {
-    let place = || {
-        let (place, message) = problem.strip_prefix("line ")?.split_once(": ")?;
-        let (line, column) = place.split_once(':')?;
-        Some((
-            line.parse::<usize>().ok()?,
-            column.parse::<usize>().ok()?,
-            message,
-        ))
-    };
-
-    let before = &script[..statement.as_ptr() as usize - script.as_ptr() as usize];
-    match place() {
+    let start = statement.as_ptr() as usize - script.as_ptr() as usize;
+    match split_place(&problem) {
         Some((1, column, message)) => {
-            format!(
-                "line {first_line}:{}: {message}",
-                column + before.chars().rev().take_while(|it| *it != '\n').count()
-            )
+            let before = script[..start].chars().rev();
+            let column = column + before.take_while(|character| *character != '\n').count();
+            format!("line {first_line}:{column}: {message}")
         }
         Some((line, column, message)) => {
             format!("line {}:{column}: {message}", first_line + line - 1)
@@ -112,19 +102,22 @@ pub fn moved(problem: String, first_line: usize, script: &str, statement: &str) 
     }
 }
 
+/// The parts of `line LINE:COLUMN: MESSAGE`.
+fn split_place(problem: &str) -> Option<(usize, usize, &str)> {
+    let (place, message) = problem.strip_prefix("line ")?.split_once(": ")?;
+    let (line, column) = place.split_once(':')?;
+    Some((line.parse().ok()?, column.parse().ok()?, message))
+}
+
 impl Printer {
     pub fn new(runtime: &Runtime, format: Format) -> Printer {
-        let names = Vec::new();
-        let held = Vec::new();
-        let widths = Vec::new();
-        let last_progress = runtime.clock.now();
         Printer {
             runtime: runtime.clone(),
             format,
-            names,
-            held,
-            widths,
-            last_progress,
+            names: Vec::new(),
+            held: Vec::new(),
+            widths: Vec::new(),
+            last_progress: runtime.clock.now(),
             shows_progress: false,
             is_closed: false,
         }
@@ -143,39 +136,31 @@ impl Printer {
     }
 
     pub fn is_holding_rows(&self) -> bool {
-        self.held.len() > usize::from(self.widths.is_empty())
+        let heading_lines = usize::from(self.widths.is_empty());
+        self.held.len() > heading_lines
     }
 
     /// Prints the lines of a table that wait. The first ones decide the widths.
     pub fn flush(&mut self) -> bool {
         let lines = std::mem::take(&mut self.held);
         if self.widths.is_empty() && !lines.is_empty() {
-            let width = |at| {
-                lines
-                    .iter()
-                    .filter_map(|line| line.get(at))
-                    .map(|it: &String| it.width().min(WIDTH_MAX))
-                    .max()
-            };
-            self.widths = (0..self.names.len())
-                .map(|at| width(at).unwrap_or(0))
-                .collect();
+            self.widths = vec![0; self.names.len()];
+            for line in &lines {
+                for (width, cell) in self.widths.iter_mut().zip(line) {
+                    *width = cell.width().min(WIDTH_MAX).max(*width);
+                }
+            }
         }
 
         let mut text = String::new();
         for line in lines {
-            let padded = |(at, cell): (usize, &String)| {
-                format!(
-                    "{cell}{}",
-                    " ".repeat(
-                        self.widths
-                            .get(at)
-                            .map_or(0, |it| it.saturating_sub(cell.width()))
-                            + 2
-                    )
-                )
-            };
-            text += String::from_iter(line.iter().enumerate().map(padded)).trim_end();
+            let mut padded = String::new();
+            for (column, cell) in line.iter().enumerate() {
+                let width = self.widths.get(column).copied().unwrap_or(0);
+                padded += cell;
+                padded += &" ".repeat(width.saturating_sub(cell.width()) + 2);
+            }
+            text += padded.trim_end();
             text.push('\n');
         }
 
@@ -195,39 +180,37 @@ impl Printer {
         for cells in rows {
             match self.format {
                 Format::Table => {
-                    let shown = |cell: &String| {
-                        printable(&string(cell).unwrap_or_else(|| cell.clone())).into_owned()
-                    };
-                    self.held.push(
-                        cells
-                            .iter()
-                            .map(shown)
-                            .chain(are_deleted.then(|| "(deleted)".to_owned()))
-                            .collect(),
-                    );
+                    let mut line = Vec::with_capacity(cells.len());
+                    for cell in cells {
+                        let shown = string(&cell).unwrap_or(cell);
+                        line.push(printable(&shown).into_owned());
+                    }
+                    if are_deleted {
+                        line.push("(deleted)".to_owned());
+                    }
+                    self.held.push(line);
                 }
                 Format::Csv => {
-                    text += &(Vec::from_iter(cells.iter().map(|it| csv_cell(it, for_terminal)))
-                        .join(",")
-                        + "\n")
+                    let fields: Vec<_> = cells
+                        .iter()
+                        .map(|cell| csv_cell(cell, for_terminal))
+                        .collect();
+                    text += &fields.join(",");
+                    text.push('\n');
                 }
                 Format::Json => {
-                    let fields = Vec::from_iter(
-                        self.names
-                            .iter()
-                            .zip(&cells)
-                            .map(|(name, cell)| format!("{name}:{cell}")),
-                    );
-
-                    text += &format!(
-                        "{{{}{}}}\n",
-                        fields.join(","),
-                        if are_deleted {
-                            r#","@deleted":true"#
-                        } else {
-                            ""
-                        }
-                    );
+                    let fields: Vec<_> = self
+                        .names
+                        .iter()
+                        .zip(&cells)
+                        .map(|(name, cell)| format!("{name}:{cell}"))
+                        .collect();
+                    let deleted = if are_deleted {
+                        r#","@deleted":true"#
+                    } else {
+                        ""
+                    };
+                    text += &format!("{{{}{deleted}}}\n", fields.join(","));
                 }
             }
         }
@@ -252,13 +235,13 @@ impl Printer {
                 self.last_progress = self.runtime.clock.now();
 
                 match self.format {
-                    Format::Table => self
-                        .held
-                        .push(names.map(|name| printable(name).into_owned()).collect()),
+                    Format::Table => {
+                        let heading = names.map(|name| printable(name).into_owned()).collect();
+                        self.held.push(heading);
+                    }
                     Format::Csv => {
-                        return self.write(
-                            &(Vec::from_iter(names.map(|it| csv_text(it, true))).join(",") + "\n"),
-                        );
+                        let heading: Vec<_> = names.map(|name| csv_text(name, true)).collect();
+                        return self.write(&(heading.join(",") + "\n"));
                     }
                     Format::Json => {}
                 }
@@ -286,11 +269,8 @@ impl Printer {
                 self.shows_progress = io::stderr().is_terminal();
 
                 if self.shows_progress {
-                    _ = write!(
-                        io::stderr(),
-                        "\r{done} of {total} records ({:.0} %)",
-                        100.0 * done as f64 / total.max(1) as f64
-                    );
+                    let percent = 100.0 * done as f64 / total.max(1) as f64;
+                    _ = write!(io::stderr(), "\r{done} of {total} records ({percent:.0} %)");
                 }
             }
             Event::Columns(_) | Event::Progress { .. } => {}

@@ -45,6 +45,8 @@ fn split<'a>(file: &'a str, text: &'a str) -> Vec<Test<'a>> {
     }
 
     tests.push(test);
+
+    // A part without statements is no test. One that cannot be split stays, and fails later.
     tests.retain(|test| !statements(&test.script).is_ok_and(|all| all.is_empty()));
     tests
 }
@@ -98,6 +100,7 @@ pub fn run(runtime: &Runtime, file: &str, session: &Session) -> Result<(), Probl
         };
         output::line(output::printable(&verdict));
     }
+
     if failed == 0 {
         Ok(())
     } else {
