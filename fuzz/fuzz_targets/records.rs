@@ -28,7 +28,8 @@ fuzz_target!(|data: &[u8]| {
         return;
     };
     let (key, value) = pair.split_at(usize::from(cut).min(pair.len()));
-    let (key, value) = (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value));
+    let key = Bytes::copy_from_slice(key);
+    let value = Bytes::copy_from_slice(value);
     let both = [key.len(), value.len()];
     if let Ok(record) = every::within_budget(&both, || GroupRecord::decode(&key, Some(&value))) {
         let _ = record.encode(record.version_newest());

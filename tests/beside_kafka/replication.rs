@@ -207,7 +207,7 @@ fn log(data: &Path) -> Vec<u8> {
         .into_iter()
         .flatten()
         .flatten();
-    let mut files: Vec<_> = files.map(|one| one.path()).collect();
+    let mut files: Vec<_> = files.map(|entry| entry.path()).collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
     files.sort();
     files

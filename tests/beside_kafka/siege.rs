@@ -232,7 +232,11 @@ impl Siege {
                 .command(0, &["topic", "describe", TOPIC, "--json"]);
             let told: Value = serde_json::from_slice(&told.stdout).ok()?;
             let partitions = told[0]["partitions"].as_array()?;
-            let is_whole = |one: &Value| one["isr"].as_array().is_some_and(|isr| isr.len() == 3);
+            let is_whole = |partition: &Value| {
+                partition["isr"]
+                    .as_array()
+                    .is_some_and(|isr| isr.len() == 3)
+            };
             let leader = partitions.get(partition)?["leader"]
                 .as_u64()
                 .filter(|leader| *leader > 0)?;
@@ -337,7 +341,7 @@ impl Siege {
             .into_iter()
             .flatten()
             .flatten()
-            .map(|one| one.path());
+            .map(|entry| entry.path());
         let is_log = |path: &Path| path.extension().is_some_and(|extension| extension == "log");
         let mut files: Vec<_> = files.filter(|path| is_log(path)).collect();
         files.sort();

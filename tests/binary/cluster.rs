@@ -208,7 +208,7 @@ fn two_brokers_use_a_separate_controller_from_configured_voters() {
     let observers: Vec<i32> = partition
         .observers
         .iter()
-        .map(|one| one.replica_id)
+        .map(|observer| observer.replica_id)
         .collect();
     assert_eq!(observers, [2, 3], "brokers follow the metadata log");
     let request = DescribeClusterRequest {
@@ -250,7 +250,9 @@ fn is_described_by_controllers(cluster: &Cluster, topic: &str) {
             let told = cluster.ask(index, &request)?;
             let settings = &told.results[0].configs;
             (told.results[0].error_code == 0
-                && settings.iter().any(|one| one.name == *"retention.ms"))
+                && settings
+                    .iter()
+                    .any(|setting| setting.name == *"retention.ms"))
             .then_some(())
         });
     }
@@ -299,7 +301,7 @@ fn configured_voters_can_be_changed_after_kraft_version_is_raised() {
         voters.len() == 3
             && voters
                 .iter()
-                .all(|one| one.replica_directory_id != Uuid::ZERO),
+                .all(|voter| voter.replica_directory_id != Uuid::ZERO),
         "{told:?}"
     );
 
@@ -438,7 +440,7 @@ fn controllers_join_and_leave_a_running_quorum() {
         partition
             .current_voters
             .iter()
-            .map(|one| (one.replica_id, one.replica_directory_id))
+            .map(|voter| (voter.replica_id, voter.replica_directory_id))
             .collect()
     };
     // the second controller joins automatically
@@ -516,7 +518,7 @@ fn a_second_controller_with_the_same_id_is_rejected_and_logged_on_both_sides() {
         Some(
             told.brokers
                 .iter()
-                .map(|one| (one.broker_id, one.port))
+                .map(|broker| (broker.broker_id, broker.port))
                 .collect::<Vec<_>>(),
         )
     };

@@ -623,7 +623,8 @@ fn the_node_stops_with_a_reason_when_the_metadata_directory_fails() {
     let last = said.lines().last().expect("there is an error");
     let path = one.path().display();
     let begins = format!(
-        "milena: the node failed: the log directory {path}, which holds the metadata log too, failed: "
+        "milena: the node failed: the log directory {path}, which holds the metadata log too, \
+         failed: "
     );
     assert!(
         last.starts_with(&begins) && last.contains(&format!("{TOPIC}-{victim}")),
@@ -710,7 +711,8 @@ fn unexpected_entries_are_reported_once_per_file() {
             lines(
                 &first,
                 &format!(
-                    "`{file}` names logs that do not exist, and they were removed from it: `ghost-0`"
+                    "`{file}` names logs that do not exist, and they were removed from it: \
+                     `ghost-0`"
                 )
             ),
             1,

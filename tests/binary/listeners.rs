@@ -32,7 +32,7 @@ fn brokers(host: &Host, address: &str) -> Vec<(i32, String)> {
                 .expect("it answers");
             told.brokers
                 .iter()
-                .map(|one| (one.node_id, format!("{}:{}", one.host, one.port)))
+                .map(|broker| (broker.node_id, format!("{}:{}", broker.host, broker.port)))
                 .collect()
         };
 
@@ -45,7 +45,7 @@ fn brokers(host: &Host, address: &str) -> Vec<(i32, String)> {
             let described = told
                 .brokers
                 .iter()
-                .map(|one| (one.broker_id, format!("{}:{}", one.host, one.port)));
+                .map(|broker| (broker.broker_id, format!("{}:{}", broker.host, broker.port)));
 
             // a broker may be unfenced between two requests
             if listed().await == found {
@@ -77,7 +77,8 @@ fn a_client_gets_the_addresses_of_the_listener_that_it_uses() {
     let config = scratch.path().join("server.properties");
     // as in many Compose files: one listener for the host, one for other containers
     let text = format!(
-        "node.id=1\nprocess.roles=broker,controller\ncontroller.quorum.voters=1@127.0.0.1:{controller}\n\
+        "node.id=1\nprocess.roles=broker,controller\n\
+         controller.quorum.voters=1@127.0.0.1:{controller}\n\
          controller.listener.names=CONTROLLER\n\
          listeners=CONTROLLER://127.0.0.1:{controller},PLAINTEXT_HOST://127.0.0.1:{outer},PLAINTEXT://127.0.0.1:{inner}\n\
          advertised.listeners=PLAINTEXT_HOST://localhost:{outer},PLAINTEXT://127.0.0.1:{inner}\n\
@@ -138,10 +139,11 @@ fn brokers_replicate_over_the_listener_between_them() {
             let controller = ports[usize::try_from(id - 1).expect("ids count from 1")];
             let only = if id == 1 { ",ONLY://127.0.0.1:0" } else { "" };
             format!(
-                "{}\nlisteners=BETWEEN://127.0.0.1:0,CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:{controller}{only}\n\
-             advertised.listeners=CLIENTS://{clients},BETWEEN://127.0.0.1:0{only}\n\
-             inter.broker.listener.name=BETWEEN\n\
-             listener.security.protocol.map=BETWEEN:PLAINTEXT,CLIENTS:PLAINTEXT,ONLY:PLAINTEXT,CONTROLLER:PLAINTEXT\n",
+                "{}\n\
+                 listeners=BETWEEN://127.0.0.1:0,CLIENTS://127.0.0.1:0,CONTROLLER://127.0.0.1:{controller}{only}\n\
+                 advertised.listeners=CLIENTS://{clients},BETWEEN://127.0.0.1:0{only}\n\
+                 inter.broker.listener.name=BETWEEN\n\
+                 listener.security.protocol.map=BETWEEN:PLAINTEXT,CLIENTS:PLAINTEXT,ONLY:PLAINTEXT,CONTROLLER:PLAINTEXT\n",
                 Cluster::bootstrap(ports)
             )
         },

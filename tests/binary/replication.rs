@@ -19,7 +19,8 @@ fn three(name: &str, session_ms: u32) -> Cluster {
     let mut cluster = Cluster::new(name, &["broker,controller"; 3], |_, ports| {
         let bootstrap = Cluster::bootstrap(ports);
         format!(
-            "{bootstrap}\nbroker.session.timeout.ms={session_ms}\nbroker.heartbeat.interval.ms=300\n\
+            "{bootstrap}\nbroker.session.timeout.ms={session_ms}\n\
+             broker.heartbeat.interval.ms=300\n\
              replica.lag.time.max.ms=5000\nreplica.fetch.backoff.ms=200"
         )
     });
@@ -59,7 +60,7 @@ fn log(data: &Path) -> Vec<u8> {
         .into_iter()
         .flatten()
         .flatten()
-        .map(|one| one.path())
+        .map(|entry| entry.path())
         .collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
     files.sort();
@@ -212,8 +213,8 @@ fn a_topic_can_be_moved_while_it_is_written() {
         let described = cluster.succeed(1, &["topic", "describe", &name, "--json"]);
         let told: serde_json::Value = serde_json::from_str(&described).expect("it prints JSON");
         let partitions = told[0]["partitions"].as_array().expect("it has partitions");
-        let is_elsewhere = |one: &serde_json::Value| {
-            one["replicas"]
+        let is_elsewhere = |partition: &serde_json::Value| {
+            partition["replicas"]
                 .as_array()
                 .is_some_and(|on| !on.contains(&1.into()))
         };

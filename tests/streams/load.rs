@@ -2,13 +2,20 @@
 //! applications.
 //!
 //! ```text
-//! streams_load HOST:PORT fill TOPIC RECORDS KEYS PER_SECOND      numbers from 1, under scattered keys; 0: no limit
-//! streams_load HOST:PORT blobs TOPIC RECORDS BYTES               one value for each key
-//! streams_load HOST:PORT aggregate [KEY=VALUE…]                  numbers → counts, sums; until it is killed
-//! streams_load HOST:PORT check RECORDS KEYS                      waits for the exact counts and sums
-//! streams_load HOST:PORT check-counts TOPIC RECORDS KEYS         the same for one topic of counts
-//! streams_load HOST:PORT count APPLICATION RECORDS [KEY=VALUE…]  prints the seconds for that many numbers
-//! streams_load HOST:PORT restore APPLICATION [KEY=VALUE…]        prints the seconds to restore the store `blobs`
+//! streams_load HOST:PORT fill TOPIC RECORDS KEYS PER_SECOND
+//!     numbers from 1, under scattered keys; 0: no limit
+//! streams_load HOST:PORT blobs TOPIC RECORDS BYTES
+//!     one value for each key
+//! streams_load HOST:PORT aggregate [KEY=VALUE…]
+//!     numbers → counts, sums; until it is killed
+//! streams_load HOST:PORT check RECORDS KEYS
+//!     waits for the exact counts and sums
+//! streams_load HOST:PORT check-counts TOPIC RECORDS KEYS
+//!     the same for one topic of counts
+//! streams_load HOST:PORT count APPLICATION RECORDS [KEY=VALUE…]
+//!     prints the seconds for that many numbers
+//! streams_load HOST:PORT restore APPLICATION [KEY=VALUE…]
+//!     prints the seconds to restore the store `blobs`
 //! ```
 #![allow(clippy::disallowed_macros, reason = "a program prints")]
 
@@ -339,8 +346,13 @@ async fn restore(client: &Client, application: &str, settings: &[&str]) -> Outco
 
     for n in (1..=records.cast_signed()).step_by(997) {
         let found = streams.get(&view, &blob_key(n)).await?;
-        if !matches!(&found, Lookup::Local { value: Some(value), .. } if *value == blob(n, value.len() as i64))
-        {
+        let is_restored = match &found {
+            Lookup::Local {
+                value: Some(value), ..
+            } => *value == blob(n, value.len() as i64),
+            _ => false,
+        };
+        if !is_restored {
             return Err(format!("blob {n} was not restored").into());
         }
     }

@@ -38,7 +38,7 @@ impl Mixed {
         let ports_of_clients = clients.clone();
         let roles_of = roles
             .iter()
-            .map(|one| (*one).to_owned())
+            .map(|role| (*role).to_owned())
             .collect::<Vec<_>>();
 
         let hosts: Vec<String> = (0..roles.len())

@@ -47,7 +47,7 @@ impl Namespaces {
 
     fn is_made(&self) -> bool {
         (0..self.names.len()).all(|place| self.settle(place))
-            && (0..self.names.len()).all(|one| (0..one).all(|other| self.join(one, other)))
+            && (0..self.names.len()).all(|place| (0..place).all(|other| self.join(place, other)))
     }
 
     /// Creates a namespace that can be reached from the test's own.

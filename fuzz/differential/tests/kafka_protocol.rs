@@ -16,7 +16,8 @@ use kafka_protocol::messages::{ApiKey as TheirKey, RequestKind, ResponseKind};
 use milena_definitions as schema;
 use milena_samples::messages::{Random, definitions, mutate, random_bytes};
 use milena_wire::{
-    ApiKey, DecodeError, DecodeProblem, EncodeProblem, Message, MessageVisitor, decode_prefix, encode,
+    ApiKey, DecodeError, DecodeProblem, EncodeProblem, Message, MessageVisitor, decode_prefix,
+    encode,
 };
 use table::{Disagreement, Table};
 
@@ -50,8 +51,12 @@ fn theirs(key: TheirKey, is_request: bool, mut bytes: Bytes, version: i16) -> (V
     } else {
         ResponseKind::decode(key, &mut bytes, version).map(Theirs::Response)
     };
-    let text =
-        |error: anyhow::Error| error.root_cause().to_string().replace(|c: char| c.is_ascii_digit(), "");
+    let text = |error: anyhow::Error| {
+        error
+            .root_cause()
+            .to_string()
+            .replace(|c: char| c.is_ascii_digit(), "")
+    };
     let message = match message {
         Ok(message) => message,
         Err(error) => return (Err(format!("cannot read: {}", text(error))), 0),
@@ -61,7 +66,12 @@ fn theirs(key: TheirKey, is_request: bool, mut bytes: Bytes, version: i16) -> (V
         Theirs::Request(request) => request.encode(&mut out, version),
         Theirs::Response(response) => response.encode(&mut out, version),
     };
-    (written.map(|()| out.freeze()).map_err(|error| format!("cannot write: {}", text(error))), bytes.len())
+    (
+        written
+            .map(|()| out.freeze())
+            .map_err(|error| format!("cannot write: {}", text(error))),
+        bytes.len(),
+    )
 }
 
 fn ours<M: Message>(bytes: &Bytes, version: i16, definition: &schema::Message) -> (Verdict, usize) {
@@ -70,12 +80,21 @@ fn ours<M: Message>(bytes: &Bytes, version: i16, definition: &schema::Message) -
         Ok(message) => message,
         Err(error) => {
             let place = place_of::<M>(&error, bytes, version, definition);
-            return (Err(format!("cannot read: {}{place}", variant(format!("{:?}", error.problem())))), 0);
+            return (
+                Err(format!(
+                    "cannot read: {}{place}",
+                    variant(format!("{:?}", error.problem()))
+                )),
+                0,
+            );
         }
     };
     let written = encode(&message, version);
     let rest = left.len() + if has_huge_tag(&message) { HUGE_TAG } else { 0 };
-    (written.map_err(|error| format!("cannot write: {}", encode_words(error.problem()))), rest)
+    (
+        written.map_err(|error| format!("cannot write: {}", encode_words(error.problem()))),
+        rest,
+    )
 }
 
 /// Appended to an input that is read again, to see whether its end caused the error.
@@ -99,12 +118,28 @@ fn place_of<M: Message>(
         | DecodeProblem::TooManyTags { .. } => {
             let mut longer = Bytes::from([&bytes[..], &PADDING].concat());
             let again = decode_prefix::<M>(&mut longer, version).err();
-            if again.as_ref() == Some(error) { " within a tagged field" } else { " of the whole" }
+            if again.as_ref() == Some(error) {
+                " within a tagged field"
+            } else {
+                " of the whole"
+            }
         }
         DecodeProblem::Null => {
-            let (in_struct, name) = error.details().field.split_once('.').expect("a struct and its field");
-            let in_struct = definition.structs.iter().find(|one| one.name == in_struct).expect("the struct");
-            let field = in_struct.fields.iter().find(|field| field.name == name).expect("the field");
+            let (in_struct, name) = error
+                .details()
+                .field
+                .split_once('.')
+                .expect("a struct and its field");
+            let in_struct = definition
+                .structs
+                .iter()
+                .find(|structure| structure.name == in_struct)
+                .expect("the struct");
+            let field = in_struct
+                .fields
+                .iter()
+                .find(|field| field.name == name)
+                .expect("the field");
             if (field.nullable.low..=field.nullable.high).contains(&version) {
                 " that is allowed"
             } else if field.nullable.is_empty() {
@@ -159,18 +194,26 @@ struct Compare {
 
 impl MessageVisitor for Compare {
     fn visit<M: Message>(&mut self) {
-        let definition = self.definitions.remove(M::NAME).expect("every message has a definition");
+        let definition = self
+            .definitions
+            .remove(M::NAME)
+            .expect("every message has a definition");
         let is_request = match definition.role.as_str() {
             "request" => true,
             "response" => false,
             _ => return,
         };
-        let Some(key) = definition.key.and_then(ApiKey::from_wire) else { return };
+        let Some(key) = definition.key.and_then(ApiKey::from_wire) else {
+            return;
+        };
         if self.only.as_ref().is_some_and(|only| M::NAME != *only) {
             return;
         }
         let Ok(their_key) = TheirKey::try_from(key.code()) else {
-            assert!(THEY_LACK.contains(&key.name()), "{key} is missing in kafka-protocol");
+            assert!(
+                THEY_LACK.contains(&key.name()),
+                "{key} is missing in kafka-protocol"
+            );
             self.not_compared += M::VERSIONS.count();
             return;
         };
@@ -186,8 +229,10 @@ impl MessageVisitor for Compare {
 
             self.versions += 1;
             for round in 0..self.rounds {
-                let seed =
-                    round << 32 ^ (key.code() as u64) << 16 ^ (version as u64) << 1 ^ u64::from(is_request);
+                let seed = round << 32
+                    ^ (key.code() as u64) << 16
+                    ^ (version as u64) << 1
+                    ^ u64::from(is_request);
                 let mut random = Random::new(seed);
                 let mut bytes = random_bytes(&mut random, &definition, version);
 
@@ -197,7 +242,11 @@ impl MessageVisitor for Compare {
                     mutate(&mut random, &mut bytes);
                 }
 
-                let input = Input { bytes: Bytes::from(bytes), version, is_valid };
+                let input = Input {
+                    bytes: Bytes::from(bytes),
+                    version,
+                    is_valid,
+                };
                 self.compare::<M>(&input, &definition, their_key, is_request);
             }
         }
@@ -212,14 +261,24 @@ impl Compare {
         key: TheirKey,
         is_request: bool,
     ) {
-        let Input { bytes, version, is_valid } = input;
+        let Input {
+            bytes,
+            version,
+            is_valid,
+        } = input;
         let (mine, my_rest) = ours::<M>(bytes, *version, definition);
         let (other, their_rest) = theirs(key, is_request, bytes.clone(), *version);
         let (what, ours, theirs) = match (&mine, &other) {
             (Ok(a), Ok(b)) if a == b && my_rest == their_rest => return self.agreed_accept += 1,
-            (Ok(a), Ok(b)) if a == b && my_rest == their_rest + HUGE_TAG => return self.agreed_accept += 1,
+            (Ok(a), Ok(b)) if a == b && my_rest == their_rest + HUGE_TAG => {
+                return self.agreed_accept += 1;
+            }
             (Ok(_), Ok(_)) => {
-                let ours = if my_rest >= HUGE_TAG { "holds a tag beyond 31 bits" } else { "" };
+                let ours = if my_rest >= HUGE_TAG {
+                    "holds a tag beyond 31 bits"
+                } else {
+                    ""
+                };
                 ("both write, differently", ours.to_owned(), String::new())
             }
             (Err(_), Err(_)) => return self.agreed_refuse += 1,
@@ -228,17 +287,31 @@ impl Compare {
         };
 
         let place = || {
-            format!("{} version {version}: {bytes:02x?}\nours   {mine:02x?}\ntheirs {other:02x?}", M::NAME)
+            format!(
+                "{} version {version}: {bytes:02x?}\nours   {mine:02x?}\ntheirs {other:02x?}",
+                M::NAME
+            )
         };
         let is_valid = *is_valid;
-        self.table.explain(&Disagreement { what, message: M::NAME, ours, theirs, is_valid }, place);
+        self.table.explain(
+            &Disagreement {
+                what,
+                message: M::NAME,
+                ours,
+                theirs,
+                is_valid,
+            },
+            place,
+        );
     }
 }
 
 #[test]
 fn every_disagreement_with_kafka_protocol_is_explained() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let rounds = std::env::var("MILENA_DIFFERENTIAL_ROUNDS").ok().and_then(|text| text.parse().ok());
+    let rounds = std::env::var("MILENA_DIFFERENTIAL_ROUNDS")
+        .ok()
+        .and_then(|text| text.parse().ok());
     let mut compare = Compare {
         definitions: definitions(),
         table: Table::read(&root.join("tests/disagreements.toml")),
@@ -253,8 +326,8 @@ fn every_disagreement_with_kafka_protocol_is_explained() {
     milena_wire::every_message(&mut compare);
 
     println!(
-        "{} messages at {} versions ({} versions only in Milena): {} inputs accepted and written identically by both, {} refused by \
-         both",
+        "{} messages at {} versions ({} versions only in Milena): {} inputs accepted and written \
+         identically by both, {} refused by both",
         compare.messages,
         compare.versions,
         compare.not_compared,
@@ -263,8 +336,13 @@ fn every_disagreement_with_kafka_protocol_is_explained() {
     );
 
     let vacuous = compare.agreed_accept < 100 || compare.agreed_refuse < 100;
-    assert!(compare.only.is_some() || !vacuous, "too little was compared");
+    assert!(
+        compare.only.is_some() || !vacuous,
+        "too little was compared"
+    );
 
     // with fewer inputs, some rows may not be needed
-    compare.table.finish(compare.only.is_none() && compare.rounds >= ROUNDS);
+    compare
+        .table
+        .finish(compare.only.is_none() && compare.rounds >= ROUNDS);
 }

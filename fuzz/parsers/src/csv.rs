@@ -12,21 +12,29 @@ pub fn run(input: &[u8]) {
         read_file(input, units, false);
     }
 
-    let Ok(text) = str::from_utf8(input) else { return };
+    let Ok(text) = str::from_utf8(input) else {
+        return;
+    };
     let fields = Vec::from_iter(text.split('|'));
     for separator in SEPARATORS {
         for spaces in [Spaces::Keep, Spaces::Trim] {
             assert!(csv::rows(text, separator, spaces).all(|row| !row.fields.is_empty()));
         }
 
-        let written =
-            write(&fields, separator, |field, index| csv::commons_csv_quotes(field, separator, index == 0));
-        assert_eq!(csv::first_row(&written, separator, Spaces::Keep).fields, fields);
+        let written = write(&fields, separator, |field, index| {
+            csv::commons_csv_quotes(field, separator, index == 0)
+        });
+        assert_eq!(
+            csv::first_row(&written, separator, Spaces::Keep).fields,
+            fields
+        );
     }
 
     // A cursor gives every line break in a field as LF.
     let written = write(&fields, ',', |field, _| csv::has_any_separator(field));
-    let expected = fields.iter().map(|field| field.replace("\r\n", "\n").replace('\r', "\n"));
+    let expected = fields
+        .iter()
+        .map(|field| field.replace("\r\n", "\n").replace('\r', "\n"));
     let mut cursor = Cursor::new(written.as_bytes(), Utf8, true);
     assert_eq!(cursor.row(b',', false, usize::MAX), Ok(expected.collect()));
     assert_eq!(cursor.at, written.len());
@@ -41,7 +49,10 @@ fn read_file(input: &[u8], units: Units, is_final: bool) {
         if cursor.row(b',', true, FIELDS_MAX) == Err(Stop::Incomplete) {
             return;
         }
-        assert!(start < cursor.at && cursor.at <= input.len(), "a row, even a bad one, moves the cursor");
+        assert!(
+            start < cursor.at && cursor.at <= input.len(),
+            "a row, even a bad one, moves the cursor"
+        );
     }
 }
 
@@ -66,6 +77,10 @@ impl Charset for Ascii {
     }
 
     fn decode(self, bytes: &[u8]) -> Result<String, String> {
-        if bytes.is_ascii() { Utf8.decode(bytes) } else { Err("it is not ASCII".to_owned()) }
+        if bytes.is_ascii() {
+            Utf8.decode(bytes)
+        } else {
+            Err("it is not ASCII".to_owned())
+        }
     }
 }

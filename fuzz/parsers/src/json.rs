@@ -5,7 +5,12 @@ use serde_json::Value;
 
 /// The limit of `serde_json`.
 const DEPTH_MAX: usize = 127;
-const SYNTAXES: [Syntax; 4] = [Syntax::Standard, Syntax::Comments, Syntax::Lenient, Syntax::Unchecked];
+const SYNTAXES: [Syntax; 4] = [
+    Syntax::Standard,
+    Syntax::Comments,
+    Syntax::Lenient,
+    Syntax::Unchecked,
+];
 
 pub fn run(input: &[u8]) {
     let Ok(text) = str::from_utf8(input) else {
@@ -19,7 +24,10 @@ pub fn run(input: &[u8]) {
     match (&standard, serde_json::from_str::<Value>(text)) {
         (Ok(ours), Ok(theirs)) => assert_eq!(to_value(ours), theirs),
         // We keep the digits of a number that is too large for a double.
-        (Ok(_), Err(error)) => assert!(error.to_string().starts_with("number out of range"), "{error}"),
+        (Ok(_), Err(error)) => assert!(
+            error.to_string().starts_with("number out of range"),
+            "{error}"
+        ),
         (Err(error), Ok(_)) => panic!("only serde_json accepts it: {error:?}"),
         (Err(_), Err(_)) => {}
     }
@@ -38,7 +46,11 @@ pub fn run(input: &[u8]) {
 
         if let Ok(json) = parsed {
             for written in [json.to_string(), json.to_text()] {
-                assert_eq!(Json::parse(&written, syntax, DEPTH_MAX).as_ref(), Ok(&json), "{syntax:?}");
+                assert_eq!(
+                    Json::parse(&written, syntax, DEPTH_MAX).as_ref(),
+                    Ok(&json),
+                    "{syntax:?}"
+                );
             }
         }
     }
@@ -46,7 +58,11 @@ pub fn run(input: &[u8]) {
     for escapes in [Escapes::Required, Escapes::Surrogates, Escapes::Controls] {
         let mut quoted = String::new();
         push_string(text, escapes, &mut quoted);
-        assert_eq!(serde_json::from_str::<String>(&quoted).unwrap(), text, "{escapes:?}");
+        assert_eq!(
+            serde_json::from_str::<String>(&quoted).unwrap(),
+            text,
+            "{escapes:?}"
+        );
     }
 }
 
@@ -63,6 +79,9 @@ fn to_value(json: &Json) -> Value {
         Json::Number(digits) => serde_json::from_str(digits).unwrap(),
         Json::String(text) => Value::from(&**text),
         Json::Array(items) => items.iter().map(to_value).collect(),
-        Json::Object(members) => members.iter().map(|(key, value)| (&**key, to_value(value))).collect(),
+        Json::Object(members) => members
+            .iter()
+            .map(|(key, value)| (&**key, to_value(value)))
+            .collect(),
     }
 }

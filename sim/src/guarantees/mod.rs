@@ -1,6 +1,6 @@
-//! The list of guarantees, which oracles and `docs/simulate/guarantees.md` refer to by id. A guarantee is
-//! checked by oracles, or by the tests of the crate that decides it. An id is never used for
-//! another guarantee.
+//! The list of guarantees, which oracles and `docs/simulate/guarantees.md` refer to by id. A
+//! guarantee is checked by oracles, or by the tests of the crate that decides it. An id is never
+//! used for another guarantee.
 
 pub mod page;
 
@@ -35,56 +35,76 @@ macro_rules! guarantees {
 }
 
 guarantees! {
-    "L1" runs "Offsets of a log rise without a gap, except where compaction removed records. Leader epochs never fall along a log",
+    "L1" runs "Offsets of a log rise without a gap, except where compaction removed records. \
+               Leader epochs never fall along a log",
     "L2" runs "Two replicas are equal byte for byte below both their high watermarks",
     "L3" runs "The leader has every committed record, and every record acknowledged with acks=all",
     "L4" runs "Every running member of ISR or ELR has every committed record",
     "L5" runs "The leader waits for every replica in the controller's ISR",
     "L6" runs "The high watermark never exceeds the log end, and never falls as clients see it",
-    "L7" runs "Consumers get no record above the high watermark, and with read_committed none above the last stable offset",
+    "L7" runs "Consumers get no record above the high watermark, and with read_committed none \
+               above the last stable offset",
     "L8" runs "No acknowledged record is lost",
     "L9" runs "Reading an offset again returns the same record, unless it was deleted or compacted",
     "L10" replica "A follower truncates its log only where leader epochs show a difference",
-    "L11" runs "A broker that is fenced or shutting down is in no ISR. Requests with an old leader epoch are fenced, as the tests of `milena-replica` check",
-    "L12" runs "ISR and ELR are disjoint sets of replicas. The leader is in the ISR, or the partition is marked as uncleanly elected",
+    "L11" runs "A broker that is fenced or shutting down is in no ISR. Requests with an old leader \
+                epoch are fenced, as the tests of `milena-replica` check",
+    "L12" runs "ISR and ELR are disjoint sets of replicas. The leader is in the ISR, or the \
+                partition is marked as uncleanly elected",
     "L13" runs "acks=all is never acknowledged with fewer than min.insync.replicas",
-    "L14" runs "Indexes, leader epochs and producer state are the same whether kept or rebuilt from the log",
-    "L15" runs "After a crash a log is a prefix of what was appended and has everything that was synced. Truncated records never return",
+    "L14" runs "Indexes, leader epochs and producer state are the same whether kept or rebuilt \
+                from the log",
+    "L15" runs "After a crash a log is a prefix of what was appended and has everything that was \
+                synced. Truncated records never return",
     "L16" runs "Compaction keeps the latest value of each key, the order, and the offsets",
     "L17" runs "The log start never falls, and retention deletes nothing above the high watermark",
     "L18" runs "Nothing of a deleted topic appears in a new topic with the same name",
     "C1" runs "A metadata epoch has at most one leader, on which all nodes agree",
     "C2" runs "Epoch and high watermark of the metadata quorum never fall, even after restarts",
-    "C3" runs "The metadata high watermark advances only once a record of the current epoch is on a majority",
+    "C3" runs "The metadata high watermark advances only once a record of the current epoch is on \
+               a majority",
     "C4" runs "All nodes have the same committed metadata records, and apply each once",
     "C5" runs "A snapshot equals the records that it replaces",
     "C6" quorum "Voters change one at a time, and are identified by directory id",
     "C7" quorum "A node that was cut off cannot depose a healthy leader",
     "C8" runs "A broker shows a prefix of the metadata log, so that created topics stay",
-    "C9" runs "A fenced broker leads no partition. A partition with an eligible replica has a leader",
-    "C10" runs "Each change of a partition raises its epoch by one, and an AlterPartition with an older epoch is refused",
+    "C9" runs "A fenced broker leads no partition. A partition with an eligible replica has a \
+               leader",
+    "C10" runs "Each change of a partition raises its epoch by one, and an AlterPartition with an \
+                older epoch is refused",
     "C11" runs "The same records give the same metadata image on every node",
     "C12" runs "Brokers register, are unfenced and get their partitions",
     "C13" runs "The voters in force on a node are those of the last voters record in its log",
     "C14" runs "A leader of the metadata quorum that no majority reaches resigns",
-    "G1" runs "Within one generation of a consumer group, each partition has one owner. With KIP-848 it has one at any time",
+    "G1" runs "Within one generation of a consumer group, each partition has one owner. With \
+               KIP-848 it has one at any time",
     "G2" runs "The target assignment of a group has each subscribed partition once",
-    "G3" runs "The epoch of a member never falls. It is at most the assignment epoch, and that is at most the group epoch",
-    "G4" runs "In a stable group all members have the group epoch and own their targets. An empty group has equal epochs",
-    "G5" runs "A commit with an old member epoch is refused for a partition that the member has given up since",
-    "G6" runs "An acknowledged commit of an offset is never lost, and never replaced by an older one",
+    "G3" runs "The epoch of a member never falls. It is at most the assignment epoch, and that is \
+               at most the group epoch",
+    "G4" runs "In a stable group all members have the group epoch and own their targets. An empty \
+               group has equal epochs",
+    "G5" runs "A commit with an old member epoch is refused for a partition that the member has \
+               given up since",
+    "G6" runs "An acknowledged commit of an offset is never lost, and never replaced by an older \
+               one",
     "G7" runs "A group that commits after processing processes every record at least once",
     "G8" runs "The polls of one consumer neither skip nor repeat records without a cause",
     "G10" runs "Once its members stop changing, a group becomes stable and reads to the end",
     "G11" runs "The state of a group coordinator is what the records of its partition add up to",
-    "I1" runs "A batch of an idempotent producer is in the log once and in sequence. A retry gets the offset of the original",
+    "I1" runs "A batch of an idempotent producer is in the log once and in sequence. A retry gets \
+               the offset of the original",
     "I3" runs "A producer id is never given out twice",
-    "X1" runs "Consumers with read_committed get all records of a transaction or none, and all of an acknowledged commit",
+    "X1" runs "Consumers with read_committed get all records of a transaction or none, and all of \
+               an acknowledged commit",
     "X2" runs "Consumers with read_committed get no record of an aborted or open transaction",
-    "X3" runs "The last stable offset never exceeds the high watermark, and never falls as ListOffsets reports it",
-    "X4" runs "With transaction.version 2, a late batch, EndTxn or marker never changes a later transaction",
-    "X7" runs "Every transaction ends, also while another one waits for a partition. The last stable offset reaches the high watermark",
-    "X8" runs "A group that commits its offsets in transactions processes every record exactly once",
+    "X3" runs "The last stable offset never exceeds the high watermark, and never falls as \
+               ListOffsets reports it",
+    "X4" runs "With transaction.version 2, a late batch, EndTxn or marker never changes a later \
+               transaction",
+    "X7" runs "Every transaction ends, also while another one waits for a partition. The last \
+               stable offset reaches the high watermark",
+    "X8" runs "A group that commits its offsets in transactions processes every record exactly \
+               once",
     "X9" runs "Records of one producer are in the order of sending, where Kafka promises it",
     "E6" runs "A run has none of the anomalies that Jepsen searches in Kafka",
     "D1" runs "By default a record is on disk before it is acknowledged",
@@ -92,7 +112,10 @@ guarantees! {
     "D3" runs "No client can stop a node or keep it from serving others",
     "D4" runs "Replies on a connection have the order of its requests",
     "D5" runs "A batch that Kafka rejects is rejected with the same error code",
-    "D6" runs "An acknowledged change of a topic's configuration is shown completely, until the next change",
-    "D7" runs "A search by time finds the first record that is not older, even if clocks were wrong",
-    "D8" runs "While a core of nodes is up and connected, records with acks=all, commits, rebalances and transactions end within a bound that follows from the faults",
+    "D6" runs "An acknowledged change of a topic's configuration is shown completely, until the \
+               next change",
+    "D7" runs "A search by time finds the first record that is not older, even if clocks were \
+               wrong",
+    "D8" runs "While a core of nodes is up and connected, records with acks=all, commits, \
+               rebalances and transactions end within a bound that follows from the faults",
 }

@@ -14,7 +14,8 @@ use crate::support::{Scratch, Starting, free_port, milena};
 /// A single broker on a port that the system chooses.
 const ALONE: &str =
     "process.roles=broker,controller\nnode.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\n";
-const ENV: &str = "config.providers=env\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n";
+const ENV: &str = "config.providers=env\n\
+    config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n";
 
 /// A directory in which nodes run with the same `server.properties`.
 struct Place(Scratch);
@@ -67,8 +68,8 @@ impl Place {
 #[test]
 fn keys_that_kafka_ignores_cause_a_warning_and_typing_errors_are_rejected() {
     let strange = "jmx.port=9101\nconfluent.license.topic.replication.factor=1\n\
-        cruise.control.metrics.reporter.bootstrap.servers=127.0.0.1:9092\nconfluent.balancer.enable=true\n  \
-        1,1           Top\n";
+        cruise.control.metrics.reporter.bootstrap.servers=127.0.0.1:9092\n\
+        confluent.balancer.enable=true\n  1,1           Top\n";
     let place = Place::new("unknown-keys", format!("{ALONE}log.dirs=data\n{strange}"));
     let (_, errors) = place.starts(&[]);
 
@@ -265,7 +266,8 @@ fn no_environment_variable_changes_the_directories_of_existing_data() {
 fn a_directory_of_an_older_kafka_gets_an_id_and_keeps_its_data() {
     let port = free_port();
     let voters = format!(
-        "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:{port}\ncontroller.quorum.voters=1@127.0.0.1:{port}\n"
+        "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:{port}\n\
+         controller.quorum.voters=1@127.0.0.1:{port}\n"
     );
     let place = Place::new(
         "no-directory-id",

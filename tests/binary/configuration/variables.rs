@@ -57,7 +57,8 @@ impl Container {
         let controller = free_port();
         let listener_name = listener.split_once(':').unwrap().0;
         let keys = format!(
-            "NODE_ID=1 PROCESS_ROLES=broker,controller LOG_DIRS=data CONTROLLER_LISTENER_NAMES=CONTROLLER
+            "NODE_ID=1 PROCESS_ROLES=broker,controller LOG_DIRS=data \
+                CONTROLLER_LISTENER_NAMES=CONTROLLER
              CONTROLLER_QUORUM_VOTERS=1@127.0.0.1:{controller} INTER_BROKER_LISTENER_NAME=INNER
              LISTENERS={listener_name}://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller},INNER://127.0.0.1:0
              LISTENER_SECURITY_PROTOCOL_MAP={listener},CONTROLLER:PLAINTEXT,INNER:PLAINTEXT"
@@ -137,7 +138,8 @@ impl Container {
 
 fn login(mechanism: &str, user: &str, password: &str) -> String {
     format!(
-        "security.protocol=SASL_PLAINTEXT sasl.mechanism={mechanism} sasl.username={user} sasl.password={password}"
+        "security.protocol=SASL_PLAINTEXT sasl.mechanism={mechanism} sasl.username={user} \
+         sasl.password={password}"
     )
 }
 
@@ -189,7 +191,8 @@ fn sasl_ssl_in_a_variable_names_that_listener() {
     let node = Container::new("bitnami-sasl-ssl", "KAFKA_CFG_", "SASL_SSL:SASL_SSL");
     node.write("jaas.conf", ANN);
     let _server = node.start(&format!(
-        "{STORES} {JAAS_FILE} SASL_ENABLED_MECHANISMS=PLAIN LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required"
+        "{STORES} {JAAS_FILE} SASL_ENABLED_MECHANISMS=PLAIN \
+         LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required"
     ));
 
     let with_tls = |login: String| format!("{login} {TLS} security.protocol=SASL_SSL");
@@ -257,8 +260,10 @@ fn bitnamis_users_log_in_with_plain_and_scram() {
     let server = node.start(
         "LISTENER_SECURITY_PROTOCOL_MAP=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INNER:SASL_PLAINTEXT
          SASL_MECHANISM_INTER_BROKER_PROTOCOL=SCRAM-SHA-512 SASL_MECHANISM_CONTROLLER_PROTOCOL=PLAIN
-         KAFKA_CLIENT_LISTENER_NAME=CLIENT KAFKA_CLIENT_USERS=ann,bo KAFKA_CLIENT_PASSWORDS_FILE=passwords
-         KAFKA_INTER_BROKER_USER=broker KAFKA_INTER_BROKER_PASSWORD=broker-pw KAFKA_CONTROLLER_PASSWORD=quorum-pw
+         KAFKA_CLIENT_LISTENER_NAME=CLIENT KAFKA_CLIENT_USERS=ann,bo \
+             KAFKA_CLIENT_PASSWORDS_FILE=passwords
+         KAFKA_INTER_BROKER_USER=broker KAFKA_INTER_BROKER_PASSWORD=broker-pw \
+             KAFKA_CONTROLLER_PASSWORD=quorum-pw
          KAFKA_CLUSTER_ID=5L6g3nShT-eMCtK--X86sw",
     );
 
@@ -326,7 +331,8 @@ fn bitnamis_initial_controllers_become_the_voters() {
     let directory = "JEXY6aqzQY-32P5TStzaFg";
     let _server = node.start(&format!(
         "CONTROLLER_QUORUM_VOTERS= CONTROLLER_QUORUM_BOOTSTRAP_SERVERS={controller}
-         KAFKA_KRAFT_CLUSTER_ID=5L6g3nShT-eMCtK--X86sw KAFKA_INITIAL_CONTROLLERS=1@{controller}:{directory}"
+         KAFKA_KRAFT_CLUSTER_ID=5L6g3nShT-eMCtK--X86sw \
+             KAFKA_INITIAL_CONTROLLERS=1@{controller}:{directory}"
     ));
 
     let properties = fs::read_to_string(node.folder().join("data/meta.properties")).unwrap();

@@ -173,12 +173,16 @@ fn directory_sink(directory: &str) -> Value {
 #[test]
 fn no_connector_names_a_secret_of_the_node() {
     let node = format!(
-        "listeners=PLAINTEXT://127.0.0.1:0\nhttp.listeners=connect://127.0.0.1:0,sql://127.0.0.1:0\n{PROVIDERS}\
-         milena.sql.config=sql.properties\nmetadata.log.dir=metadata\nmilena.audit.log=audit.log\n\
+        "listeners=PLAINTEXT://127.0.0.1:0\n\
+         http.listeners=connect://127.0.0.1:0,sql://127.0.0.1:0\n\
+         {PROVIDERS}milena.sql.config=sql.properties\nmetadata.log.dir=metadata\n\
+         milena.audit.log=audit.log\n\
          java.security.auth.login.config=jaas.conf\nssl.keystore.location=node.p12\n\
-         ssl.keystore.password=${{file:provided.properties:password}}\nssl.key.password=${{env:KEY_PASSWORD}}\n"
+         ssl.keystore.password=${{file:provided.properties:password}}\n\
+         ssl.key.password=${{env:KEY_PASSWORD}}\n"
     );
-    let worker = "producer.ssl.keystore.location=worker.p12\nproducer.ssl.key.password=${dir:mounted:key}\n\
+    let worker = "producer.ssl.keystore.location=worker.p12\n\
+        producer.ssl.key.password=${dir:mounted:key}\n\
         consumer.ssl.key.password=${env:WORKER_PASSWORD}\n";
     let folder = Folder::new("own-secrets", &node, worker);
     folder.write(
@@ -463,7 +467,8 @@ fn without_an_authorizer_a_secured_node_allows_only_listed_paths() {
 fn a_standalone_worker_asks_whether_its_cluster_has_an_authorizer() {
     let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
         super.users=User:ann\n";
-    let login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password=pw\n";
+    let login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=ann\n\
+        sasl.password=pw\n";
 
     for acls in ["", authorizer] {
         let folder = Folder::new("standalone-paths", &format!("{SASL}{acls}"), login);
@@ -489,10 +494,13 @@ fn a_standalone_worker_asks_whether_its_cluster_has_an_authorizer() {
 
 #[test]
 fn a_store_from_the_dynamic_configuration_is_protected() {
-    let node = "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\ninter.broker.listener.name=PLAINTEXT\n\
-        ssl.keystore.type=PEM\nssl.keystore.location=keys/first.pem\nmilena.connect.allowed.paths=keys\n";
+    let node = "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\n\
+        inter.broker.listener.name=PLAINTEXT\n\
+        ssl.keystore.type=PEM\nssl.keystore.location=keys/first.pem\n\
+        milena.connect.allowed.paths=keys\n";
     let folder = Folder::new("dynamic-store", &format!("{node}{CONNECT}"), "");
-    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost -keyout -";
+    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj \
+        /CN=localhost -keyout -";
     let made = foreign("openssl", "openssl")
         .args(request.split(' '))
         .output()

@@ -31,7 +31,10 @@ fn start(folder: &Path) -> Server {
     let provider = "org.apache.kafka.common.config.provider.DirectoryConfigProvider";
     fs::write(
         &file,
-        format!("offset.storage.partitions=2\nconfig.providers=dir\nconfig.providers.dir.class={provider}"),
+        format!(
+            "offset.storage.partitions=2\nconfig.providers=dir\n\
+             config.providers.dir.class={provider}"
+        ),
     )
     .unwrap();
 
@@ -64,8 +67,14 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
 
     write("hidden", write("in.txt", "1\nnot JSON\n2\n".to_owned()));
     let file = format!("${{dir:{}:hidden}}", path(""));
-    let config = json!({ "connector.class": "FileStreamSource", "file": file, "topic": "lines", "value.converter": "StringConverter",
-        "topic.creation.default.partitions": 1, "topic.creation.default.replication.factor": 1 });
+    let config = json!({
+        "connector.class": "FileStreamSource",
+        "file": file,
+        "topic": "lines",
+        "value.converter": "StringConverter",
+        "topic.creation.default.partitions": 1,
+        "topic.creation.default.replication.factor": 1,
+    });
     let source = write(
         "in.json",
         json!({ "name": "in", "config": config }).to_string(),
@@ -102,7 +111,8 @@ fn lines_go_through_a_topic_and_bad_ones_to_dead_letters() {
     });
 
     let sink = format!(
-        "name=out\r\nconnector.class=FileStreamSink\r\ntopics=lines\r\nfile={}\r\nvalue.converter=JsonConverter\r\n\
+        "name=out\r\nconnector.class=FileStreamSink\r\ntopics=lines\r\nfile={}\r\n\
+         value.converter=JsonConverter\r\n\
          value.converter.schemas.enable=false\r\n",
         path("out.txt")
     );

@@ -42,12 +42,19 @@ fn patterns_select_and_rename_topics_as_in_java() {
     for name in ["tmp", "skipped", "kept"] {
         fs::write(path(name), format!("{name}\n")).unwrap();
         let config = json!({
-            "connector.class": "FileStreamSource", "file": path(name), "topic": format!("in.{name}"),
-            "topic.creation.default.partitions": 1, "topic.creation.default.replication.factor": 1,
-            "transforms": "route", "transforms.route.type": "org.apache.kafka.connect.transforms.RegexRouter",
-            "transforms.route.regex": r"\Qin.\E(?<name>\p{Lower}++)", "transforms.route.replacement": "log.${name}",
-            "transforms.route.predicate": "single", "predicates": "single",
-            "predicates.single.type": "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
+            "connector.class": "FileStreamSource",
+            "file": path(name),
+            "topic": format!("in.{name}"),
+            "topic.creation.default.partitions": 1,
+            "topic.creation.default.replication.factor": 1,
+            "transforms": "route",
+            "transforms.route.type": "org.apache.kafka.connect.transforms.RegexRouter",
+            "transforms.route.regex": r"\Qin.\E(?<name>\p{Lower}++)",
+            "transforms.route.replacement": "log.${name}",
+            "transforms.route.predicate": "single",
+            "predicates": "single",
+            "predicates.single.type":
+                "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
             "predicates.single.pattern": r"(?!.*(.)\1).*",
         });
         create(name, config);
@@ -60,7 +67,13 @@ fn patterns_select_and_rename_topics_as_in_java() {
             .then_some(())
     });
 
-    let sink = |pattern| json!({ "connector.class": "FileStreamSink", "file": path("out"), "topics.regex": pattern });
+    let sink = |pattern| {
+        json!({
+            "connector.class": "FileStreamSink",
+            "file": path("out"),
+            "topics.regex": pattern,
+        })
+    };
     create("out", sink(r"\Qlog.\E(?!tmp).*"));
     let written = wait_for("a line", || {
         fs::read_to_string(path("out"))

@@ -8,8 +8,8 @@ use crate::support::cluster::wait_for;
 use crate::support::{ANY_PORT, Scratch, Server, free_port};
 
 const IDLE_KEY: &str = "value.converter.replace.null.with.default";
-const WARNING: &str = "`value.converter.replace.null.with.default` has no effect: it counts only if the same \
-    configuration sets `value.converter`";
+const WARNING: &str = "`value.converter.replace.null.with.default` has no effect: it counts only \
+    if the same configuration sets `value.converter`";
 
 /// A node with Connect, and the address of its API.
 fn start(scratch: &Scratch) -> (Server, String) {
@@ -98,8 +98,8 @@ fn sql_passes_on_the_warnings_of_a_new_connector() {
         .to_owned();
 
     let statement = format!(
-        "CREATE SINK CONNECTOR lines WITH ('connector.class'='FileStreamSink', 'topics'='t', 'file'='{}', \
-         '{IDLE_KEY}'='false');",
+        "CREATE SINK CONNECTOR lines WITH ('connector.class'='FileStreamSink', 'topics'='t', \
+         'file'='{}', '{IDLE_KEY}'='false');",
         scratch.path().join("out").display()
     );
     let said = run(&["sql", "-s", &sql, &statement]).unwrap();

@@ -116,8 +116,9 @@ fn schemas_guard_a_topic_and_survive_kills() {
 
     let parent = format!("\nPPid:\t{}\n", server.pid());
     let mut processes = std::fs::read_dir("/proc").unwrap().flatten();
-    let child = processes.find(|one| {
-        std::fs::read_to_string(one.path().join("status")).is_ok_and(|text| text.contains(&parent))
+    let child = processes.find(|process| {
+        std::fs::read_to_string(process.path().join("status"))
+            .is_ok_and(|text| text.contains(&parent))
     });
     kill(
         child

@@ -72,7 +72,8 @@ fn write_files(folder: &Path) -> u16 {
          security.inter.broker.protocol=SASL_SSL
          sasl.enabled.mechanisms=SCRAM-SHA-512
          listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=\\
-             org.apache.kafka.common.security.scram.ScramLoginModule required username=admin password=\"admin-pw\";
+             org.apache.kafka.common.security.scram.ScramLoginModule required username=admin \
+                 password=\"admin-pw\";
          ssl.keystore.location=node.pem
          ssl.truststore.location=ca.crt
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer

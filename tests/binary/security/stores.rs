@@ -47,7 +47,8 @@ fn jks_stores_work_on_both_sides_and_refusals_are_logged_with_their_cause() {
 
     let call = |settings: &str, line: &str| {
         let addresses = format!(
-            "security.protocol=SSL\nbootstrap.servers=localhost:{port}\nschema.registry.url=https://localhost:{registry}"
+            "security.protocol=SSL\nbootstrap.servers=localhost:{port}\n\
+             schema.registry.url=https://localhost:{registry}"
         );
         fs::write(folder.join("client"), format!("{settings}\n{addresses}")).unwrap();
 

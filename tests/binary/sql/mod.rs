@@ -74,7 +74,8 @@ fn topics_answer_queries_and_persistent_queries_survive_a_restart() {
         (node, url)
     };
     let (node, url) = start();
-    let orders = "{\"status\":\"paid\",\"amount\":5}\n{\"status\":\"=open\",\"amount\":1}\n{\"status\":\"paid\",\"amount\":2}\n";
+    let orders = "{\"status\":\"paid\",\"amount\":5}\n{\"status\":\"=open\",\"amount\":1}\n\
+        {\"status\":\"paid\",\"amount\":2}\n";
     run(
         &[
             "topic",
@@ -89,14 +90,16 @@ fn topics_answer_queries_and_persistent_queries_survive_a_restart() {
     )
     .unwrap();
     run(&["produce", "Orders", "-b", &node.address], orders).unwrap();
-    let query = "SELECT status, SUM(amount) AS total FROM orders WHERE ROWTIME > '2020-01-01' GROUP BY status";
+    let query = "SELECT status, SUM(amount) AS total FROM orders WHERE ROWTIME > '2020-01-01' \
+        GROUP BY status";
     assert_eq!(
         run(&["sql", query, "--format", "csv", "-b", &node.address], "").unwrap(),
         "status,total\n'=open,1\npaid,7\n"
     );
 
     let script = "SET 'auto.offset.reset'='earliest';
-        CREATE STREAM orders (status STRING, amount INT) WITH (kafka_topic='Orders', value_format='JSON');
+        CREATE STREAM orders (status STRING, amount INT) WITH (kafka_topic='Orders', \
+            value_format='JSON');
         CREATE TABLE totals AS SELECT status, SUM(amount) AS total FROM orders GROUP BY status;
         SELECT status FROM totals WHERE total = 7 EMIT CHANGES LIMIT 1;
         DROP STREAM order_s;";
@@ -128,7 +131,7 @@ fn topics_answer_queries_and_persistent_queries_survive_a_restart() {
     };
     assert_eq!(
         wait_for("a new total", || Some(total())
-            .filter(|it| it != "{\"TOTAL\":7}\n")),
+            .filter(|printed| printed != "{\"TOTAL\":7}\n")),
         "{\"TOTAL\":17}\n"
     );
 }

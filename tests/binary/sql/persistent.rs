@@ -327,7 +327,8 @@ fn other_joins_find_all_partners_in_a_backlog() {
            LEFT JOIN customers c ON o.customer = c.id LEFT JOIN shops s ON c.shop = s.id;
          CREATE STREAM paid AS SELECT o.id AS id, p.id AS payment FROM orders o
            LEFT JOIN payments p WITHIN 1 SECOND GRACE PERIOD 1 SECOND ON o.id = p.paid;
-         CREATE TABLE located AS SELECT c.id AS id, version, s.id AS shop FROM customers c JOIN shops s ON c.shop = s.id;",
+         CREATE TABLE located AS SELECT c.id AS id, version, s.id AS shop FROM customers c JOIN \
+             shops s ON c.shop = s.id;",
     );
 
     let expected = Vec::from_iter((0..STEPS).map(|step| format!("o{step},{step},{step}")));
@@ -357,7 +358,8 @@ fn a_join_waits_for_a_repartitioned_table_and_for_the_query_that_fills_one() {
     node.sql(
         "CREATE TABLE customers (k STRUCT<id INT> PRIMARY KEY, name STRING)
            WITH (kafka_topic='customers', format='JSON', partitions=1);
-         CREATE STREAM orders (customer INT) WITH (kafka_topic='orders', format='JSON', partitions=1);",
+         CREATE STREAM orders (customer INT) WITH (kafka_topic='orders', format='JSON', \
+             partitions=1);",
     );
     node.produce(
         "customers",
@@ -467,7 +469,8 @@ fn a_record_that_state_cannot_take_leaves_the_state_usable() {
     );
 
     let push = "SET 'auto.offset.reset'='earliest';
-                SELECT COUNT(*) FROM events WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY k EMIT CHANGES LIMIT 2";
+                SELECT COUNT(*) FROM events WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY k EMIT CHANGES \
+                    LIMIT 2";
     assert_eq!(node.sql(push), ["1", "2"]);
 
     // only the groups by name go through a repartition topic
@@ -475,7 +478,8 @@ fn a_record_that_state_cannot_take_leaves_the_state_usable() {
         for key in ["k", "name"] {
             node.sql(&format!(
                 "SET 'processing.guarantee'='{guarantee}'; SET 'max.request.size'='2500';
-                 CREATE TABLE {key}_{guarantee} AS SELECT {key}, COUNT(*) AS n, COLLECT_LIST(text) AS texts FROM events
+                 CREATE TABLE {key}_{guarantee} AS SELECT {key}, COUNT(*) AS n, COLLECT_LIST(text) \
+                     AS texts FROM events
                    WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY {key};"
             ));
         }
@@ -502,7 +506,8 @@ fn a_record_that_state_cannot_take_leaves_the_state_usable() {
 fn a_query_goes_on_when_its_topic_gets_a_lower_limit() {
     let node = Node::start("sql-lower-limit");
     node.sql(
-        "CREATE STREAM events (id INT, text STRING) WITH (kafka_topic='events', value_format='JSON', partitions=1);
+        "CREATE STREAM events (id INT, text STRING) WITH (kafka_topic='events', \
+            value_format='JSON', partitions=1);
          CREATE STREAM copies WITH (kafka_topic='copies') AS SELECT * FROM events;
          INSERT INTO events VALUES (1, '');",
     );
@@ -577,7 +582,8 @@ fn without_describe_configs_a_query_skips_only_what_the_broker_has_objected_to()
         );
     }
     node.sql(
-        "CREATE STREAM events (k STRING KEY, id INT) WITH (kafka_topic='events', value_format='JSON', partitions=1);
+        "CREATE STREAM events (k STRING KEY, id INT) WITH (kafka_topic='events', \
+            value_format='JSON', partitions=1);
          INSERT INTO events (id) VALUES (1);
          CREATE STREAM compacted WITH (kafka_topic='compacted') AS SELECT * FROM events;
          CREATE STREAM validated WITH (kafka_topic='validated') AS SELECT * FROM events;",

@@ -110,7 +110,8 @@ fn a_plain_topic_has_the_same_groups_when_it_is_followed_and_is_not_joined() {
     );
 
     for statement in [
-        "SELECT * FROM guests g JOIN visits v WITHIN 1 HOUR ON g.room = v.room EMIT CHANGES LIMIT 1",
+        "SELECT * FROM guests g JOIN visits v WITHIN 1 HOUR ON g.room = v.room EMIT CHANGES LIMIT \
+         1",
         "CREATE STREAM copy AS SELECT * FROM guests",
     ] {
         let problem = node.sql(statement).unwrap_err();
@@ -166,7 +167,9 @@ fn assertions_that_still_wait_do_not_keep_out_a_new_one() {
     }
 
     let mut answered = wait_for("an answer", || {
-        connections.iter().find(|one| one.peek(&mut [0]).is_ok())
+        connections
+            .iter()
+            .find(|connection| connection.peek(&mut [0]).is_ok())
     });
     let mut answer = String::new();
     answered.set_nonblocking(false).unwrap();
@@ -227,7 +230,8 @@ fn a_harmless_property_gives_a_warning_and_others_are_refused() {
     }
 }
 
-const ORDERS: &str = "CREATE STREAM orders (status STRING, amount INT) WITH (kafka_topic='orders', value_format='JSON', partitions=1);";
+const ORDERS: &str = "CREATE STREAM orders (status STRING, amount INT) WITH (kafka_topic='orders', \
+    value_format='JSON', partitions=1);";
 const TOTALS: &str =
     "CREATE TABLE totals AS SELECT status, SUM(amount) AS total FROM orders GROUP BY status;";
 
@@ -264,7 +268,8 @@ fn the_state_lies_beside_the_log_directory_and_is_restored_there() {
 #[test]
 fn a_queries_file_goes_on_after_a_restart_and_follows_its_edits() {
     const COPIES: &str =
-        "CREATE STREAM copies (amount INT) WITH (kafka_topic='copies', value_format='JSON', partitions=1);
+        "CREATE STREAM copies (amount INT) WITH (kafka_topic='copies', value_format='JSON', \
+            partitions=1);
         INSERT INTO copies SELECT amount FROM orders;";
     const LARGE: &str = "CREATE STREAM large AS SELECT amount FROM orders WHERE amount > 1;";
 

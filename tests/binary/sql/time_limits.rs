@@ -108,7 +108,10 @@ impl SqlNode {
     }
 
     fn query(&self, query: &str, timeout_ms: u32) -> TcpStream {
-        let properties = json!({ "milena.sql.query.timeout.ms": timeout_ms.to_string(), "auto.offset.reset": "earliest" });
+        let properties = json!({
+            "milena.sql.query.timeout.ms": timeout_ms.to_string(),
+            "auto.offset.reset": "earliest",
+        });
         self.post(
             "/query",
             json!({ "ksql": query, "streamsProperties": properties })
@@ -148,7 +151,8 @@ fn the_time_limit_holds_inside_every_kind_of_function() {
         ),
         (LAMBDA, 2000),
         (
-            "ARRAY_LENGTH(TRANSFORM(GENERATE_SERIES(n, 20000), x => CAST(x AS DECIMAL(400, 390)) / 7))",
+            "ARRAY_LENGTH(TRANSFORM(GENERATE_SERIES(n, 20000), x => CAST(x AS DECIMAL(400, 390)) / \
+             7))",
             2000,
         ),
     ] {
@@ -201,7 +205,8 @@ fn queries_that_compute_do_not_hold_up_others() {
     let mut running = Vec::new();
     for number in 0..threads {
         sql.statements(&format!(
-            "SET 'auto.offset.reset'='earliest'; CREATE STREAM slow{number} AS SELECT {columns} FROM t;"
+            "SET 'auto.offset.reset'='earliest'; CREATE STREAM slow{number} AS SELECT {columns} \
+             FROM t;"
         ));
         let mut push =
             BufReader::new(sql.query(&format!("SELECT {columns} FROM t EMIT CHANGES;"), 50_000));

@@ -233,7 +233,8 @@ impl Node {
         {
             for (mechanism, iterations) in passwords {
                 lines.push(format!(
-                    "SCRAM credential configs for user-principal '{user}' are {}=iterations={iterations}",
+                    "SCRAM credential configs for user-principal '{user}' are \
+                     {}=iterations={iterations}",
                     mechanism.name()
                 ));
             }

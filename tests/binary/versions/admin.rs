@@ -296,7 +296,7 @@ async fn list_config_resources(client: &RpcClient, version: i16) {
     let names: Vec<_> = all
         .config_resources
         .iter()
-        .map(|one| (one.resource_type, one.resource_name.as_str()))
+        .map(|resource| (resource.resource_type, resource.resource_name.as_str()))
         .collect();
 
     // version 0 lists client metrics only
@@ -337,7 +337,7 @@ async fn describe_producers(client: &RpcClient, version: i16) {
         .iter()
         .flat_map(|topic| &topic.partitions)
         .collect();
-    let codes: Vec<i16> = answers.iter().map(|one| one.error_code).collect();
+    let codes: Vec<i16> = answers.iter().map(|answer| answer.error_code).collect();
     assert_eq!(
         codes,
         [0, ErrorCode::UnknownTopicOrPartition.code()],

@@ -275,7 +275,7 @@ async fn update_features(client: &RpcClient, version: i16) {
             reply
                 .results
                 .iter()
-                .all(|one| one.error_code == reply.error_code)
+                .all(|result| result.error_code == reply.error_code)
         );
         reply.error_code
     };

@@ -317,7 +317,13 @@ impl Member<'_> {
             reply
                 .coordinators
                 .iter()
-                .map(|one| (one.error_code, one.node_id, one.port))
+                .map(|coordinator| {
+                    (
+                        coordinator.error_code,
+                        coordinator.node_id,
+                        coordinator.port,
+                    )
+                })
                 .collect()
         } else {
             vec![(reply.error_code, reply.node_id, reply.port)]
@@ -568,11 +574,11 @@ impl Member<'_> {
         if !is_batched {
             let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
             return partitions
-                .map(|one| {
+                .map(|partition| {
                     (
-                        one.partition_index,
-                        one.committed_offset,
-                        text(&one.metadata),
+                        partition.partition_index,
+                        partition.committed_offset,
+                        text(&partition.metadata),
                     )
                 })
                 .collect();
@@ -589,11 +595,11 @@ impl Member<'_> {
 
         let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
         partitions
-            .map(|one| {
+            .map(|partition| {
                 (
-                    one.partition_index,
-                    one.committed_offset,
-                    text(&one.metadata),
+                    partition.partition_index,
+                    partition.committed_offset,
+                    text(&partition.metadata),
                 )
             })
             .collect()
@@ -718,7 +724,7 @@ impl Member<'_> {
         assert_eq!(reply.error_code, 0, "LeaveGroup version {version}");
         assert!(
             reply.members.len() == usize::from(version >= 3)
-                && reply.members.iter().all(|one| one.error_code == 0)
+                && reply.members.iter().all(|member| member.error_code == 0)
         );
     }
 

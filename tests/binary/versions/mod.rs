@@ -846,7 +846,7 @@ fn every_version_of_describe_and_incremental_alter_configs() {
             let answers: Vec<(i16, usize)> = reply
                 .results
                 .iter()
-                .map(|one| (one.error_code, one.configs.len()))
+                .map(|result| (result.error_code, result.configs.len()))
                 .collect();
             let expected = [(0, 1), (0, 37), (3, 0), (0, 384), (0, 1), (42, 0), (42, 0)];
             assert_eq!(answers, expected, "version {version}");
@@ -876,8 +876,8 @@ fn every_version_of_describe_and_incremental_alter_configs() {
             let is_fixed = |name| {
                 of_broker
                     .iter()
-                    .find(|one| one.name.as_str() == name)
-                    .map(|one| one.read_only)
+                    .find(|setting| setting.name.as_str() == name)
+                    .map(|setting| setting.read_only)
             };
             assert_eq!(
                 (is_fixed("num.partitions"), is_fixed("log.retention.ms")),

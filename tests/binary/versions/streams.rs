@@ -101,7 +101,7 @@ fn every_version_of_the_apis_for_streams_groups() {
                     .status
                     .iter()
                     .flatten()
-                    .any(|one| one.status_detail.contains("INVALID_REPLICATION_FACTOR"))
+                    .any(|status| status.status_detail.contains("INVALID_REPLICATION_FACTOR"))
             };
             join_until(line, (&"wide".into(), 3), has_reason).await;
         }

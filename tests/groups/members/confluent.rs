@@ -26,8 +26,13 @@ async fn main() -> Result<(), Box<dyn Error>> {
         ("enable.auto.commit", "false"),
         ("max.poll.records", "50"),
     ];
-    let config = ConsumerConfig::new(&settings.map(|(key, value)| (key.into(), value.into())).into())?;
-    let mut consumer = KafkaConsumer::new(config, StringDeserializer::new(), StringDeserializer::new())?;
+    let config = ConsumerConfig::new(
+        &settings
+            .map(|(key, value)| (key.into(), value.into()))
+            .into(),
+    )?;
+    let mut consumer =
+        KafkaConsumer::new(config, StringDeserializer::new(), StringDeserializer::new())?;
     let stopped = stop_flag()?;
     consumer.subscribe_with_topics(vec![topic.clone()]).await?;
 
@@ -35,11 +40,18 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let records = consumer.poll(Duration::from_millis(200)).await?;
         for record in &records {
             let value = record.value().map_or("", String::as_str);
-            println!("{name} record {} {} {value}", record.partition(), record.offset());
+            println!(
+                "{name} record {} {} {value}",
+                record.partition(),
+                record.offset()
+            );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
 
-        match consumer.commit_sync_with_offsets(records.next_offsets().clone()).await {
+        match consumer
+            .commit_sync_with_offsets(records.next_offsets().clone())
+            .await
+        {
             Ok(()) => {
                 for (of, next) in records.next_offsets() {
                     println!("{name} committed {} {}", of.partition(), next.offset());
@@ -58,7 +70,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 /// Becomes true at SIGTERM.
 fn stop_flag() -> std::io::Result<Arc<AtomicBool>> {
     let flag = Arc::new(AtomicBool::new(false));
-let mut terminate = signal(SignalKind::terminate())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     let stopped = flag.clone();
     tokio::spawn(async move {
         terminate.recv().await;

@@ -44,7 +44,11 @@ impl Table {
     pub fn read(path: &Path) -> Table {
         let text = std::fs::read_to_string(path).expect("the table of disagreements");
         let mut rows: Vec<Row> = Vec::new();
-        for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        for line in text
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty() && !line.starts_with('#'))
+        {
             if line == "[[disagreement]]" {
                 rows.push(Row::default());
                 continue;
@@ -66,19 +70,34 @@ impl Table {
             }
         }
 
-        assert!(rows.iter().all(|row| !row.why.is_empty()), "every row has a reason");
-        assert!(rows.iter().all(|row| JAVA.contains(&&*row.java)), "every row has a valid `java`");
-        Table { rows, unexplained: Vec::new() }
+        assert!(
+            rows.iter().all(|row| !row.why.is_empty()),
+            "every row has a reason"
+        );
+        assert!(
+            rows.iter().all(|row| JAVA.contains(&&*row.java)),
+            "every row has a valid `java`"
+        );
+        Table {
+            rows,
+            unexplained: Vec::new(),
+        }
     }
 
     /// Counts the difference for its row, or records that it has none.
     pub fn explain(&mut self, one: &Disagreement, place: impl Fn() -> String) {
-        let Disagreement { what, message, ours, theirs, is_valid } = one;
+        let Disagreement {
+            what,
+            message,
+            ours,
+            theirs,
+            is_valid,
+        } = one;
         let fits = |row: &Row| {
             let fits = |pattern: &str, text: &str| pattern.is_empty() || text.contains(pattern);
             row.what == *what
                 && (row.valid || !is_valid)
-                && (row.message.is_empty() || row.message.split(' ').any(|one| one == *message))
+                && (row.message.is_empty() || row.message.split(' ').any(|name| name == *message))
                 && fits(&row.ours, ours)
                 && fits(&row.theirs, theirs)
         };
@@ -92,9 +111,15 @@ impl Table {
 
         let input = if *is_valid { "valid" } else { "corrupt" };
         let class = format!("{what}, {input}: {message} ours `{ours}` theirs `{theirs}`");
-        match self.unexplained.iter_mut().find(|(known, _)| known.starts_with(&class)) {
+        match self
+            .unexplained
+            .iter_mut()
+            .find(|(known, _)| known.starts_with(&class))
+        {
             Some((_, count)) => *count += 1,
-            None => self.unexplained.push((format!("{class}, first at {}", place()), 1)),
+            None => self
+                .unexplained
+                .push((format!("{class}, first at {}", place()), 1)),
         }
     }
 
@@ -102,9 +127,21 @@ impl Table {
     /// needed.
     pub fn finish(self, all: bool) {
         for row in &self.rows {
-            let Row { seen, seen_valid, what, ours, theirs, why, .. } = row;
+            let Row {
+                seen,
+                seen_valid,
+                what,
+                ours,
+                theirs,
+                why,
+                ..
+            } = row;
             println!("{seen:9} ({seen_valid} valid) {what} {ours} {theirs}: {why}");
-            println!("          by {} messages: {:.400}", row.by.len(), format!("{:?}", row.by));
+            println!(
+                "          by {} messages: {:.400}",
+                row.by.len(),
+                format!("{:?}", row.by)
+            );
         }
 
         for (what, count) in &self.unexplained {
@@ -120,7 +157,10 @@ impl Table {
         if all {
             let is_idle = |row: &&Row| row.seen == 0 || row.valid && row.seen_valid == 0;
             let idle: Vec<&Row> = self.rows.iter().filter(is_idle).collect();
-            assert!(idle.is_empty(), "not needed, or `valid` is not needed: {idle:?}");
+            assert!(
+                idle.is_empty(),
+                "not needed, or `valid` is not needed: {idle:?}"
+            );
         }
     }
 }

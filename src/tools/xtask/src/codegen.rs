@@ -51,7 +51,8 @@ pub fn run(root: &Path, check: bool) -> Result<(), String> {
         return match stale.as_slice() {
             [] => Ok(()),
             [first, ..] => Err(format!(
-                "{} files under {} differ from the generated ones, for example {}: run `cargo xtask codegen`",
+                "{} files under {} differ from the generated ones, for example {}: run `cargo \
+                 xtask codegen`",
                 stale.len(),
                 target.display(),
                 first.display()

@@ -259,7 +259,8 @@ mod tests {
             ("c", ""),
             ("d", "fn f(a: &crate::a::A) {}\n"),
         ];
-        let expected = "src/server/broker/src: modules import each other in a loop: `a` → `folder` → `d` → `a`";
+        let expected = "src/server/broker/src: modules import each other in a loop: `a` → `folder` \
+            → `d` → `a`";
         assert_eq!(found(&files), [expected]);
         assert_eq!(found(&files[..3]), [""; 0]);
     }
@@ -282,7 +283,8 @@ mod tests {
         let files = [
             (
                 "a",
-                "// crate::b\n#[cfg(test)]\nmod cases;\n#[cfg(test)]\nmod tests {\n    use crate::b;\n}\n",
+                "// crate::b\n#[cfg(test)]\nmod cases;\n#[cfg(test)]\n\
+                 mod tests {\n    use crate::b;\n}\n",
             ),
             ("a/cases", "use crate::b::B;\n"),
             ("b", "use crate::a::A;\n"),
@@ -302,7 +304,8 @@ mod tests {
         assert_eq!(
             found(&files),
             [
-                "src/server/broker/src: `cleaner` uses `Broker`: pass it only the parts that it needs"
+                "src/server/broker/src: `cleaner` uses `Broker`: pass it only the parts that it \
+                 needs"
             ]
         );
     }

@@ -27,7 +27,8 @@ impl Section {
 const SECTIONS: &[Section] = &[
     Section {
         name: "kcat",
-        shows: "kcat writes and reads a book with every codec, and while the node is killed, with and without idempotence",
+        shows: "kcat writes and reads a book with every codec, and while the node is killed, with \
+                and without idempotence",
         command: &[
             "cargo",
             "test",
@@ -41,12 +42,14 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "compose",
-        shows: "the environment variables of three public Docker Compose files start nodes and serve clients on both listeners",
+        shows: "the environment variables of three public Docker Compose files start nodes and \
+                serve clients on both listeners",
         command: &["tests/compose/run"],
     },
     Section {
         name: "registry",
-        shows: "Confluent's Python client and serialisers work with the registry, beside Milena and beside Apache Kafka",
+        shows: "Confluent's Python client and serialisers work with the registry, beside Milena \
+                and beside Apache Kafka",
         command: &["tests/registry/run"],
     },
     Section {
@@ -61,32 +64,38 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "streams-golden",
-        shows: "72 topologies with fresh random inputs write the same records as Kafka Streams' TopologyTestDriver, in the same order",
+        shows: "72 topologies with fresh random inputs write the same records as Kafka Streams' \
+                TopologyTestDriver, in the same order",
         command: &["tests/streams/golden/run"],
     },
     Section {
         name: "streams-examples",
-        shows: "the examples of Streams, queries, standbys, dead letters and resets work against Milena and against Apache Kafka",
+        shows: "the examples of Streams, queries, standbys, dead letters and resets work against \
+                Milena and against Apache Kafka",
         command: &["tests/with-milena", "tests/streams/examples.py"],
     },
     Section {
         name: "streams-kills",
-        shows: "an exactly-once aggregation of 10 million records is exact while its instances are killed every few seconds",
+        shows: "an exactly-once aggregation of 10 million records is exact while its instances are \
+                killed every few seconds",
         command: &["tests/with-milena", "tests/streams/kills.py"],
     },
     Section {
         name: "streams-seeds",
-        shows: "a Streams application gives the test driver's result in 1,000 simulated clusters with failing instances and brokers",
+        shows: "a Streams application gives the test driver's result in 1,000 simulated clusters \
+                with failing instances and brokers",
         command: &["cargo", "campaign", "streams", "--seeds", "1000"],
     },
     Section {
         name: "streams-cost",
-        shows: "rate, CPU and memory of a stateful count, and the restore of 1 GB, compared with Kafka Streams",
+        shows: "rate, CPU and memory of a stateful count, and the restore of 1 GB, compared with \
+                Kafka Streams",
         command: &["tests/with-milena", "tests/streams/bench.py"],
     },
     Section {
         name: "sql-server",
-        shows: "ksqlDB's statements and REST API work, also with a stock client, and a query continues after its server is killed",
+        shows: "ksqlDB's statements and REST API work, also with a stock client, and a query \
+                continues after its server is killed",
         command: &["tests/with-milena", "tests/sql/server.py"],
     },
     Section {
@@ -96,7 +105,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "sql-tutorials",
-        shows: "five public ksqlDB tutorials in the folder $KSQL_TUTORIALS give their published results",
+        shows: "five public ksqlDB tutorials in the folder $KSQL_TUTORIALS give their published \
+                results",
         command: &["tests/with-milena", "tests/sql/tutorials.py"],
     },
     Section {
@@ -106,32 +116,38 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "postgres",
-        shows: "the Postgres connectors log in, take snapshots, release the log of quiet tables and write all types",
+        shows: "the Postgres connectors log in, take snapshots, release the log of quiet tables \
+                and write all types",
         command: &["tests/connect/postgres.py"],
     },
     Section {
         name: "postgres-faults",
-        shows: "Postgres to topics to Postgres stays equal for ten minutes while workers and servers are killed",
+        shows: "Postgres to topics to Postgres stays equal for ten minutes while workers and \
+                servers are killed",
         command: &["tests/connect/faults.py"],
     },
     Section {
         name: "postgres-losses",
-        shows: "the Postgres source skips nothing after a restore, a failover or a change of its publication",
+        shows: "the Postgres source skips nothing after a restore, a failover or a change of its \
+                publication",
         command: &["tests/connect/postgres_losses.py"],
     },
     Section {
         name: "postgres-configurations",
-        shows: "seven public connector configurations in the folder $DEBEZIUM_EXAMPLES run as they are, apart from addresses",
+        shows: "seven public connector configurations in the folder $DEBEZIUM_EXAMPLES run as they \
+                are, apart from addresses",
         command: &["tests/connect/configurations.py"],
     },
     Section {
         name: "debezium",
-        shows: "the Postgres source gives Debezium's events and continues from its offsets; their speed and memory",
+        shows: "the Postgres source gives Debezium's events and continues from its offsets; their \
+                speed and memory",
         command: &["tests/connect/debezium.py"],
     },
     Section {
         name: "connect-golden",
-        shows: "the recorded answers of converters and transforms are those of Kafka's and Debezium's classes",
+        shows: "the recorded answers of converters and transforms are those of Kafka's and \
+                Debezium's classes",
         command: &["tests/connect/golden/run"],
     },
     Section {
@@ -141,27 +157,32 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "avro",
-        shows: "20,000 generated pairs of Avro schemas get the verdicts and the stored text of Apache Avro for Java",
+        shows: "20,000 generated pairs of Avro schemas get the verdicts and the stored text of \
+                Apache Avro for Java",
         command: &["tests/avro/run"],
     },
     Section {
         name: "serializers",
-        shows: "Confluent's JavaScript and Go serialisers register, evolve and are refused, and read each other's records",
+        shows: "Confluent's JavaScript and Go serialisers register, evolve and are refused, and \
+                read each other's records",
         command: &["tests/registry/serializers/run.py"],
     },
     Section {
         name: "security-seeds",
-        shows: "failing brokers follow every change of users, ACLs and quotas, and throttle no client for ever",
+        shows: "failing brokers follow every change of users, ACLs and quotas, and throttle no \
+                client for ever",
         command: &["cargo", "campaign", "security", "--seeds", "500"],
     },
     Section {
         name: "connect-seeds",
-        shows: "three Connect workers on failing brokers lose no record, and an exactly-once source repeats none",
+        shows: "three Connect workers on failing brokers lose no record, and an exactly-once \
+                source repeats none",
         command: &["cargo", "campaign", "connect", "--seeds", "300"],
     },
     Section {
         name: "connect-stock",
-        shows: "Connect answers as Apache Kafka's worker does, each continues the other's connectors, and it runs beside Kafka's broker",
+        shows: "Connect answers as Apache Kafka's worker does, each continues the other's \
+                connectors, and it runs beside Kafka's broker",
         command: &["tests/connect/stock.py"],
     },
     Section {
@@ -171,12 +192,14 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "sweeps",
-        shows: "in the simulator, each disk fault has the effect in its table, log directories fail alone, only dead brokers are fenced, and replicas stay equal",
+        shows: "in the simulator, each disk fault has the effect in its table, log directories \
+                fail alone, only dead brokers are fenced, and replicas stay equal",
         command: &["cargo", "test", "--workspace", "--test=sweeps"],
     },
     Section {
         name: "double-run",
-        shows: "two runs of a seed are equal, in one process and in two; planted differences are detected",
+        shows: "two runs of a seed are equal, in one process and in two; planted differences are \
+                detected",
         command: &[
             "cargo",
             "test",
@@ -202,22 +225,26 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "failover",
-        shows: "seconds without records after a partition's leader is killed, compared with Apache Kafka",
+        shows: "seconds without records after a partition's leader is killed, compared with Apache \
+                Kafka",
         command: &["tests/bench/failover", "--rounds", "10"],
     },
     Section {
         name: "failover-controller",
-        shows: "seconds without an active controller after it is killed, compared with Apache Kafka",
+        shows: "seconds without an active controller after it is killed, compared with Apache \
+                Kafka",
         command: &["tests/bench/failover", "--rounds", "10", "--controller"],
     },
     Section {
         name: "failover-frozen",
-        shows: "seconds without records after a partition's leader is frozen, compared with Apache Kafka",
+        shows: "seconds without records after a partition's leader is frozen, compared with Apache \
+                Kafka",
         command: &["tests/bench/failover", "--rounds", "5", "--freeze"],
     },
     Section {
         name: "pauses",
-        shows: "seconds without records while a partition's leader is paused for several times, compared with Apache Kafka",
+        shows: "seconds without records while a partition's leader is paused for several times, \
+                compared with Apache Kafka",
         command: &[
             "tests/bench/failover",
             "--rounds",
@@ -228,22 +255,26 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "partitions",
-        shows: "10,000 partitions on three nodes: creation, memory, idle processor time, and the failover of a third of them, compared with Apache Kafka",
+        shows: "10,000 partitions on three nodes: creation, memory, idle processor time, and the \
+                failover of a third of them, compared with Apache Kafka",
         command: &["tests/bench/partitions"],
     },
     Section {
         name: "hundred-brokers",
-        shows: "the load of the active controller with 100 brokers and 200,000 partitions of three replicas, measured with its real code",
+        shows: "the load of the active controller with 100 brokers and 200,000 partitions of three \
+                replicas, measured with its real code",
         command: &["tests/bench/hundred-brokers"],
     },
     Section {
         name: "durable-rate",
-        shows: "durable records a second with 1, 100 and 1,000 partitions, compared with Apache Kafka with a sync for every append",
+        shows: "durable records a second with 1, 100 and 1,000 partitions, compared with Apache \
+                Kafka with a sync for every append",
         command: &["tests/bench/durable-rate", "--java", "300000"],
     },
     Section {
         name: "replication-rate",
-        shows: "records a second on three nodes with three replicas, with processor time and memory, compared with Apache Kafka, both with their defaults",
+        shows: "records a second on three nodes with three replicas, with processor time and \
+                memory, compared with Apache Kafka, both with their defaults",
         command: &[
             "tests/bench/replication-rate",
             "--warm",
@@ -254,12 +285,15 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "groups",
-        shows: "groups of Java's, librdkafka's, kafkajs's, franz-go's and Milena's consumers miss no record while members and coordinators are killed; Kafka's group tools answer as on Apache Kafka",
+        shows: "groups of Java's, librdkafka's, kafkajs's, franz-go's and Milena's consumers miss \
+                no record while members and coordinators are killed; Kafka's group tools answer as \
+                on Apache Kafka",
         command: &["tests/groups/run"],
     },
     Section {
         name: "security",
-        shows: "all proofs of TLS, SASL, ACLs, quotas and secured services, many beside Apache Kafka",
+        shows: "all proofs of TLS, SASL, ACLs, quotas and secured services, many beside Apache \
+                Kafka",
         command: &["tests/security/run"],
     },
     Section {
@@ -269,7 +303,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "sasl",
-        shows: "Java's client, librdkafka and kafkajs work over TLS, mutual TLS, PLAIN, SCRAM, delegation tokens and OAUTHBEARER, and wrong credentials fail as on Apache Kafka",
+        shows: "Java's client, librdkafka and kafkajs work over TLS, mutual TLS, PLAIN, SCRAM, \
+                delegation tokens and OAUTHBEARER, and wrong credentials fail as on Apache Kafka",
         command: &["tests/with-milena", "tests/security/journeys.py"],
     },
     Section {
@@ -279,7 +314,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "consumer-protocol",
-        shows: "with KIP-848, groups of Java's, librdkafka's, Confluent's Rust and Milena's consumers miss no record while members and coordinators are killed",
+        shows: "with KIP-848, groups of Java's, librdkafka's, Confluent's Rust and Milena's \
+                consumers miss no record while members and coordinators are killed",
         command: &[
             "tests/with-milena",
             "tests/groups/journeys.py",
@@ -291,22 +327,26 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "rebalance-pause",
-        shows: "seconds for which partitions pause when one of 3 or 300 members joins, leaves or dies, compared with Apache Kafka",
+        shows: "seconds for which partitions pause when one of 3 or 300 members joins, leaves or \
+                dies, compared with Apache Kafka",
         command: &["tests/with-milena", "tests/bench/rebalance_pause.py"],
     },
     Section {
         name: "streams-groups",
-        shows: "kafka-streams-groups answers as on Apache Kafka, and Kafka Streams is exactly right in both group protocols under kills",
+        shows: "kafka-streams-groups answers as on Apache Kafka, and Kafka Streams is exactly \
+                right in both group protocols under kills",
         command: &["tests/groups/streams"],
     },
     Section {
         name: "group-cost",
-        shows: "seconds from a member's crash to a stable group, commits a second, and the cost of 5,000 groups, compared with Apache Kafka",
+        shows: "seconds from a member's crash to a stable group, commits a second, and the cost of \
+                5,000 groups, compared with Apache Kafka",
         command: &["tests/with-milena", "tests/bench/group_cost.py"],
     },
     Section {
         name: "transactions",
-        shows: "Java's, librdkafka's and franz-go's transactions copy each record once, through aborts, timeouts, fencing and killed brokers",
+        shows: "Java's, librdkafka's and franz-go's transactions copy each record once, through \
+                aborts, timeouts, fencing and killed brokers",
         command: &["tests/with-milena", "tests/transactions/faults.py"],
     },
     Section {
@@ -316,32 +356,38 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "transaction-takeover",
-        shows: "groups and open transactions go on while one node, and three, change from Apache Kafka to Milena and back",
+        shows: "groups and open transactions go on while one node, and three, change from Apache \
+                Kafka to Milena and back",
         command: &["tests/with-milena", "tests/transactions/takeover.py"],
     },
     Section {
         name: "exactly-once",
-        shows: "Kafka Streams and a distributed Connect worker write exactly the right output for ten minutes while brokers are killed",
+        shows: "Kafka Streams and a distributed Connect worker write exactly the right output for \
+                ten minutes while brokers are killed",
         command: &["tests/with-milena", "tests/transactions/applications.py"],
     },
     Section {
         name: "transaction-rate",
-        shows: "transactions a second and their latency with 1 and 100 producers, compared with Apache Kafka",
+        shows: "transactions a second and their latency with 1 and 100 producers, compared with \
+                Apache Kafka",
         command: &["tests/with-milena", "tests/bench/transaction_rate.py"],
     },
     Section {
         name: "full-disk",
-        shows: "a small file system becomes full: the node logs it, keeps serving, and accepts records again when there is space",
+        shows: "a small file system becomes full: the node logs it, keeps serving, and accepts \
+                records again when there is space",
         command: &["tests/full-disk"],
     },
     Section {
         name: "log-speed",
-        shows: "append, group commit, read by offset, index search, recovery and open of one log on real files",
+        shows: "append, group commit, read by offset, index search, recovery and open of one log \
+                on real files",
         command: &["cargo", "bench", "-p", "milena", "--bench", "log"],
     },
     Section {
         name: "golden",
-        shows: "every message of Kafka 4.4 at every version: Java's bytes decode to Java's values, and encode to the same",
+        shows: "every message of Kafka 4.4 at every version: Java's bytes decode to Java's values, \
+                and encode to the same",
         command: &[
             "cargo",
             "test",
@@ -370,7 +416,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "mutations",
-        shows: "no mutated input makes a decoder panic or allocate beyond its budget, for every message and for batches",
+        shows: "no mutated input makes a decoder panic or allocate beyond its budget, for every \
+                message and for batches",
         command: &[
             "cargo",
             "test",
@@ -391,17 +438,20 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "fuzz",
-        shows: "coverage-guided: nothing panics or allocates beyond its budget; three minutes a target",
+        shows: "coverage-guided: nothing panics or allocates beyond its budget; three minutes a \
+                target",
         command: &["fuzz/run", "180"],
     },
     Section {
         name: "fuzz-parsers",
-        shows: "coverage-guided: no SQL, JSON, Avro, CSV, Postgres message, JAAS text, key store or pattern causes a panic; two minutes a target",
+        shows: "coverage-guided: no SQL, JSON, Avro, CSV, Postgres message, JAAS text, key store \
+                or pattern causes a panic; two minutes a target",
         command: &["fuzz/parsers/run", "120"],
     },
     Section {
         name: "java-batches",
-        shows: "batches are exchanged with Kafka's own classes: every codec, recompressed, control records, magic 0 and 1",
+        shows: "batches are exchanged with Kafka's own classes: every codec, recompressed, control \
+                records, magic 0 and 1",
         command: &["src/protocol/batch/tests/golden/java-both-ways"],
     },
     Section {
@@ -411,7 +461,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "kafka-directories",
-        shows: "Apache Kafka 4.3.1 and Milena open each other's partition directories; kafka-dump-log reads every file of Milena",
+        shows: "Apache Kafka 4.3.1 and Milena open each other's partition directories; \
+                kafka-dump-log reads every file of Milena",
         command: &[
             "cargo",
             "test",
@@ -427,7 +478,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "kafka-quorum",
-        shows: "a quorum of two Apache Kafka 4.3.1 voters and one Milena voter survives the loss of each kind of active controller",
+        shows: "a quorum of two Apache Kafka 4.3.1 voters and one Milena voter survives the loss \
+                of each kind of active controller",
         command: &[
             "cargo",
             "test",
@@ -441,7 +493,9 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "siege",
-        shows: "three nodes under load from Java's clients and librdkafka's are killed, frozen and cut off in 45 rounds: no record is missing, duplicated or out of order, and all replicas are equal",
+        shows: "three nodes under load from Java's clients and librdkafka's are killed, frozen and \
+                cut off in 45 rounds: no record is missing, duplicated or out of order, and all \
+                replicas are equal",
         command: &[
             "cargo",
             "test",
@@ -455,7 +509,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "kafka-replication",
-        shows: "a broker of Apache Kafka 4.3.1 and a Milena broker replicate a partition, with Kafka's controller and with Milena's",
+        shows: "a broker of Apache Kafka 4.3.1 and a Milena broker replicate a partition, with \
+                Kafka's controller and with Milena's",
         command: &[
             "cargo",
             "test",
@@ -471,7 +526,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "kafka-takeover",
-        shows: "a node that kafka-storage formatted is run by Milena, by Apache Kafka 4.3.1 and by Milena again, and keeps its data; kafka-metadata-shell reads its metadata log",
+        shows: "a node that kafka-storage formatted is run by Milena, by Apache Kafka 4.3.1 and by \
+                Milena again, and keeps its data; kafka-metadata-shell reads its metadata log",
         command: &[
             "cargo",
             "test",
@@ -485,17 +541,20 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "security-takeover",
-        shows: "Milena and Apache Kafka serve each other's ACLs, SCRAM users, tokens and quotas, and forward to each other's controller; 100,000 ACLs change and load",
+        shows: "Milena and Apache Kafka serve each other's ACLs, SCRAM users, tokens and quotas, \
+                and forward to each other's controller; 100,000 ACLs change and load",
         command: &["tests/with-milena", "tests/security/takeover.py"],
     },
     Section {
         name: "security-services",
-        shows: "the registry, Connect and SQL over https do only what their users' ACLs allow, under `milena serve` and beside Milena and Apache Kafka",
+        shows: "the registry, Connect and SQL over https do only what their users' ACLs allow, \
+                under `milena serve` and beside Milena and Apache Kafka",
         command: &["tests/with-milena", "tests/security/services.py"],
     },
     Section {
         name: "kafka-tools",
-        shows: "the tools of Apache Kafka 4.3.1 move partitions, elect leaders, and show log directories and the quorum",
+        shows: "the tools of Apache Kafka 4.3.1 move partitions, elect leaders, and show log \
+                directories and the quorum",
         command: &[
             "cargo",
             "test",
@@ -509,7 +568,8 @@ const SECTIONS: &[Section] = &[
     },
     Section {
         name: "codec-speed",
-        shows: "decode Produce (10 x 16 KiB), encode a Fetch response header, encode Metadata 100 x 10",
+        shows: "decode Produce (10 x 16 KiB), encode a Fetch response header, encode Metadata 100 \
+                x 10",
         command: &["cargo", "bench", "-p", "milena-wire", "--bench", "messages"],
     },
 ];

@@ -38,8 +38,9 @@ const STATUS_MAX: Duration = Duration::from_secs(5);
 const CHANGE_MS: i32 = 10_000;
 
 /// The error if the quorum has no leader.
-const NO_LEADER: &str = "no leader of the controllers' quorum answers: more than half of the voters must run and be able to reach each \
- other. If they do, use -b with the address of a broker or of the leading controller";
+const NO_LEADER: &str = "no leader of the controllers' quorum answers: more than half of the \
+    voters must run and be able to reach each other. If they do, use -b with the address of a \
+    broker or of the leading controller";
 
 /// Show the controllers' quorum and change its voters; settings and contents of brokers.
 #[derive(Args)]
@@ -106,9 +107,9 @@ enum Action {
         bootstrap: Bootstrap,
     },
     /// Show the settings that were changed on running brokers, or all settings of one broker
-    #[command(
-        after_help = "Examples:\n  milena cluster settings\n  milena cluster settings --broker 3 --all"
-    )]
+    #[command(after_help = "Examples:
+  milena cluster settings
+  milena cluster settings --broker 3 --all")]
     Settings {
         /// Show the settings of this broker
         #[arg(long, value_name = "ID")]
@@ -123,9 +124,8 @@ enum Action {
         bootstrap: Bootstrap,
     },
     /// Unregister a broker or controller that was stopped permanently
-    #[command(
-        after_help = "Example:\n  milena cluster drain 3 --wait; stop node 3; milena cluster forget 3"
-    )]
+    #[command(after_help = "Example:
+  milena cluster drain 3 --wait; stop node 3; milena cluster forget 3")]
     Forget {
         /// Its node id
         id: i32,
@@ -375,8 +375,8 @@ async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Resu
 
     let Some(replica) = following.first() else {
         return Err(format!(
-            "node {voter_id} does not follow the metadata log yet: format a new controller with --no-initial-controllers and \
-             start it first; a running one is listed within seconds"
+            "node {voter_id} does not follow the metadata log yet: format a new controller with \
+             --no-initial-controllers and start it first; a running one is listed within seconds"
         ));
     };
 
@@ -386,7 +386,8 @@ async fn add(runtime: &Runtime, bootstrap: &Bootstrap, controller: &str) -> Resu
         .is_some_and(|other| other.last_fetch_timestamp > newest - AT_ONCE_MS)
     {
         return Err(format!(
-            "two processes with the id {voter_id} and different disks are running: stop one of them, and try again after {} seconds",
+            "two processes with the id {voter_id} and different disks are running: stop one of \
+             them, and try again after {} seconds",
             AT_ONCE_MS / 1000
         ));
     }
@@ -470,7 +471,8 @@ async fn forget(runtime: &Runtime, bootstrap: &Bootstrap, id: i32) -> Result<(),
     }
     if let Some(last) = moves::last_copy_on(&cluster, NodeId(id)) {
         return Err(format!(
-            "no other broker has all records of {last}: start broker {id} again and drain it, or delete that topic"
+            "no other broker has all records of {last}: start broker {id} again and drain it, or \
+             delete that topic"
         ));
     }
 

@@ -271,7 +271,8 @@ async fn begin(
             // with read_committed, an offset may exist behind an open transaction
             if offset > latest && !consume.read_committed {
                 return Err(format!(
-                    "{topic}-{partition} ends at offset {latest}: offset {offset} does not exist yet"
+                    "{topic}-{partition} ends at offset {latest}: offset {offset} does not exist \
+                     yet"
                 ));
             }
 

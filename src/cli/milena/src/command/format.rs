@@ -122,7 +122,8 @@ pub async fn run(runtime: &Runtime, options: FormatNode) -> Result<(), Problem> 
         config.roles.controller && formatted.iter().any(|directory| directory.metadata);
     if !options.add_scram.is_empty() && !has_metadata_log {
         output::line(
-            "--add-scram has no effect here: it counts only when a controller of a new cluster is formatted",
+            "--add-scram has no effect here: it counts only when a controller of a new cluster is \
+             formatted",
         );
     }
 
@@ -206,8 +207,9 @@ pub fn warn_of_late_requests(node: &Node, first_start: &FirstStart) {
 
         if !has_password {
             tracing::warn!(
-                "the password of `{name}` in the environment does not apply to {name_of_mechanism}, whose users were \
-                 stored when the cluster was formatted: change them with `milena user`"
+                "the password of `{name}` in the environment does not apply to \
+                 {name_of_mechanism}, whose users were stored when the cluster was formatted: \
+                 change them with `milena user`"
             );
         }
     }
@@ -253,7 +255,8 @@ fn levels(release: Option<&str>, features: &[String]) -> Result<Vec<(String, i16
         let (name, level) = feature.split_once('=').ok_or_else(wrong)?;
         if name == milena_metadata::METADATA_VERSION {
             return Err(format!(
-                "--feature {feature}: use --release-version, which also sets the matching feature levels"
+                "--feature {feature}: use --release-version, which also sets the matching feature \
+                 levels"
             ));
         }
 

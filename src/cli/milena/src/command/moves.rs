@@ -138,7 +138,8 @@ pub async fn drain(host: &Host, client: &Client, id: i32, pace: Pace) -> Result<
         .await
         .map_err(|error| error.to_string())?;
     output::line(format_args!(
-        "broker {id} takes no new partitions, until milena cluster alter --broker {id} --unset {CORDONED}"
+        "broker {id} takes no new partitions, until milena cluster alter --broker {id} --unset \
+         {CORDONED}"
     ));
 
     if !moves.is_empty() {
@@ -254,8 +255,8 @@ async fn at_pace(
         let name = &known.name;
         let value = known.value.as_deref().unwrap_or_default();
         return Err(format!(
-            "{name} is already {value}, perhaps for another move: wait until that is complete, or remove the setting with \
-             milena cluster alter --unset {name}"
+            "{name} is already {value}, perhaps for another move: wait until that is complete, or \
+             remove the setting with milena cluster alter --unset {name}"
         ));
     }
 
@@ -498,7 +499,8 @@ fn away_from(cluster: &Cluster, leaving: NodeId) -> Result<Vec<Move>, Problem> {
             .min_by_key(|(broker, count)| (**count, **broker));
         let Some((&next, count)) = emptiest else {
             return Err(format!(
-                "{partition} is on {} brokers, and there is no other one: add a broker, or reduce the number of replicas first",
+                "{partition} is on {} brokers, and there is no other one: add a broker, or reduce \
+                 the number of replicas first",
                 replicas.len()
             ));
         };
@@ -554,7 +556,7 @@ mod tests {
     }
 
     fn to(moves: &[Move]) -> Vec<Vec<i32>> {
-        let ids = |one: &Move| one.to.iter().flatten().map(|node| node.get()).collect();
+        let ids = |planned: &Move| planned.to.iter().flatten().map(|node| node.get()).collect();
         moves.iter().map(ids).collect()
     }
 

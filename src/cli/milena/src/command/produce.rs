@@ -106,7 +106,8 @@ pub async fn run(runtime: &Runtime, produce: Produce) -> Result<(), Problem> {
                 without_key += 1;
                 if without_key == 1 {
                     output::problem(format_args!(
-                        "warning: line {lines} has no key separator; such lines are sent without a key"
+                        "warning: line {lines} has no key separator; such lines are sent without a \
+                         key"
                     ));
                 }
             }

@@ -231,8 +231,8 @@ async fn abort_hanging(
     // a marker in one partition would tear a transaction that its producer commits later
     let Some(hanging) = all.iter().find(|hanging| hanging.start == start) else {
         return Err(format!(
-            "no hanging transaction starts at offset {start} of {shown}; to abort one that its coordinator \
-             knows, give its transactional id"
+            "no hanging transaction starts at offset {start} of {shown}; to abort one that its \
+             coordinator knows, give its transactional id"
         ));
     };
     client

@@ -92,9 +92,9 @@ impl ClientFile {
         for key in ["ssl.certificate.location", "ssl.key.location"] {
             if self.get(key).is_some() {
                 return Err(self.problem(format!(
-                "{key} is not supported: put the key and its certificates in one PEM file, and name it in \
-                 ssl.keystore.location"
-            )));
+                    "{key} is not supported: put the key and its certificates in one PEM file, and \
+                     name it in ssl.keystore.location"
+                )));
             }
         }
 
@@ -123,8 +123,8 @@ impl ClientFile {
             text::decode(&bytes).ok_or_else(|| format!("the JAAS file {path} is not UTF-8"))?;
         if Jaas::parse(&text).is_ok_and(|jaas| jaas.has_placeholder(None)) {
             output::problem(format!(
-                "the JAAS file {path} has a value with ${{…}}, which is used as it stands: Java's system \
-                     properties are not supported"
+                "the JAAS file {path} has a value with ${{…}}, which is used as it stands: Java's \
+                 system properties are not supported"
             ));
         }
 

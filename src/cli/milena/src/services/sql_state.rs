@@ -87,8 +87,8 @@ impl StateDirectory {
 
         let directory = StateDirectory::temporary(runtime)?;
         tracing::warn!(
-            "SQL cannot keep its state in the usual place ({problem}). It uses {}, and restores the state at every \
-             start: set ksql.streams.state.dir",
+            "SQL cannot keep its state in the usual place ({problem}). It uses {}, and restores \
+             the state at every start: set ksql.streams.state.dir",
             directory.path.display()
         );
         Ok(directory)

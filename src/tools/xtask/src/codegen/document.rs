@@ -86,12 +86,16 @@ pub fn protocol(root: &Path, messages: &[(String, Message)]) -> Result<String, S
 const HEAD: &str = "\
 # Protocol
 
-Made by `cargo xtask codegen` from Kafka 4.4.0's definitions in `src/protocol/wire/schema` and from the list of served APIs in
+Made by `cargo xtask codegen` from Kafka 4.4.0's definitions in `src/protocol/wire/schema` and \
+from the list of served APIs in
 `src/server/broker/src/service.rs`; `cargo xtask codegen --check` compares. Never edited by hand.
 
-*Known* versions can be read and written. *Stable* ones are served; the newest version is not served if it is unstable.
-*Advertised* versions are those in ApiVersions responses; for Produce they begin at 0, although 0 to 2 are refused (KAFKA-18659). *Flexible
-from* is the first version with compact lengths and tagged fields (KIP-482), for request and response.
+*Known* versions can be read and written. *Stable* ones are served; the newest version is not \
+served if it is unstable.
+*Advertised* versions are those in ApiVersions responses; for Produce they begin at 0, although 0 \
+to 2 are refused (KAFKA-18659). *Flexible
+from* is the first version with compact lengths and tagged fields (KIP-482), for request and \
+response.
 ";
 
 fn api(request: &Message) -> &str {

@@ -186,7 +186,8 @@ impl<'a> Lines<'a> {
                     let _ = writeln!(arms, "{tag} if {test} => {name} = {value},");
                     let _ = writeln!(
                         arms,
-                        "{tag} => return Err(d.error({place}, DecodeProblem::TagNotInVersion({tag}))),"
+                        "{tag} => return Err(d.error({place}, \
+                         DecodeProblem::TagNotInVersion({tag}))),"
                     );
                 }
                 _ => {
@@ -199,7 +200,8 @@ impl<'a> Lines<'a> {
             format!("d.unknown_tags({place})?")
         } else {
             format!(
-                "d.tags({place}, |d, tag| {{\nmatch tag {{\n{arms}_ => return Ok(false),\n}}\nOk(true)\n}})?"
+                "d.tags({place}, |d, tag| {{\nmatch tag {{\n{arms}_ => return Ok(false),\n}}\n\
+                 Ok(true)\n}})?"
             )
         };
 
@@ -207,7 +209,8 @@ impl<'a> Lines<'a> {
             Condition::Always => writeln!(out, "let unknown_tagged_fields = {read};"),
             _ => writeln!(
                 out,
-                "let unknown_tagged_fields = if flexible {{ {read} }} else {{ UnknownTags::new() }};"
+                "let unknown_tagged_fields = if flexible {{ {read} }} else {{ UnknownTags::new() \
+                 }};"
             ),
         };
     }
@@ -488,7 +491,8 @@ impl<'a> Lines<'a> {
             format!("e.unknown_tags(&self.unknown_tagged_fields, {place})?;")
         } else {
             format!(
-                "let mut tags = Tags::begin(e, &self.unknown_tagged_fields, {place});\n{known}tags.finish(e)?;"
+                "let mut tags = Tags::begin(e, &self.unknown_tagged_fields, {place});\n\
+                 {known}tags.finish(e)?;"
             )
         };
 
@@ -496,7 +500,8 @@ impl<'a> Lines<'a> {
             Condition::Always => writeln!(out, "{write}"),
             _ => writeln!(
                 out,
-                "if flexible {{\n{write}\n}} else {{\ne.no_tags(&self.unknown_tagged_fields, {place})?;\n}}"
+                "if flexible {{\n{write}\n}} else {{\n\
+                 e.no_tags(&self.unknown_tagged_fields, {place})?;\n}}"
             ),
         };
     }

@@ -102,7 +102,8 @@ fn decode(out: &mut String, name: &str, topic: &str, keys: &[&Message]) {
         let key = record.key.expect("a record has a type");
         let _ = writeln!(
             out,
-            "{key} => {{ let (key, value) = coordinator::decode(d, value)?; {name}::{}(key, value) }}",
+            "{key} => {{ let (key, value) = coordinator::decode(d, value)?; {name}::{}(key, value) \
+             }}",
             short(record)
         );
     }

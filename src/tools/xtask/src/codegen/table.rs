@@ -52,7 +52,10 @@ pub fn api_key(messages: &[(String, Message)]) -> String {
     let mut out = header("The table of APIs, as of Kafka 4.4.0.");
     out.push_str("use crate::api::{ApiFacts, ApiListener};\n\n");
     out.push_str("/// An API of Kafka.\n");
-    out.push_str("#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]\n#[repr(i16)]\npub enum ApiKey {\n");
+    out.push_str(
+        "#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]\n\
+         #[repr(i16)]\npub enum ApiKey {\n",
+    );
 
     let api = |message: &Message| message.name.trim_end_matches("Request").to_owned();
     let key = |message: &Message| message.key.expect("a request has an API key");
@@ -173,7 +176,8 @@ pub fn record_enum(name: &str, what: &str, records: &[&Message]) -> String {
     for record in &records {
         let _ = writeln!(
             out,
-            "impl From<{0}> for {name} {{\nfn from(record: {0}) -> {name} {{\n{name}::{1}(record)\n}}\n}}\n",
+            "impl From<{0}> for {name} {{\nfn from(record: {0}) -> {name} {{\n{name}::{1}(record)\n\
+             }}\n}}\n",
             path(record),
             variant(name, record)
         );
@@ -305,6 +309,8 @@ fn record_decode(out: &mut String, name: &str, records: &[&Message]) {
 /// The module documentation of a generated file.
 pub fn header(what: &str) -> String {
     format!(
-        "//! {what}\n//!\n//! Made by `cargo xtask codegen` from Kafka's definitions in `schema/`. Never edited by hand.\n\n"
+        "//! {what}\n//!\n\
+         //! Made by `cargo xtask codegen` from Kafka's definitions in `schema/`. Never edited by \
+         hand.\n\n"
     )
 }

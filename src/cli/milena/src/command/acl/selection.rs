@@ -187,7 +187,8 @@ impl Selection {
             let is_lone_wildcard = name == WILDCARD && !self.prefixed;
             if name.contains(WILDCARD) && !is_lone_wildcard {
                 return Err(format!(
-                    "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed without it"
+                    "no topic matches `{name}`: * stands only alone; for a prefix, use --prefixed \
+                     without it"
                 ));
             }
         }
@@ -306,8 +307,8 @@ mod tests {
         assert_eq!(
             allowed("ann --producer --idempotent --topic t --transactional-id x --prefixed")
                 .unwrap(),
-            "Write:Prefixed:t Create:Prefixed:t Describe:Prefixed:t Write:Prefixed:x Describe:Prefixed:x \
-             IdempotentWrite:Literal:kafka-cluster"
+            "Write:Prefixed:t Create:Prefixed:t Describe:Prefixed:t Write:Prefixed:x \
+             Describe:Prefixed:x IdempotentWrite:Literal:kafka-cluster"
         );
         assert_eq!(
             allowed("ann --consumer --topic t --group g").unwrap(),

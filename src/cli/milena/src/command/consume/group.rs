@@ -137,9 +137,11 @@ fn config(consume: &Consume, group: &str, now: Timestamp) -> Result<ConsumerConf
             OffsetReset::ByDuration(Duration::from_millis(u64::try_from(age).unwrap_or(0)))
         }
         From::At(_) => {
-            return Err("with --group, --from can be beginning, end or @milliseconds: to start the group at an offset, \
-                        use milena group reset"
-                .to_owned());
+            return Err(
+                "with --group, --from can be beginning, end or @milliseconds: to start the group \
+                 at an offset, use milena group reset"
+                    .to_owned(),
+            );
         }
     };
 

@@ -169,7 +169,8 @@ fn read_row(row: &Row, columns: Option<Columns>) -> Result<FileOffset, String> {
                 .take(SHOWN_MAX)
                 .collect();
             return Err(format!(
-                "expected topic, partition and offset, or group, topic, partition and offset, not `{found}`"
+                "expected topic, partition and offset, or group, topic, partition and offset, not \
+                 `{found}`"
             ));
         }
     };

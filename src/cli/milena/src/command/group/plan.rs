@@ -42,8 +42,8 @@ impl FromStr for Target {
         }
 
         parse_time(text).map(Target::Time).map_err(|_| {
-            "expected earliest, latest, current, an offset, a time like 2026-11-05T14:30:00+01:00, or \
-             @milliseconds since 1970"
+            "expected earliest, latest, current, an offset, a time like 2026-11-05T14:30:00+01:00, \
+             or @milliseconds since 1970"
                 .to_owned()
         })
     }

@@ -179,8 +179,8 @@ async fn check_inactive(client: &Client, groups: &[String]) -> Result<(), Proble
             Ok(group) if group.state == GroupState::Empty => {}
             Ok(group) => {
                 return Err(format!(
-                    "group {id:?} has members (state {}): stop them first, since their commits would replace the \
-                     new offsets",
+                    "group {id:?} has members (state {}): stop them first, since their commits \
+                     would replace the new offsets",
                     group.state
                 ));
             }
