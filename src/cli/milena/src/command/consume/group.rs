@@ -10,7 +10,7 @@ use milena_client::{
 };
 use milena_host::Host;
 use milena_runtime::{Runtime, select};
-use milena_types::{Offset, PartitionIndex, Timestamp, TopicName, TopicPartition};
+use milena_types::{Offset, Timestamp, TopicName, TopicPartition};
 
 use super::{Consume, From, Printer, partitions};
 use crate::{Problem, output};
