@@ -54,8 +54,7 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
     visitor.visit::<client_quota_record::ClientQuotaRecord>();
     visitor.visit::<config_record::ConfigRecord>();
     visitor.visit::<consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey>();
-    visitor
-        .visit::<consumer_group_current_member_assignment_value::ConsumerGroupCurrentMemberAssignmentValue>();
+    visitor.visit::<consumer_group_current_member_assignment_value::ConsumerGroupCurrentMemberAssignmentValue>();
     visitor.visit::<consumer_group_describe_request::ConsumerGroupDescribeRequest>();
     visitor.visit::<consumer_group_describe_response::ConsumerGroupDescribeResponse>();
     visitor.visit::<consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest>();
@@ -69,13 +68,9 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
     visitor.visit::<consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey>();
     visitor.visit::<consumer_group_regular_expression_value::ConsumerGroupRegularExpressionValue>();
     visitor.visit::<consumer_group_target_assignment_member_key::ConsumerGroupTargetAssignmentMemberKey>();
-    visitor
-        .visit::<consumer_group_target_assignment_member_value::ConsumerGroupTargetAssignmentMemberValue>();
-    visitor
-        .visit::<consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey>();
-    visitor
-        .visit::<consumer_group_target_assignment_metadata_value::ConsumerGroupTargetAssignmentMetadataValue>(
-        );
+    visitor.visit::<consumer_group_target_assignment_member_value::ConsumerGroupTargetAssignmentMemberValue>();
+    visitor.visit::<consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey>();
+    visitor.visit::<consumer_group_target_assignment_metadata_value::ConsumerGroupTargetAssignmentMetadataValue>();
     visitor.visit::<consumer_protocol_assignment::ConsumerProtocolAssignment>();
     visitor.visit::<consumer_protocol_subscription::ConsumerProtocolSubscription>();
     visitor.visit::<control_record_type_schema::ControlRecordTypeSchema>();
@@ -263,8 +258,7 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
     visitor.visit::<snapshot_footer_record::SnapshotFooterRecord>();
     visitor.visit::<snapshot_header_record::SnapshotHeaderRecord>();
     visitor.visit::<streams_group_current_member_assignment_key::StreamsGroupCurrentMemberAssignmentKey>();
-    visitor
-        .visit::<streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue>();
+    visitor.visit::<streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue>();
     visitor.visit::<streams_group_describe_request::StreamsGroupDescribeRequest>();
     visitor.visit::<streams_group_describe_response::StreamsGroupDescribeResponse>();
     visitor.visit::<streams_group_heartbeat_request::StreamsGroupHeartbeatRequest>();
@@ -278,8 +272,7 @@ pub fn every_message(visitor: &mut impl MessageVisitor) {
         );
     visitor.visit::<streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue>();
     visitor.visit::<streams_group_target_assignment_metadata_key::StreamsGroupTargetAssignmentMetadataKey>();
-    visitor
-        .visit::<streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue>();
+    visitor.visit::<streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue>();
     visitor.visit::<streams_group_topology_description_update_request::StreamsGroupTopologyDescriptionUpdateRequest>();
     visitor.visit::<streams_group_topology_description_update_response::StreamsGroupTopologyDescriptionUpdateResponse>();
     visitor.visit::<streams_group_topology_key::StreamsGroupTopologyKey>();

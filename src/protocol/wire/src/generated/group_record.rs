@@ -12,109 +12,49 @@ use crate::{DecodeError, EncodeError, KeyValue, Message, Record, coordinator};
 #[derive(Clone, Debug, PartialEq)]
 pub enum GroupRecord {
     /// `LegacyOffsetCommit`.
-    LegacyOffsetCommit(
-        legacy_offset_commit_key::LegacyOffsetCommitKey,
-        Option<legacy_offset_commit_value::LegacyOffsetCommitValue>,
-    ),
+    LegacyOffsetCommit(legacy_offset_commit_key::LegacyOffsetCommitKey, Option<legacy_offset_commit_value::LegacyOffsetCommitValue>),
     /// `OffsetCommit`.
     OffsetCommit(offset_commit_key::OffsetCommitKey, Option<offset_commit_value::OffsetCommitValue>),
     /// `GroupMetadata`.
     GroupMetadata(group_metadata_key::GroupMetadataKey, Option<group_metadata_value::GroupMetadataValue>),
     /// `ConsumerGroupMetadata`.
-    ConsumerGroupMetadata(
-        consumer_group_metadata_key::ConsumerGroupMetadataKey,
-        Option<consumer_group_metadata_value::ConsumerGroupMetadataValue>,
-    ),
+    ConsumerGroupMetadata(consumer_group_metadata_key::ConsumerGroupMetadataKey, Option<consumer_group_metadata_value::ConsumerGroupMetadataValue>),
     /// `ConsumerGroupPartitionMetadata`.
-    ConsumerGroupPartitionMetadata(
-        consumer_group_partition_metadata_key::ConsumerGroupPartitionMetadataKey,
-        Option<consumer_group_partition_metadata_value::ConsumerGroupPartitionMetadataValue>,
-    ),
+    ConsumerGroupPartitionMetadata(consumer_group_partition_metadata_key::ConsumerGroupPartitionMetadataKey, Option<consumer_group_partition_metadata_value::ConsumerGroupPartitionMetadataValue>),
     /// `ConsumerGroupMemberMetadata`.
-    ConsumerGroupMemberMetadata(
-        consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey,
-        Option<consumer_group_member_metadata_value::ConsumerGroupMemberMetadataValue>,
-    ),
+    ConsumerGroupMemberMetadata(consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey, Option<consumer_group_member_metadata_value::ConsumerGroupMemberMetadataValue>),
     /// `ConsumerGroupTargetAssignmentMetadata`.
-    ConsumerGroupTargetAssignmentMetadata(
-        consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey,
-        Option<consumer_group_target_assignment_metadata_value::ConsumerGroupTargetAssignmentMetadataValue>,
-    ),
+    ConsumerGroupTargetAssignmentMetadata(consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey, Option<consumer_group_target_assignment_metadata_value::ConsumerGroupTargetAssignmentMetadataValue>),
     /// `ConsumerGroupTargetAssignmentMember`.
-    ConsumerGroupTargetAssignmentMember(
-        consumer_group_target_assignment_member_key::ConsumerGroupTargetAssignmentMemberKey,
-        Option<consumer_group_target_assignment_member_value::ConsumerGroupTargetAssignmentMemberValue>,
-    ),
+    ConsumerGroupTargetAssignmentMember(consumer_group_target_assignment_member_key::ConsumerGroupTargetAssignmentMemberKey, Option<consumer_group_target_assignment_member_value::ConsumerGroupTargetAssignmentMemberValue>),
     /// `ConsumerGroupCurrentMemberAssignment`.
-    ConsumerGroupCurrentMemberAssignment(
-        consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey,
-        Option<consumer_group_current_member_assignment_value::ConsumerGroupCurrentMemberAssignmentValue>,
-    ),
+    ConsumerGroupCurrentMemberAssignment(consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey, Option<consumer_group_current_member_assignment_value::ConsumerGroupCurrentMemberAssignmentValue>),
     /// `ShareGroupMemberMetadata`.
-    ShareGroupMemberMetadata(
-        share_group_member_metadata_key::ShareGroupMemberMetadataKey,
-        Option<share_group_member_metadata_value::ShareGroupMemberMetadataValue>,
-    ),
+    ShareGroupMemberMetadata(share_group_member_metadata_key::ShareGroupMemberMetadataKey, Option<share_group_member_metadata_value::ShareGroupMemberMetadataValue>),
     /// `ShareGroupMetadata`.
-    ShareGroupMetadata(
-        share_group_metadata_key::ShareGroupMetadataKey,
-        Option<share_group_metadata_value::ShareGroupMetadataValue>,
-    ),
+    ShareGroupMetadata(share_group_metadata_key::ShareGroupMetadataKey, Option<share_group_metadata_value::ShareGroupMetadataValue>),
     /// `ShareGroupTargetAssignmentMetadata`.
-    ShareGroupTargetAssignmentMetadata(
-        share_group_target_assignment_metadata_key::ShareGroupTargetAssignmentMetadataKey,
-        Option<share_group_target_assignment_metadata_value::ShareGroupTargetAssignmentMetadataValue>,
-    ),
+    ShareGroupTargetAssignmentMetadata(share_group_target_assignment_metadata_key::ShareGroupTargetAssignmentMetadataKey, Option<share_group_target_assignment_metadata_value::ShareGroupTargetAssignmentMetadataValue>),
     /// `ShareGroupTargetAssignmentMember`.
-    ShareGroupTargetAssignmentMember(
-        share_group_target_assignment_member_key::ShareGroupTargetAssignmentMemberKey,
-        Option<share_group_target_assignment_member_value::ShareGroupTargetAssignmentMemberValue>,
-    ),
+    ShareGroupTargetAssignmentMember(share_group_target_assignment_member_key::ShareGroupTargetAssignmentMemberKey, Option<share_group_target_assignment_member_value::ShareGroupTargetAssignmentMemberValue>),
     /// `ShareGroupCurrentMemberAssignment`.
-    ShareGroupCurrentMemberAssignment(
-        share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey,
-        Option<share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue>,
-    ),
+    ShareGroupCurrentMemberAssignment(share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey, Option<share_group_current_member_assignment_value::ShareGroupCurrentMemberAssignmentValue>),
     /// `ShareGroupStatePartitionMetadata`.
-    ShareGroupStatePartitionMetadata(
-        share_group_state_partition_metadata_key::ShareGroupStatePartitionMetadataKey,
-        Option<share_group_state_partition_metadata_value::ShareGroupStatePartitionMetadataValue>,
-    ),
+    ShareGroupStatePartitionMetadata(share_group_state_partition_metadata_key::ShareGroupStatePartitionMetadataKey, Option<share_group_state_partition_metadata_value::ShareGroupStatePartitionMetadataValue>),
     /// `ConsumerGroupRegularExpression`.
-    ConsumerGroupRegularExpression(
-        consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey,
-        Option<consumer_group_regular_expression_value::ConsumerGroupRegularExpressionValue>,
-    ),
+    ConsumerGroupRegularExpression(consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey, Option<consumer_group_regular_expression_value::ConsumerGroupRegularExpressionValue>),
     /// `StreamsGroupMetadata`.
-    StreamsGroupMetadata(
-        streams_group_metadata_key::StreamsGroupMetadataKey,
-        Option<streams_group_metadata_value::StreamsGroupMetadataValue>,
-    ),
+    StreamsGroupMetadata(streams_group_metadata_key::StreamsGroupMetadataKey, Option<streams_group_metadata_value::StreamsGroupMetadataValue>),
     /// `StreamsGroupMemberMetadata`.
-    StreamsGroupMemberMetadata(
-        streams_group_member_metadata_key::StreamsGroupMemberMetadataKey,
-        Option<streams_group_member_metadata_value::StreamsGroupMemberMetadataValue>,
-    ),
+    StreamsGroupMemberMetadata(streams_group_member_metadata_key::StreamsGroupMemberMetadataKey, Option<streams_group_member_metadata_value::StreamsGroupMemberMetadataValue>),
     /// `StreamsGroupTargetAssignmentMetadata`.
-    StreamsGroupTargetAssignmentMetadata(
-        streams_group_target_assignment_metadata_key::StreamsGroupTargetAssignmentMetadataKey,
-        Option<streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue>,
-    ),
+    StreamsGroupTargetAssignmentMetadata(streams_group_target_assignment_metadata_key::StreamsGroupTargetAssignmentMetadataKey, Option<streams_group_target_assignment_metadata_value::StreamsGroupTargetAssignmentMetadataValue>),
     /// `StreamsGroupTargetAssignmentMember`.
-    StreamsGroupTargetAssignmentMember(
-        streams_group_target_assignment_member_key::StreamsGroupTargetAssignmentMemberKey,
-        Option<streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue>,
-    ),
+    StreamsGroupTargetAssignmentMember(streams_group_target_assignment_member_key::StreamsGroupTargetAssignmentMemberKey, Option<streams_group_target_assignment_member_value::StreamsGroupTargetAssignmentMemberValue>),
     /// `StreamsGroupCurrentMemberAssignment`.
-    StreamsGroupCurrentMemberAssignment(
-        streams_group_current_member_assignment_key::StreamsGroupCurrentMemberAssignmentKey,
-        Option<streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue>,
-    ),
+    StreamsGroupCurrentMemberAssignment(streams_group_current_member_assignment_key::StreamsGroupCurrentMemberAssignmentKey, Option<streams_group_current_member_assignment_value::StreamsGroupCurrentMemberAssignmentValue>),
     /// `StreamsGroupTopology`.
-    StreamsGroupTopology(
-        streams_group_topology_key::StreamsGroupTopologyKey,
-        Option<streams_group_topology_value::StreamsGroupTopologyValue>,
-    ),
+    StreamsGroupTopology(streams_group_topology_key::StreamsGroupTopologyKey, Option<streams_group_topology_value::StreamsGroupTopologyValue>),
 }
 
 impl GroupRecord {
@@ -165,65 +105,29 @@ impl GroupRecord {
     /// The number of its type.
     pub fn record_type(&self) -> i16 {
         match self {
-            GroupRecord::LegacyOffsetCommit(..) => legacy_offset_commit_key::LegacyOffsetCommitKey::TYPE,
-            GroupRecord::OffsetCommit(..) => offset_commit_key::OffsetCommitKey::TYPE,
-            GroupRecord::GroupMetadata(..) => group_metadata_key::GroupMetadataKey::TYPE,
-            GroupRecord::ConsumerGroupMetadata(..) => {
-                consumer_group_metadata_key::ConsumerGroupMetadataKey::TYPE
-            }
-            GroupRecord::ConsumerGroupPartitionMetadata(..) => {
-                consumer_group_partition_metadata_key::ConsumerGroupPartitionMetadataKey::TYPE
-            }
-            GroupRecord::ConsumerGroupMemberMetadata(..) => {
-                consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey::TYPE
-            }
-            GroupRecord::ConsumerGroupTargetAssignmentMetadata(..) => {
-                consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey::TYPE
-            }
-            GroupRecord::ConsumerGroupTargetAssignmentMember(..) => {
-                consumer_group_target_assignment_member_key::ConsumerGroupTargetAssignmentMemberKey::TYPE
-            }
-            GroupRecord::ConsumerGroupCurrentMemberAssignment(..) => {
-                consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey::TYPE
-            }
-            GroupRecord::ShareGroupMemberMetadata(..) => {
-                share_group_member_metadata_key::ShareGroupMemberMetadataKey::TYPE
-            }
-            GroupRecord::ShareGroupMetadata(..) => share_group_metadata_key::ShareGroupMetadataKey::TYPE,
-            GroupRecord::ShareGroupTargetAssignmentMetadata(..) => {
-                share_group_target_assignment_metadata_key::ShareGroupTargetAssignmentMetadataKey::TYPE
-            }
-            GroupRecord::ShareGroupTargetAssignmentMember(..) => {
-                share_group_target_assignment_member_key::ShareGroupTargetAssignmentMemberKey::TYPE
-            }
-            GroupRecord::ShareGroupCurrentMemberAssignment(..) => {
-                share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey::TYPE
-            }
-            GroupRecord::ShareGroupStatePartitionMetadata(..) => {
-                share_group_state_partition_metadata_key::ShareGroupStatePartitionMetadataKey::TYPE
-            }
-            GroupRecord::ConsumerGroupRegularExpression(..) => {
-                consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey::TYPE
-            }
-            GroupRecord::StreamsGroupMetadata(..) => {
-                streams_group_metadata_key::StreamsGroupMetadataKey::TYPE
-            }
-            GroupRecord::StreamsGroupMemberMetadata(..) => {
-                streams_group_member_metadata_key::StreamsGroupMemberMetadataKey::TYPE
-            }
-            GroupRecord::StreamsGroupTargetAssignmentMetadata(..) => {
-                streams_group_target_assignment_metadata_key::StreamsGroupTargetAssignmentMetadataKey::TYPE
-            }
-            GroupRecord::StreamsGroupTargetAssignmentMember(..) => {
-                streams_group_target_assignment_member_key::StreamsGroupTargetAssignmentMemberKey::TYPE
-            }
-            GroupRecord::StreamsGroupCurrentMemberAssignment(..) => {
-                streams_group_current_member_assignment_key::StreamsGroupCurrentMemberAssignmentKey::TYPE
-            }
-            GroupRecord::StreamsGroupTopology(..) => {
-                streams_group_topology_key::StreamsGroupTopologyKey::TYPE
-            }
-        }
+GroupRecord::LegacyOffsetCommit(..) => legacy_offset_commit_key::LegacyOffsetCommitKey::TYPE,
+GroupRecord::OffsetCommit(..) => offset_commit_key::OffsetCommitKey::TYPE,
+GroupRecord::GroupMetadata(..) => group_metadata_key::GroupMetadataKey::TYPE,
+GroupRecord::ConsumerGroupMetadata(..) => consumer_group_metadata_key::ConsumerGroupMetadataKey::TYPE,
+GroupRecord::ConsumerGroupPartitionMetadata(..) => consumer_group_partition_metadata_key::ConsumerGroupPartitionMetadataKey::TYPE,
+GroupRecord::ConsumerGroupMemberMetadata(..) => consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey::TYPE,
+GroupRecord::ConsumerGroupTargetAssignmentMetadata(..) => consumer_group_target_assignment_metadata_key::ConsumerGroupTargetAssignmentMetadataKey::TYPE,
+GroupRecord::ConsumerGroupTargetAssignmentMember(..) => consumer_group_target_assignment_member_key::ConsumerGroupTargetAssignmentMemberKey::TYPE,
+GroupRecord::ConsumerGroupCurrentMemberAssignment(..) => consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey::TYPE,
+GroupRecord::ShareGroupMemberMetadata(..) => share_group_member_metadata_key::ShareGroupMemberMetadataKey::TYPE,
+GroupRecord::ShareGroupMetadata(..) => share_group_metadata_key::ShareGroupMetadataKey::TYPE,
+GroupRecord::ShareGroupTargetAssignmentMetadata(..) => share_group_target_assignment_metadata_key::ShareGroupTargetAssignmentMetadataKey::TYPE,
+GroupRecord::ShareGroupTargetAssignmentMember(..) => share_group_target_assignment_member_key::ShareGroupTargetAssignmentMemberKey::TYPE,
+GroupRecord::ShareGroupCurrentMemberAssignment(..) => share_group_current_member_assignment_key::ShareGroupCurrentMemberAssignmentKey::TYPE,
+GroupRecord::ShareGroupStatePartitionMetadata(..) => share_group_state_partition_metadata_key::ShareGroupStatePartitionMetadataKey::TYPE,
+GroupRecord::ConsumerGroupRegularExpression(..) => consumer_group_regular_expression_key::ConsumerGroupRegularExpressionKey::TYPE,
+GroupRecord::StreamsGroupMetadata(..) => streams_group_metadata_key::StreamsGroupMetadataKey::TYPE,
+GroupRecord::StreamsGroupMemberMetadata(..) => streams_group_member_metadata_key::StreamsGroupMemberMetadataKey::TYPE,
+GroupRecord::StreamsGroupTargetAssignmentMetadata(..) => streams_group_target_assignment_metadata_key::StreamsGroupTargetAssignmentMetadataKey::TYPE,
+GroupRecord::StreamsGroupTargetAssignmentMember(..) => streams_group_target_assignment_member_key::StreamsGroupTargetAssignmentMemberKey::TYPE,
+GroupRecord::StreamsGroupCurrentMemberAssignment(..) => streams_group_current_member_assignment_key::StreamsGroupCurrentMemberAssignmentKey::TYPE,
+GroupRecord::StreamsGroupTopology(..) => streams_group_topology_key::StreamsGroupTopologyKey::TYPE,
+}
     }
 
     /// The newest version of its value. Older brokers may not be able to read it.

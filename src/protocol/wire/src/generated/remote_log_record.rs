@@ -32,66 +32,40 @@ impl RemoteLogRecord {
     /// Kafka's name of the record.
     pub fn name(&self) -> &'static str {
         match self {
-            RemoteLogRecord::LogSegmentMetadata(_) => {
-                remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord::NAME
-            }
-            RemoteLogRecord::LogSegmentMetadataUpdate(_) => {
-                remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord::NAME
-            }
-            RemoteLogRecord::PartitionDeleteMetadata(_) => {
-                remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord::NAME
-            }
-            RemoteLogRecord::LogSegmentMetadataSnapshot(_) => {
-                remote_log_segment_metadata_snapshot_record::RemoteLogSegmentMetadataSnapshotRecord::NAME
-            }
-        }
+RemoteLogRecord::LogSegmentMetadata(_) => remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord::NAME,
+RemoteLogRecord::LogSegmentMetadataUpdate(_) => remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord::NAME,
+RemoteLogRecord::PartitionDeleteMetadata(_) => remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord::NAME,
+RemoteLogRecord::LogSegmentMetadataSnapshot(_) => remote_log_segment_metadata_snapshot_record::RemoteLogSegmentMetadataSnapshotRecord::NAME,
+}
     }
 
     /// The number of its type.
     pub fn record_type(&self) -> i16 {
         match self {
-            RemoteLogRecord::LogSegmentMetadata(_) => {
-                remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord::TYPE
-            }
-            RemoteLogRecord::LogSegmentMetadataUpdate(_) => {
-                remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord::TYPE
-            }
-            RemoteLogRecord::PartitionDeleteMetadata(_) => {
-                remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord::TYPE
-            }
-            RemoteLogRecord::LogSegmentMetadataSnapshot(_) => {
-                remote_log_segment_metadata_snapshot_record::RemoteLogSegmentMetadataSnapshotRecord::TYPE
-            }
-        }
+RemoteLogRecord::LogSegmentMetadata(_) => remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord::TYPE,
+RemoteLogRecord::LogSegmentMetadataUpdate(_) => remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord::TYPE,
+RemoteLogRecord::PartitionDeleteMetadata(_) => remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord::TYPE,
+RemoteLogRecord::LogSegmentMetadataSnapshot(_) => remote_log_segment_metadata_snapshot_record::RemoteLogSegmentMetadataSnapshotRecord::TYPE,
+}
     }
 
     /// Its newest version.
     pub fn version_newest(&self) -> i16 {
         match self {
-            RemoteLogRecord::LogSegmentMetadata(_) => {
-                *remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord::VERSIONS.end()
-            }
-            RemoteLogRecord::LogSegmentMetadataUpdate(_) => {
-                *remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord::VERSIONS
-                    .end()
-            }
-            RemoteLogRecord::PartitionDeleteMetadata(_) => {
-                *remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord::VERSIONS.end()
-            }
-            RemoteLogRecord::LogSegmentMetadataSnapshot(_) => {
-                *remote_log_segment_metadata_snapshot_record::RemoteLogSegmentMetadataSnapshotRecord::VERSIONS
-                    .end()
-            }
-        }
+RemoteLogRecord::LogSegmentMetadata(_) => *remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord::VERSIONS.end(),
+RemoteLogRecord::LogSegmentMetadataUpdate(_) => *remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord::VERSIONS.end(),
+RemoteLogRecord::PartitionDeleteMetadata(_) => *remote_partition_delete_metadata_record::RemotePartitionDeleteMetadataRecord::VERSIONS.end(),
+RemoteLogRecord::LogSegmentMetadataSnapshot(_) => *remote_log_segment_metadata_snapshot_record::RemoteLogSegmentMetadataSnapshotRecord::VERSIONS.end(),
+}
     }
 
     /// Encodes the record in `version`, with its frame.
     pub fn encode_at(&self, version: i16) -> Result<Bytes, EncodeError> {
         match self {
-            RemoteLogRecord::LogSegmentMetadata(it) => record::encode(it, version),
-            RemoteLogRecord::LogSegmentMetadataUpdate(it) => record::encode(it, version),
-            RemoteLogRecord::PartitionDeleteMetadata(it) => record::encode(it, version),
-            RemoteLogRecord::LogSegmentMetadataSnapshot(it) => record::encode(it, version),
+            RemoteLogRecord::LogSegmentMetadata(body) => record::encode(body, version),
+            RemoteLogRecord::LogSegmentMetadataUpdate(body) => record::encode(body, version),
+            RemoteLogRecord::PartitionDeleteMetadata(body) => record::encode(body, version),
+            RemoteLogRecord::LogSegmentMetadataSnapshot(body) => record::encode(body, version),
         }
     }
 

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, UnknownTags};
 /// Kafka's `AddOffsetsToTxnResponse`: API 25, versions 0 to 4, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AddOffsetsToTxnResponse {
-    /// Duration in milliseconds for which the request was throttled due to a quota violation, or zero if the
-    /// request did not violate any quota.
+    /// Duration in milliseconds for which the request was throttled due to a quota violation, or
+    /// zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The response error code, or 0 if there was no error.
     pub error_code: i16,

@@ -89,7 +89,7 @@ impl Message for AddPartitionsToTxnRequest {
                 true,
                 &self.transactions,
                 "AddPartitionsToTxnRequest.Transactions",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(
@@ -135,7 +135,7 @@ impl Message for AddPartitionsToTxnRequest {
                 flexible,
                 &self.v3_and_below_topics,
                 "AddPartitionsToTxnRequest.V3AndBelowTopics",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(
@@ -167,7 +167,8 @@ pub struct AddPartitionsToTxnTransaction {
     pub producer_id: i64,
     /// Current epoch associated with the producer id.
     pub producer_epoch: i16,
-    /// Boolean to signify if we want to check if the partition is in the transaction rather than add it.
+    /// Boolean to signify if we want to check if the partition is in the transaction rather than
+    /// add it.
     pub verify_only: bool,
     /// The partitions to add to the transaction.
     pub topics: Vec<AddPartitionsToTxnTopic>,
@@ -213,7 +214,7 @@ impl AddPartitionsToTxnTransaction {
             true,
             &self.topics,
             "AddPartitionsToTxnTransaction.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

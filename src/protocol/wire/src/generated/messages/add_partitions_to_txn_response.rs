@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `AddPartitionsToTxnResponse`: API 24, versions 0 to 5, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AddPartitionsToTxnResponse {
-    /// Duration in milliseconds for which the request was throttled due to a quota violation, or zero if the
-    /// request did not violate any quota.
+    /// Duration in milliseconds for which the request was throttled due to a quota violation, or
+    /// zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The response top level error code. (Versions 4 and up.)
     pub error_code: i16,
@@ -81,7 +81,7 @@ impl Message for AddPartitionsToTxnResponse {
                 true,
                 &self.results_by_transaction,
                 "AddPartitionsToTxnResponse.ResultsByTransaction",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(
@@ -94,7 +94,7 @@ impl Message for AddPartitionsToTxnResponse {
                 flexible,
                 &self.results_by_topic_v3_and_below,
                 "AddPartitionsToTxnResponse.ResultsByTopicV3AndBelow",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(
@@ -154,7 +154,7 @@ impl AddPartitionsToTxnResult {
             true,
             &self.topic_results,
             "AddPartitionsToTxnResult.TopicResults",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AddPartitionsToTxnResult.tags")?;
         Ok(())
@@ -202,7 +202,7 @@ impl AddPartitionsToTxnTopicResult {
             flexible,
             &self.results_by_partition,
             "AddPartitionsToTxnTopicResult.ResultsByPartition",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(

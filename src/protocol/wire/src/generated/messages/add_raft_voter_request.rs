@@ -23,8 +23,8 @@ pub struct AddRaftVoterRequest {
     pub voter_directory_id: Uuid,
     /// The endpoints that can be used to communicate with the voter.
     pub listeners: Vec<Listener>,
-    /// When true, return a response after the new voter set is committed. Otherwise, return after the leader
-    /// writes the changes locally. (Versions 1 and up.)
+    /// When true, return a response after the new voter set is committed. Otherwise, return after
+    /// the leader writes the changes locally. (Versions 1 and up.)
     pub ack_when_committed: bool,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -87,7 +87,7 @@ impl Message for AddRaftVoterRequest {
             true,
             &self.listeners,
             "AddRaftVoterRequest.Listeners",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 1 {
             e.boolean(self.ack_when_committed);

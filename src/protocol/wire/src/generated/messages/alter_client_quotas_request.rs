@@ -49,7 +49,7 @@ impl Message for AlterClientQuotasRequest {
             flexible,
             &self.entries,
             "AlterClientQuotasRequest.Entries",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.boolean(self.validate_only);
         if flexible {
@@ -95,11 +95,11 @@ impl EntryData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
-        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| {
-            it.encode(e, version)
+        e.array(flexible, &self.entity, "EntryData.Entity", |e, item| {
+            item.encode(e, version)
         })?;
-        e.array(flexible, &self.ops, "EntryData.Ops", |e, it| {
-            it.encode(e, version)
+        e.array(flexible, &self.ops, "EntryData.Ops", |e, item| {
+            item.encode(e, version)
         })?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "EntryData.tags")?;

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `AlterClientQuotasResponse`: API 49, versions 0 to 1, flexible from 1.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AlterClientQuotasResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The quota configuration entries to alter.
     pub entries: Vec<EntryData>,
@@ -48,7 +48,7 @@ impl Message for AlterClientQuotasResponse {
             flexible,
             &self.entries,
             "AlterClientQuotasResponse.Entries",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(
@@ -116,8 +116,8 @@ impl EntryData {
         let flexible = version >= 1;
         e.int16(self.error_code);
         e.nullable_string(flexible, &self.error_message, "EntryData.ErrorMessage")?;
-        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| {
-            it.encode(e, version)
+        e.array(flexible, &self.entity, "EntryData.Entity", |e, item| {
+            item.encode(e, version)
         })?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "EntryData.tags")?;

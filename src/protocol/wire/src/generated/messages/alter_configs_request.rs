@@ -49,7 +49,7 @@ impl Message for AlterConfigsRequest {
             flexible,
             &self.resources,
             "AlterConfigsRequest.Resources",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.boolean(self.validate_only);
         if flexible {
@@ -109,7 +109,7 @@ impl AlterConfigsResource {
             flexible,
             &self.configs,
             "AlterConfigsResource.Configs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AlterConfigsResource.tags")?;

@@ -13,8 +13,8 @@ use crate::{
 pub struct AlterPartitionReassignmentsRequest {
     /// The time in ms to wait for the request to complete.
     pub timeout_ms: i32,
-    /// The option indicating whether changing the replication factor of any given partition as part of this
-    /// request is a valid move. (Versions 1 and up.)
+    /// The option indicating whether changing the replication factor of any given partition as part
+    /// of this request is a valid move. (Versions 1 and up.)
     pub allow_replication_factor_change: bool,
     /// The topics to reassign.
     pub topics: Vec<ReassignableTopic>,
@@ -76,7 +76,7 @@ impl Message for AlterPartitionReassignmentsRequest {
             true,
             &self.topics,
             "AlterPartitionReassignmentsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -119,7 +119,7 @@ impl ReassignableTopic {
             true,
             &self.partitions,
             "ReassignableTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReassignableTopic.tags")?;
         Ok(())
@@ -131,7 +131,8 @@ impl ReassignableTopic {
 pub struct ReassignablePartition {
     /// The partition index.
     pub partition_index: i32,
-    /// The replicas to place the partitions on, or null to cancel a pending reassignment for this partition.
+    /// The replicas to place the partitions on, or null to cancel a pending reassignment for this
+    /// partition.
     pub replicas: Option<Vec<i32>>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

@@ -8,11 +8,11 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `AlterPartitionReassignmentsResponse`: API 45, versions 0 to 1, flexible.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlterPartitionReassignmentsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
-    /// The option indicating whether changing the replication factor of any given partition as part of the
-    /// request was allowed. (Versions 1 and up.)
+    /// The option indicating whether changing the replication factor of any given partition as part
+    /// of the request was allowed. (Versions 1 and up.)
     pub allow_replication_factor_change: bool,
     /// The top-level error code, or 0 if there was no error.
     pub error_code: i16,
@@ -85,7 +85,7 @@ impl Message for AlterPartitionReassignmentsResponse {
             true,
             &self.responses,
             "AlterPartitionReassignmentsResponse.Responses",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -128,7 +128,7 @@ impl ReassignableTopicResponse {
             true,
             &self.partitions,
             "ReassignableTopicResponse.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

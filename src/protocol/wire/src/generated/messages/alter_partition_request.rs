@@ -63,7 +63,7 @@ impl Message for AlterPartitionRequest {
             true,
             &self.topics,
             "AlterPartitionRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AlterPartitionRequest.tags")?;
         Ok(())
@@ -99,8 +99,8 @@ impl TopicData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
@@ -179,7 +179,7 @@ impl PartitionData {
                 true,
                 &self.new_isr_with_epochs,
                 "PartitionData.NewIsrWithEpochs",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(

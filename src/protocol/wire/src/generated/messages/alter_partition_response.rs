@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, UnknownTags};
 /// Kafka's `AlterPartitionResponse`: API 56, versions 2 to 3, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AlterPartitionResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top level response error code.
     pub error_code: i16,
@@ -52,7 +52,7 @@ impl Message for AlterPartitionResponse {
             true,
             &self.topics,
             "AlterPartitionResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AlterPartitionResponse.tags")?;
         Ok(())
@@ -88,8 +88,8 @@ impl TopicData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())

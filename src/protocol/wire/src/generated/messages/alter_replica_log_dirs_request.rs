@@ -45,7 +45,7 @@ impl Message for AlterReplicaLogDirsRequest {
             flexible,
             &self.dirs,
             "AlterReplicaLogDirsRequest.Dirs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(
@@ -101,7 +101,7 @@ impl AlterReplicaLogDir {
             flexible,
             &self.topics,
             "AlterReplicaLogDir.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AlterReplicaLogDir.tags")?;

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `AlterReplicaLogDirsResponse`: API 34, versions 1 to 2, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AlterReplicaLogDirsResponse {
-    /// Duration in milliseconds for which the request was throttled due to a quota violation, or zero if the
-    /// request did not violate any quota.
+    /// Duration in milliseconds for which the request was throttled due to a quota violation, or
+    /// zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The results for each topic.
     pub results: Vec<AlterReplicaLogDirTopicResult>,
@@ -48,7 +48,7 @@ impl Message for AlterReplicaLogDirsResponse {
             flexible,
             &self.results,
             "AlterReplicaLogDirsResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(
@@ -108,7 +108,7 @@ impl AlterReplicaLogDirTopicResult {
             flexible,
             &self.partitions,
             "AlterReplicaLogDirTopicResult.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(

@@ -48,7 +48,7 @@ impl Message for AlterShareGroupOffsetsRequest {
             true,
             &self.topics,
             "AlterShareGroupOffsetsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -95,7 +95,7 @@ impl AlterShareGroupOffsetsRequestTopic {
             true,
             &self.partitions,
             "AlterShareGroupOffsetsRequestTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

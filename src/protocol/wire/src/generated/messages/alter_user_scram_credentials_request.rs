@@ -47,13 +47,13 @@ impl Message for AlterUserScramCredentialsRequest {
             true,
             &self.deletions,
             "AlterUserScramCredentialsRequest.Deletions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.upsertions,
             "AlterUserScramCredentialsRequest.Upsertions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

@@ -15,11 +15,11 @@ pub struct ApiVersionsRequest {
     pub client_software_name: Str,
     /// The version of the client. (Versions 3 and up.)
     pub client_software_version: Str,
-    /// The cluster ID the client intends to connect to. Provide both ClusterId and NodeId, if known.
-    /// (Versions 5 and up.)
+    /// The cluster ID the client intends to connect to. Provide both ClusterId and NodeId, if
+    /// known. (Versions 5 and up.)
     pub cluster_id: Option<Str>,
-    /// The node ID the client intends to connect to. Provide both ClusterId and NodeId, if known. (Versions 5
-    /// and up.)
+    /// The node ID the client intends to connect to. Provide both ClusterId and NodeId, if known.
+    /// (Versions 5 and up.)
     pub node_id: i32,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

@@ -12,20 +12,20 @@ pub struct ApiVersionsResponse {
     pub error_code: i16,
     /// The APIs supported by the broker.
     pub api_keys: Vec<ApiVersion>,
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota. (Versions 1 and up.)
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota. (Versions 1 and up.)
     pub throttle_time_ms: i32,
-    /// Features supported by the broker. Note: in v0-v3, features with MinSupportedVersion = 0 are omitted.
-    /// (Versions 3 and up; tag 0.)
+    /// Features supported by the broker. Note: in v0-v3, features with MinSupportedVersion = 0 are
+    /// omitted. (Versions 3 and up; tag 0.)
     pub supported_features: Vec<SupportedFeatureKey>,
-    /// The monotonically increasing epoch for the finalized features information. Valid values are \>= 0. A
-    /// value of -1 is special and represents unknown epoch. (Versions 3 and up; tag 1.)
+    /// The monotonically increasing epoch for the finalized features information. Valid values are
+    /// \>= 0. A value of -1 is special and represents unknown epoch. (Versions 3 and up; tag 1.)
     pub finalized_features_epoch: i64,
-    /// List of cluster-wide finalized features. The information is valid only if FinalizedFeaturesEpoch \>=
-    /// 0. (Versions 3 and up; tag 2.)
+    /// List of cluster-wide finalized features. The information is valid only if
+    /// FinalizedFeaturesEpoch \>= 0. (Versions 3 and up; tag 2.)
     pub finalized_features: Vec<FinalizedFeatureKey>,
-    /// Set by a KRaft controller if the required configurations for ZK migration are present. (Versions 3 and
-    /// up; tag 3.)
+    /// Set by a KRaft controller if the required configurations for ZK migration are present.
+    /// (Versions 3 and up; tag 3.)
     pub zk_migration_ready: bool,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -113,7 +113,7 @@ impl Message for ApiVersionsResponse {
             flexible,
             &self.api_keys,
             "ApiVersionsResponse.ApiKeys",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 1 {
             e.int32(self.throttle_time_ms);
@@ -126,7 +126,7 @@ impl Message for ApiVersionsResponse {
                         true,
                         &self.supported_features,
                         "ApiVersionsResponse.SupportedFeatures",
-                        |e, it| it.encode(e, version),
+                        |e, item| item.encode(e, version),
                     )
                 })?;
             }
@@ -142,7 +142,7 @@ impl Message for ApiVersionsResponse {
                         true,
                         &self.finalized_features,
                         "ApiVersionsResponse.FinalizedFeatures",
-                        |e, it| it.encode(e, version),
+                        |e, item| item.encode(e, version),
                     )
                 })?;
             }
@@ -211,8 +211,8 @@ impl ApiVersion {
     }
 }
 
-/// Features supported by the broker. Note: in v0-v3, features with MinSupportedVersion = 0 are omitted.
-/// (Versions 3 and up.)
+/// Features supported by the broker. Note: in v0-v3, features with MinSupportedVersion = 0 are
+/// omitted. (Versions 3 and up.)
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SupportedFeatureKey {
     /// The name of the feature.
@@ -253,8 +253,8 @@ impl SupportedFeatureKey {
     }
 }
 
-/// List of cluster-wide finalized features. The information is valid only if FinalizedFeaturesEpoch \>= 0.
-/// (Versions 3 and up.)
+/// List of cluster-wide finalized features. The information is valid only if FinalizedFeaturesEpoch
+/// \>= 0. (Versions 3 and up.)
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FinalizedFeatureKey {
     /// The name of the feature.

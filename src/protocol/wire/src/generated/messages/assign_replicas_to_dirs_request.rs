@@ -63,7 +63,7 @@ impl Message for AssignReplicasToDirsRequest {
             true,
             &self.directories,
             "AssignReplicasToDirsRequest.Directories",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -102,8 +102,8 @@ impl DirectoryData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.id);
-        e.array(true, &self.topics, "DirectoryData.Topics", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.topics, "DirectoryData.Topics", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "DirectoryData.tags")?;
         Ok(())
@@ -139,8 +139,8 @@ impl TopicData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())

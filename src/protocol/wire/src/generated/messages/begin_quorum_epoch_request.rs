@@ -89,14 +89,14 @@ impl Message for BeginQuorumEpochRequest {
             flexible,
             &self.topics,
             "BeginQuorumEpochRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 1 {
             e.array(
                 true,
                 &self.leader_endpoints,
                 "BeginQuorumEpochRequest.LeaderEndpoints",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         }
         if flexible {
@@ -147,7 +147,7 @@ impl TopicData {
             flexible,
             &self.partitions,
             "TopicData.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;

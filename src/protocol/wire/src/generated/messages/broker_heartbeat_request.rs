@@ -26,8 +26,8 @@ pub struct BrokerHeartbeatRequest {
     pub want_shut_down: bool,
     /// Log directories that failed and went offline. (Versions 1 and up; tag 0.)
     pub offline_log_dirs: Vec<Uuid>,
-    /// List of log directories that are cordoned. This is null before the broker reaches the RECOVERY state.
-    /// (Versions 2 and up; tag 1.)
+    /// List of log directories that are cordoned. This is null before the broker reaches the
+    /// RECOVERY state. (Versions 2 and up; tag 1.)
     pub cordoned_log_dirs: Option<Vec<Uuid>>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -132,7 +132,7 @@ impl Message for BrokerHeartbeatRequest {
                     true,
                     &self.offline_log_dirs,
                     "BrokerHeartbeatRequest.OfflineLogDirs",
-                    |it| it.0,
+                    |uuid| uuid.0,
                 )
             })?;
         }
@@ -142,7 +142,7 @@ impl Message for BrokerHeartbeatRequest {
                     true,
                     &self.cordoned_log_dirs,
                     "BrokerHeartbeatRequest.CordonedLogDirs",
-                    |it| it.0,
+                    |uuid| uuid.0,
                 )
             })?;
         }

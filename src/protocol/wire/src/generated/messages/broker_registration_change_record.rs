@@ -16,7 +16,8 @@ pub struct BrokerRegistrationChangeRecord {
     pub broker_id: i32,
     /// The broker epoch assigned by the controller.
     pub broker_epoch: i64,
-    /// -1 if the broker has been unfenced, 0 if no change, 1 if the broker has been fenced. (Tag 0.)
+    /// -1 if the broker has been unfenced, 0 if no change, 1 if the broker has been fenced. (Tag
+    /// 0.)
     pub fenced: i8,
     /// 0 if no change, 1 if the broker is in controlled shutdown. (Versions 1 and up; tag 1.)
     pub in_controlled_shutdown: i8,
@@ -138,7 +139,7 @@ impl Message for BrokerRegistrationChangeRecord {
                     true,
                     &self.log_dirs,
                     "BrokerRegistrationChangeRecord.LogDirs",
-                    |it| it.0,
+                    |uuid| uuid.0,
                 )
             })?;
         }
@@ -148,7 +149,7 @@ impl Message for BrokerRegistrationChangeRecord {
                     true,
                     &self.cordoned_log_dirs,
                     "BrokerRegistrationChangeRecord.CordonedLogDirs",
-                    |it| it.0,
+                    |uuid| uuid.0,
                 )
             })?;
         }

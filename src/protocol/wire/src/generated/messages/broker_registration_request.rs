@@ -21,12 +21,13 @@ pub struct BrokerRegistrationRequest {
     pub incarnation_id: Uuid,
     /// The listeners of this broker.
     pub listeners: Vec<Listener>,
-    /// The features on this broker. Note: in v0-v3, features with MinSupportedVersion = 0 are omitted.
+    /// The features on this broker. Note: in v0-v3, features with MinSupportedVersion = 0 are
+    /// omitted.
     pub features: Vec<Feature>,
     /// The rack which this broker is in.
     pub rack: Option<Str>,
-    /// If the required configurations for ZK migration are present, this value is set to true. (Versions 1
-    /// and up.)
+    /// If the required configurations for ZK migration are present, this value is set to true.
+    /// (Versions 1 and up.)
     pub is_migrating_zk_broker: bool,
     /// Log directories configured in this broker which are available. (Versions 2 and up.)
     pub log_dirs: Vec<Uuid>,
@@ -112,13 +113,13 @@ impl Message for BrokerRegistrationRequest {
             true,
             &self.listeners,
             "BrokerRegistrationRequest.Listeners",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.features,
             "BrokerRegistrationRequest.Features",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.nullable_string(true, &self.rack, "BrokerRegistrationRequest.Rack")?;
         if version >= 1 {
@@ -134,7 +135,7 @@ impl Message for BrokerRegistrationRequest {
                 true,
                 &self.log_dirs,
                 "BrokerRegistrationRequest.LogDirs",
-                |it| it.0,
+                |uuid| uuid.0,
             )?;
         }
         if version >= 3 {

@@ -44,8 +44,8 @@ impl Message for ClientQuotaRecord {
 
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
-        e.array(true, &self.entity, "ClientQuotaRecord.Entity", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.entity, "ClientQuotaRecord.Entity", |e, item| {
+            item.encode(e, version)
         })?;
         e.string(true, &self.key, "ClientQuotaRecord.Key")?;
         e.fixed::<9>(|w| {

@@ -12,8 +12,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Record, Tags, U
 pub struct ConsumerGroupCurrentMemberAssignmentValue {
     /// The current member epoch that is expected from the member in the heartbeat request.
     pub member_epoch: i32,
-    /// If the last epoch bump is lost before reaching the member, the member will retry with the previous
-    /// epoch.
+    /// If the last epoch bump is lost before reaching the member, the member will retry with the
+    /// previous epoch.
     pub previous_member_epoch: i32,
     /// The member state. See MemberState for the possible values.
     pub state: i8,
@@ -69,13 +69,13 @@ impl Message for ConsumerGroupCurrentMemberAssignmentValue {
             true,
             &self.assigned_partitions,
             "ConsumerGroupCurrentMemberAssignmentValue.AssignedPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.partitions_pending_revocation,
             "ConsumerGroupCurrentMemberAssignmentValue.PartitionsPendingRevocation",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -92,8 +92,8 @@ pub struct TopicPartitions {
     pub topic_id: Uuid,
     /// The partition Ids.
     pub partitions: Vec<i32>,
-    /// The epoch at which the partition was assigned to the member. Used to fence zombie commits requests. Of
-    /// the same length as Partitions. (Tag 0.)
+    /// The epoch at which the partition was assigned to the member. Used to fence zombie commits
+    /// requests. Of the same length as Partitions. (Tag 0.)
     pub assignment_epochs: Option<Vec<i32>>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -150,7 +150,7 @@ impl TopicPartitions {
         if !self
             .assignment_epochs
             .as_ref()
-            .is_some_and(|it| it.is_empty())
+            .is_some_and(|value| value.is_empty())
         {
             tags.field(e, 0, |e| {
                 e.nullable_numbers(

@@ -44,7 +44,7 @@ impl Message for ConsumerGroupDescribeRequest {
             true,
             &self.group_ids,
             "ConsumerGroupDescribeRequest.GroupIds",
-            |e, it| e.string(true, it, "ConsumerGroupDescribeRequest.GroupIds"),
+            |e, item| e.string(true, item, "ConsumerGroupDescribeRequest.GroupIds"),
         )?;
         e.boolean(self.include_authorized_operations);
         e.unknown_tags(

@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `ConsumerGroupDescribeResponse`: API 69, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ConsumerGroupDescribeResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// Each described group.
     pub groups: Vec<DescribedGroup>,
@@ -44,7 +44,7 @@ impl Message for ConsumerGroupDescribeResponse {
             true,
             &self.groups,
             "ConsumerGroupDescribeResponse.Groups",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -137,8 +137,8 @@ impl DescribedGroup {
         });
 
         e.string(true, &self.assignor_name, "DescribedGroup.AssignorName")?;
-        e.array(true, &self.members, "DescribedGroup.Members", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.members, "DescribedGroup.Members", |e, item| {
+            item.encode(e, version)
         })?;
         e.int32(self.authorized_operations);
         e.unknown_tags(&self.unknown_tagged_fields, "DescribedGroup.tags")?;
@@ -243,7 +243,7 @@ impl Member {
             true,
             &self.subscribed_topic_names,
             "Member.SubscribedTopicNames",
-            |e, it| e.string(true, it, "Member.SubscribedTopicNames"),
+            |e, item| e.string(true, item, "Member.SubscribedTopicNames"),
         )?;
         e.nullable_string(
             true,
@@ -331,7 +331,7 @@ impl Assignment {
             true,
             &self.topic_partitions,
             "Assignment.TopicPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Assignment.tags")?;
         Ok(())

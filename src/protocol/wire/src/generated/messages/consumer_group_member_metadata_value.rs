@@ -26,8 +26,9 @@ pub struct ConsumerGroupMemberMetadataValue {
     pub rebalance_timeout_ms: i32,
     /// The server assignor to use; or null if not used.
     pub server_assignor: Option<Str>,
-    /// The classic member metadata which includes the supported protocols of the consumer if it uses the
-    /// classic protocol. The metadata is null if the consumer uses the consumer protocol. (Tag 0.)
+    /// The classic member metadata which includes the supported protocols of the consumer if it
+    /// uses the classic protocol. The metadata is null if the consumer uses the consumer protocol.
+    /// (Tag 0.)
     pub classic_member_metadata: Option<ClassicMemberMetadata>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -131,10 +132,10 @@ impl Message for ConsumerGroupMemberMetadataValue {
             true,
             &self.subscribed_topic_names,
             "ConsumerGroupMemberMetadataValue.SubscribedTopicNames",
-            |e, it| {
+            |e, item| {
                 e.string(
                     true,
-                    it,
+                    item,
                     "ConsumerGroupMemberMetadataValue.SubscribedTopicNames",
                 )
             },
@@ -157,8 +158,8 @@ impl Message for ConsumerGroupMemberMetadataValue {
         );
         if self.classic_member_metadata.as_ref() != Some(&ClassicMemberMetadata::default()) {
             tags.field(e, 0, |e| {
-                e.nullable_tagged_struct(&self.classic_member_metadata, |e, it| {
-                    it.encode(e, version)
+                e.nullable_tagged_struct(&self.classic_member_metadata, |e, value| {
+                    value.encode(e, version)
                 })
             })?;
         }
@@ -167,8 +168,8 @@ impl Message for ConsumerGroupMemberMetadataValue {
     }
 }
 
-/// The classic member metadata which includes the supported protocols of the consumer if it uses the classic
-/// protocol. The metadata is null if the consumer uses the consumer protocol.
+/// The classic member metadata which includes the supported protocols of the consumer if it uses
+/// the classic protocol. The metadata is null if the consumer uses the consumer protocol.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClassicMemberMetadata {
     /// The session timeout if the consumer uses the classic protocol.
@@ -202,7 +203,7 @@ impl ClassicMemberMetadata {
             true,
             &self.supported_protocols,
             "ClassicMemberMetadata.SupportedProtocols",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ClassicMemberMetadata.tags")?;
         Ok(())

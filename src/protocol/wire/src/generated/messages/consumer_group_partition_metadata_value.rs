@@ -38,7 +38,7 @@ impl Message for ConsumerGroupPartitionMetadataValue {
             true,
             &self.topics,
             "ConsumerGroupPartitionMetadataValue.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -57,8 +57,8 @@ pub struct TopicMetadata {
     pub topic_name: Str,
     /// The number of partitions of the topic.
     pub num_partitions: i32,
-    /// Deprecated: this field is not used after 4.0. Partitions mapped to a set of racks. If the rack
-    /// information is unavailable for all the partitions, an empty list is stored.
+    /// Deprecated: this field is not used after 4.0. Partitions mapped to a set of racks. If the
+    /// rack information is unavailable for all the partitions, an empty list is stored.
     pub partition_metadata: Vec<PartitionMetadata>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -92,15 +92,15 @@ impl TopicMetadata {
             true,
             &self.partition_metadata,
             "TopicMetadata.PartitionMetadata",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicMetadata.tags")?;
         Ok(())
     }
 }
 
-/// Deprecated: this field is not used after 4.0. Partitions mapped to a set of racks. If the rack information
-/// is unavailable for all the partitions, an empty list is stored.
+/// Deprecated: this field is not used after 4.0. Partitions mapped to a set of racks. If the rack
+/// information is unavailable for all the partitions, an empty list is stored.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PartitionMetadata {
     /// The partition number.
@@ -129,8 +129,8 @@ impl PartitionMetadata {
     #[inline]
     fn encode(&self, e: &mut Encoder, _version: i16) -> Result<(), EncodeError> {
         e.int32(self.partition);
-        e.array(true, &self.racks, "PartitionMetadata.Racks", |e, it| {
-            e.string(true, it, "PartitionMetadata.Racks")
+        e.array(true, &self.racks, "PartitionMetadata.Racks", |e, item| {
+            e.string(true, item, "PartitionMetadata.Racks")
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionMetadata.tags")?;
         Ok(())

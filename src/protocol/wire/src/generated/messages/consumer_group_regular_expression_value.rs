@@ -44,7 +44,7 @@ impl Message for ConsumerGroupRegularExpressionValue {
             true,
             &self.topics,
             "ConsumerGroupRegularExpressionValue.Topics",
-            |e, it| e.string(true, it, "ConsumerGroupRegularExpressionValue.Topics"),
+            |e, item| e.string(true, item, "ConsumerGroupRegularExpressionValue.Topics"),
         )?;
         e.fixed::<16>(|w| {
             w.int64(self.version);

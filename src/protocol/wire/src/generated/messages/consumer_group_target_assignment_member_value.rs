@@ -41,7 +41,7 @@ impl Message for ConsumerGroupTargetAssignmentMemberValue {
             true,
             &self.topic_partitions,
             "ConsumerGroupTargetAssignmentMemberValue.TopicPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

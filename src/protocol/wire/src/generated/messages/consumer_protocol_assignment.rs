@@ -40,7 +40,7 @@ impl Message for ConsumerProtocolAssignment {
             false,
             &self.assigned_partitions,
             "ConsumerProtocolAssignment.AssignedPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.nullable_bytes(
             false,

@@ -76,7 +76,7 @@ impl Message for ConsumerProtocolSubscription {
             false,
             &self.topics,
             "ConsumerProtocolSubscription.Topics",
-            |e, it| e.string(false, it, "ConsumerProtocolSubscription.Topics"),
+            |e, item| e.string(false, item, "ConsumerProtocolSubscription.Topics"),
         )?;
         e.nullable_bytes(
             false,
@@ -88,7 +88,7 @@ impl Message for ConsumerProtocolSubscription {
                 false,
                 &self.owned_partitions,
                 "ConsumerProtocolSubscription.OwnedPartitions",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         }
         if version >= 2 {

@@ -65,13 +65,13 @@ impl Message for ControllerRegistrationRequest {
             true,
             &self.listeners,
             "ControllerRegistrationRequest.Listeners",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.features,
             "ControllerRegistrationRequest.Features",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

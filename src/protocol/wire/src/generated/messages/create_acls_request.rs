@@ -45,7 +45,7 @@ impl Message for CreateAclsRequest {
             flexible,
             &self.creations,
             "CreateAclsRequest.Creations",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreateAclsRequest.tags")?;

@@ -11,11 +11,11 @@ use crate::{
 /// Kafka's `CreateDelegationTokenRequest`: API 38, versions 1 to 3, flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateDelegationTokenRequest {
-    /// The principal type of the owner of the token. If it's null it defaults to the token request principal.
-    /// (Versions 3 and up.)
+    /// The principal type of the owner of the token. If it's null it defaults to the token request
+    /// principal. (Versions 3 and up.)
     pub owner_principal_type: Option<Str>,
-    /// The principal name of the owner of the token. If it's null it defaults to the token request principal.
-    /// (Versions 3 and up.)
+    /// The principal name of the owner of the token. If it's null it defaults to the token request
+    /// principal. (Versions 3 and up.)
     pub owner_principal_name: Option<Str>,
     /// A list of those who are allowed to renew this token before it expires.
     pub renewers: Vec<CreatableRenewers>,
@@ -85,7 +85,7 @@ impl Message for CreateDelegationTokenRequest {
             e.absent(
                 self.owner_principal_type
                     .as_ref()
-                    .is_some_and(|it| it.is_empty()),
+                    .is_some_and(|value| value.is_empty()),
                 "CreateDelegationTokenRequest.OwnerPrincipalType",
             )?;
         }
@@ -99,7 +99,7 @@ impl Message for CreateDelegationTokenRequest {
             e.absent(
                 self.owner_principal_name
                     .as_ref()
-                    .is_some_and(|it| it.is_empty()),
+                    .is_some_and(|value| value.is_empty()),
                 "CreateDelegationTokenRequest.OwnerPrincipalName",
             )?;
         }
@@ -107,7 +107,7 @@ impl Message for CreateDelegationTokenRequest {
             flexible,
             &self.renewers,
             "CreateDelegationTokenRequest.Renewers",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int64(self.max_lifetime_ms);
         if flexible {

@@ -30,8 +30,8 @@ pub struct CreateDelegationTokenResponse {
     pub token_id: Str,
     /// HMAC of the delegation token.
     pub hmac: Bytes,
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

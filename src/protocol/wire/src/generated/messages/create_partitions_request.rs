@@ -53,7 +53,7 @@ impl Message for CreatePartitionsRequest {
             flexible,
             &self.topics,
             "CreatePartitionsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.fixed::<5>(|w| {
             w.int32(self.timeout_ms);
@@ -124,7 +124,7 @@ impl CreatePartitionsTopic {
             flexible,
             &self.assignments,
             "CreatePartitionsTopic.Assignments",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreatePartitionsTopic.tags")?;

@@ -64,7 +64,7 @@ impl Message for CreateTopicsRequest {
             flexible,
             &self.topics,
             "CreateTopicsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.fixed::<5>(|w| {
             w.int32(self.timeout_ms);
@@ -85,11 +85,11 @@ impl Message for CreateTopicsRequest {
 pub struct CreatableTopic {
     /// The topic name.
     pub name: Str,
-    /// The number of partitions to create in the topic, or -1 if we are either specifying a manual partition
-    /// assignment or using the default partitions.
+    /// The number of partitions to create in the topic, or -1 if we are either specifying a manual
+    /// partition assignment or using the default partitions.
     pub num_partitions: i32,
-    /// The number of replicas to create for each partition in the topic, or -1 if we are either specifying a
-    /// manual partition assignment or using the default replication factor.
+    /// The number of replicas to create for each partition in the topic, or -1 if we are either
+    /// specifying a manual partition assignment or using the default replication factor.
     pub replication_factor: i16,
     /// The manual partition assignment, or the empty array if we are using automatic assignment.
     pub assignments: Vec<CreatableReplicaAssignment>,
@@ -140,13 +140,13 @@ impl CreatableTopic {
             flexible,
             &self.assignments,
             "CreatableTopic.Assignments",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             flexible,
             &self.configs,
             "CreatableTopic.Configs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreatableTopic.tags")?;

@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, Tags, Unkn
 /// Kafka's `CreateTopicsResponse`: API 19, versions 2 to 7, flexible from 5.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CreateTopicsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// Results for each topic we tried to create.
     pub topics: Vec<CreatableTopicResult>,
@@ -50,7 +50,7 @@ impl Message for CreateTopicsResponse {
             flexible,
             &self.topics,
             "CreateTopicsResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "CreateTopicsResponse.tags")?;
@@ -72,8 +72,8 @@ pub struct CreatableTopicResult {
     pub error_code: i16,
     /// The error message, or null if there was no error.
     pub error_message: Option<Str>,
-    /// Optional topic config error returned if configs are not returned in the response. (Versions 5 and up;
-    /// tag 0.)
+    /// Optional topic config error returned if configs are not returned in the response. (Versions
+    /// 5 and up; tag 0.)
     pub topic_config_error_code: i16,
     /// Number of partitions of the topic. (Versions 5 and up.)
     pub num_partitions: i32,
@@ -188,7 +188,7 @@ impl CreatableTopicResult {
                 true,
                 &self.configs,
                 "CreatableTopicResult.Configs",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         }
         if flexible {

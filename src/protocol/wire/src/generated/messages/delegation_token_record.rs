@@ -62,7 +62,7 @@ impl Message for DelegationTokenRecord {
             true,
             &self.renewers,
             "DelegationTokenRecord.Renewers",
-            |e, it| e.string(true, it, "DelegationTokenRecord.Renewers"),
+            |e, item| e.string(true, item, "DelegationTokenRecord.Renewers"),
         )?;
         e.fixed::<24>(|w| {
             w.int64(self.issue_timestamp);

@@ -45,7 +45,7 @@ impl Message for DeleteAclsRequest {
             flexible,
             &self.filters,
             "DeleteAclsRequest.Filters",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteAclsRequest.tags")?;

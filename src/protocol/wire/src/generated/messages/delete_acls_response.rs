@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DeleteAclsResponse`: API 31, versions 1 to 3, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DeleteAclsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The results for each filter.
     pub filter_results: Vec<DeleteAclsFilterResult>,
@@ -48,7 +48,7 @@ impl Message for DeleteAclsResponse {
             flexible,
             &self.filter_results,
             "DeleteAclsResponse.FilterResults",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteAclsResponse.tags")?;
@@ -118,7 +118,7 @@ impl DeleteAclsFilterResult {
             flexible,
             &self.matching_acls,
             "DeleteAclsFilterResult.MatchingAcls",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteAclsFilterResult.tags")?;

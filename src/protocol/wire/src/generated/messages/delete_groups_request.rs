@@ -45,7 +45,7 @@ impl Message for DeleteGroupsRequest {
             flexible,
             &self.groups_names,
             "DeleteGroupsRequest.GroupsNames",
-            |e, it| e.string(flexible, it, "DeleteGroupsRequest.GroupsNames"),
+            |e, item| e.string(flexible, item, "DeleteGroupsRequest.GroupsNames"),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteGroupsRequest.tags")?;

@@ -49,7 +49,7 @@ impl Message for DeleteRecordsRequest {
             flexible,
             &self.topics,
             "DeleteRecordsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int32(self.timeout_ms);
         if flexible {
@@ -100,7 +100,7 @@ impl DeleteRecordsTopic {
             flexible,
             &self.partitions,
             "DeleteRecordsTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DeleteRecordsTopic.tags")?;

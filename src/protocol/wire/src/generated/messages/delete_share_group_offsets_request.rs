@@ -48,7 +48,7 @@ impl Message for DeleteShareGroupOffsetsRequest {
             true,
             &self.topics,
             "DeleteShareGroupOffsetsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

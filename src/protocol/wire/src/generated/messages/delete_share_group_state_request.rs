@@ -46,7 +46,7 @@ impl Message for DeleteShareGroupStateRequest {
             true,
             &self.topics,
             "DeleteShareGroupStateRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -89,7 +89,7 @@ impl DeleteStateData {
             true,
             &self.partitions,
             "DeleteStateData.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "DeleteStateData.tags")?;
         Ok(())

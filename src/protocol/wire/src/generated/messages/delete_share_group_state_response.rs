@@ -38,7 +38,7 @@ impl Message for DeleteShareGroupStateResponse {
             true,
             &self.results,
             "DeleteShareGroupStateResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -81,7 +81,7 @@ impl DeleteStateResult {
             true,
             &self.partitions,
             "DeleteStateResult.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "DeleteStateResult.tags")?;
         Ok(())

@@ -62,9 +62,12 @@ impl Message for DeleteTopicsRequest {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 4;
         if version >= 6 {
-            e.array(true, &self.topics, "DeleteTopicsRequest.Topics", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.topics,
+                "DeleteTopicsRequest.Topics",
+                |e, item| item.encode(e, version),
+            )?;
         } else {
             e.absent(self.topics.is_empty(), "DeleteTopicsRequest.Topics")?;
         }
@@ -73,7 +76,7 @@ impl Message for DeleteTopicsRequest {
                 flexible,
                 &self.topic_names,
                 "DeleteTopicsRequest.TopicNames",
-                |e, it| e.string(flexible, it, "DeleteTopicsRequest.TopicNames"),
+                |e, item| e.string(flexible, item, "DeleteTopicsRequest.TopicNames"),
             )?;
         }
         e.int32(self.timeout_ms);

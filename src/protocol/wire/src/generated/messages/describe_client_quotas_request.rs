@@ -49,7 +49,7 @@ impl Message for DescribeClientQuotasRequest {
             flexible,
             &self.components,
             "DescribeClientQuotasRequest.Components",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.boolean(self.strict);
         if flexible {

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeClientQuotasResponse`: API 48, versions 0 to 1, flexible from 1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribeClientQuotasResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The error code, or `0` if the quota description succeeded.
     pub error_code: i16,
@@ -78,7 +78,7 @@ impl Message for DescribeClientQuotasResponse {
             flexible,
             &self.entries,
             "DescribeClientQuotasResponse.Entries",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(
@@ -131,11 +131,11 @@ impl EntryData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         let flexible = version >= 1;
-        e.array(flexible, &self.entity, "EntryData.Entity", |e, it| {
-            it.encode(e, version)
+        e.array(flexible, &self.entity, "EntryData.Entity", |e, item| {
+            item.encode(e, version)
         })?;
-        e.array(flexible, &self.values, "EntryData.Values", |e, it| {
-            it.encode(e, version)
+        e.array(flexible, &self.values, "EntryData.Values", |e, item| {
+            item.encode(e, version)
         })?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "EntryData.tags")?;

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeClusterResponse`: API 60, versions 0 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribeClusterResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top-level error code, or 0 if there was no error.
     pub error_code: i16,
@@ -19,8 +19,8 @@ pub struct DescribeClusterResponse {
     pub endpoint_type: i8,
     /// The cluster ID that responding broker belongs to.
     pub cluster_id: Str,
-    /// The ID of the controller. When handled by a controller, returns the current voter leader ID. When
-    /// handled by a broker, returns a random alive broker ID as a fallback.
+    /// The ID of the controller. When handled by a controller, returns the current voter leader ID.
+    /// When handled by a broker, returns a random alive broker ID as a fallback.
     pub controller_id: i32,
     /// Each broker in the response.
     pub brokers: Vec<DescribeClusterBroker>,
@@ -107,7 +107,7 @@ impl Message for DescribeClusterResponse {
             true,
             &self.brokers,
             "DescribeClusterResponse.Brokers",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int32(self.cluster_authorized_operations);
         e.unknown_tags(&self.unknown_tagged_fields, "DescribeClusterResponse.tags")?;

@@ -57,7 +57,7 @@ impl Message for DescribeConfigsRequest {
             flexible,
             &self.resources,
             "DescribeConfigsRequest.Resources",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.fixed::<2>(|w| {
             w.boolean(self.include_synonyms);
@@ -141,7 +141,7 @@ impl DescribeConfigsResource {
             flexible,
             &self.configuration_keys,
             "DescribeConfigsResource.ConfigurationKeys",
-            |e, it| e.string(flexible, it, "DescribeConfigsResource.ConfigurationKeys"),
+            |e, item| e.string(flexible, item, "DescribeConfigsResource.ConfigurationKeys"),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeConfigsResource.tags")?;

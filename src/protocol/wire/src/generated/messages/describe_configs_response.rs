@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeConfigsResponse`: API 32, versions 1 to 4, flexible from 4.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescribeConfigsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The results for each resource.
     pub results: Vec<DescribeConfigsResult>,
@@ -48,7 +48,7 @@ impl Message for DescribeConfigsResponse {
             flexible,
             &self.results,
             "DescribeConfigsResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeConfigsResponse.tags")?;
@@ -134,7 +134,7 @@ impl DescribeConfigsResult {
             flexible,
             &self.configs,
             "DescribeConfigsResult.Configs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeConfigsResult.tags")?;
@@ -160,8 +160,8 @@ pub struct DescribeConfigsResourceResult {
     pub is_sensitive: bool,
     /// The synonyms for this configuration key.
     pub synonyms: Vec<DescribeConfigsSynonym>,
-    /// The configuration data type. Type can be one of the following values - BOOLEAN, STRING, INT, SHORT,
-    /// LONG, DOUBLE, LIST, CLASS, PASSWORD. (Versions 3 and up.)
+    /// The configuration data type. Type can be one of the following values - BOOLEAN, STRING, INT,
+    /// SHORT, LONG, DOUBLE, LIST, CLASS, PASSWORD. (Versions 3 and up.)
     pub config_type: i8,
     /// The configuration documentation. (Versions 3 and up.)
     pub documentation: Option<Str>,
@@ -240,7 +240,7 @@ impl DescribeConfigsResourceResult {
             flexible,
             &self.synonyms,
             "DescribeConfigsResourceResult.Synonyms",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 3 {
             e.int8(self.config_type);

@@ -54,7 +54,7 @@ impl Message for DescribeDelegationTokenRequest {
             flexible,
             &self.owners,
             "DescribeDelegationTokenRequest.Owners",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(

@@ -14,8 +14,8 @@ pub struct DescribeDelegationTokenResponse {
     pub error_code: i16,
     /// The tokens.
     pub tokens: Vec<DescribedDelegationToken>,
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -54,7 +54,7 @@ impl Message for DescribeDelegationTokenResponse {
             flexible,
             &self.tokens,
             "DescribeDelegationTokenResponse.Tokens",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int32(self.throttle_time_ms);
         if flexible {
@@ -192,7 +192,7 @@ impl DescribedDelegationToken {
             flexible,
             &self.renewers,
             "DescribedDelegationToken.Renewers",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribedDelegationToken.tags")?;

@@ -53,7 +53,7 @@ impl Message for DescribeGroupsRequest {
             flexible,
             &self.groups,
             "DescribeGroupsRequest.Groups",
-            |e, it| e.string(flexible, it, "DescribeGroupsRequest.Groups"),
+            |e, item| e.string(flexible, item, "DescribeGroupsRequest.Groups"),
         )?;
         if version >= 3 {
             e.boolean(self.include_authorized_operations);

@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeGroupsResponse`: API 15, versions 0 to 6, flexible from 5.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescribeGroupsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota. (Versions 1 and up.)
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota. (Versions 1 and up.)
     pub throttle_time_ms: i32,
     /// Each described group.
     pub groups: Vec<DescribedGroup>,
@@ -56,7 +56,7 @@ impl Message for DescribeGroupsResponse {
             flexible,
             &self.groups,
             "DescribeGroupsResponse.Groups",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeGroupsResponse.tags")?;
@@ -163,7 +163,7 @@ impl DescribedGroup {
             flexible,
             &self.members,
             "DescribedGroup.Members",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 3 {
             e.int32(self.authorized_operations);

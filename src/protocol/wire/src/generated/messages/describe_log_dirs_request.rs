@@ -54,7 +54,7 @@ impl Message for DescribeLogDirsRequest {
             flexible,
             &self.topics,
             "DescribeLogDirsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeLogDirsRequest.tags")?;

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeLogDirsResponse`: API 35, versions 1 to 5, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescribeLogDirsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The error code, or 0 if there was no error. (Versions 3 and up.)
     pub error_code: i16,
@@ -62,7 +62,7 @@ impl Message for DescribeLogDirsResponse {
             flexible,
             &self.results,
             "DescribeLogDirsResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeLogDirsResponse.tags")?;
@@ -82,11 +82,11 @@ pub struct DescribeLogDirsResult {
     pub log_dir: Str,
     /// The topics.
     pub topics: Vec<DescribeLogDirsTopic>,
-    /// The total size in bytes of the volume the log directory is in. This value does not include the size of
-    /// data stored in remote storage. (Versions 4 and up.)
+    /// The total size in bytes of the volume the log directory is in. This value does not include
+    /// the size of data stored in remote storage. (Versions 4 and up.)
     pub total_bytes: i64,
-    /// The usable size in bytes of the volume the log directory is in. This value does not include the size
-    /// of data stored in remote storage. (Versions 4 and up.)
+    /// The usable size in bytes of the volume the log directory is in. This value does not include
+    /// the size of data stored in remote storage. (Versions 4 and up.)
     pub usable_bytes: i64,
     /// True if this log directory is cordoned. (Versions 5 and up.)
     pub is_cordoned: bool,
@@ -157,7 +157,7 @@ impl DescribeLogDirsResult {
             flexible,
             &self.topics,
             "DescribeLogDirsResult.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.fixed::<17>(|w| {
             if version >= 4 {
@@ -219,7 +219,7 @@ impl DescribeLogDirsTopic {
             flexible,
             &self.partitions,
             "DescribeLogDirsTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "DescribeLogDirsTopic.tags")?;
@@ -237,11 +237,11 @@ pub struct DescribeLogDirsPartition {
     pub partition_index: i32,
     /// The size of the log segments in this partition in bytes.
     pub partition_size: i64,
-    /// The lag of the log's LEO w.r.t. partition's HW (if it is the current log for the partition) or current
-    /// replica's LEO (if it is the future log for the partition).
+    /// The lag of the log's LEO w.r.t. partition's HW (if it is the current log for the partition)
+    /// or current replica's LEO (if it is the future log for the partition).
     pub offset_lag: i64,
-    /// True if this log is created by AlterReplicaLogDirsRequest and will replace the current log of the
-    /// replica in the future.
+    /// True if this log is created by AlterReplicaLogDirsRequest and will replace the current log
+    /// of the replica in the future.
     pub is_future_key: bool,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

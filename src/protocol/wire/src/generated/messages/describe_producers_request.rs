@@ -39,7 +39,7 @@ impl Message for DescribeProducersRequest {
             true,
             &self.topics,
             "DescribeProducersRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "DescribeProducersRequest.tags")?;
         Ok(())

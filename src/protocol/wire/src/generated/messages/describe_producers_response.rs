@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeProducersResponse`: API 61, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescribeProducersResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// Each topic in the response.
     pub topics: Vec<TopicResponse>,
@@ -42,7 +42,7 @@ impl Message for DescribeProducersResponse {
             true,
             &self.topics,
             "DescribeProducersResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -85,7 +85,7 @@ impl TopicResponse {
             true,
             &self.partitions,
             "TopicResponse.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicResponse.tags")?;
         Ok(())
@@ -138,7 +138,7 @@ impl PartitionResponse {
             true,
             &self.active_producers,
             "PartitionResponse.ActiveProducers",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionResponse.tags")?;
         Ok(())

@@ -39,7 +39,7 @@ impl Message for DescribeQuorumRequest {
             true,
             &self.topics,
             "DescribeQuorumRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "DescribeQuorumRequest.tags")?;
         Ok(())
@@ -75,8 +75,8 @@ impl TopicData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic_name, "TopicData.TopicName")?;
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())

@@ -80,14 +80,14 @@ impl Message for DescribeQuorumResponse {
             true,
             &self.topics,
             "DescribeQuorumResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 2 {
             e.array(
                 true,
                 &self.nodes,
                 "DescribeQuorumResponse.Nodes",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(self.nodes.is_empty(), "DescribeQuorumResponse.Nodes")?;
@@ -126,8 +126,8 @@ impl TopicData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic_name, "TopicData.TopicName")?;
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())
@@ -226,11 +226,14 @@ impl PartitionData {
             true,
             &self.current_voters,
             "PartitionData.CurrentVoters",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
-        e.array(true, &self.observers, "PartitionData.Observers", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.observers,
+            "PartitionData.Observers",
+            |e, item| item.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionData.tags")?;
         Ok(())
     }
@@ -263,8 +266,8 @@ impl Node {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.int32(self.node_id);
-        e.array(true, &self.listeners, "Node.Listeners", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.listeners, "Node.Listeners", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "Node.tags")?;
         Ok(())
@@ -318,12 +321,13 @@ pub struct ReplicaState {
     pub replica_directory_id: Uuid,
     /// The last known log end offset of the follower or -1 if it is unknown.
     pub log_end_offset: i64,
-    /// The last known leader wall clock time time when a follower fetched from the leader. This is reported
-    /// as -1 both for the current leader or if it is unknown for a voter. (Versions 1 and up.)
+    /// The last known leader wall clock time time when a follower fetched from the leader. This is
+    /// reported as -1 both for the current leader or if it is unknown for a voter. (Versions 1 and
+    /// up.)
     pub last_fetch_timestamp: i64,
-    /// The leader wall clock append time of the offset for which the follower made the most recent fetch
-    /// request. This is reported as the current time for the leader and -1 if unknown for a voter. (Versions
-    /// 1 and up.)
+    /// The leader wall clock append time of the offset for which the follower made the most recent
+    /// fetch request. This is reported as the current time for the leader and -1 if unknown for a
+    /// voter. (Versions 1 and up.)
     pub last_caught_up_timestamp: i64,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

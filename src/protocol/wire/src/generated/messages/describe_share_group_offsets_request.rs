@@ -39,7 +39,7 @@ impl Message for DescribeShareGroupOffsetsRequest {
             true,
             &self.groups,
             "DescribeShareGroupOffsetsRequest.Groups",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -97,7 +97,7 @@ impl DescribeShareGroupOffsetsRequestGroup {
             true,
             &self.topics,
             "DescribeShareGroupOffsetsRequestGroup.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeShareGroupOffsetsResponse`: API 90, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescribeShareGroupOffsetsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The results for each group.
     pub groups: Vec<DescribeShareGroupOffsetsResponseGroup>,
@@ -44,7 +44,7 @@ impl Message for DescribeShareGroupOffsetsResponse {
             true,
             &self.groups,
             "DescribeShareGroupOffsetsResponse.Groups",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -101,7 +101,7 @@ impl DescribeShareGroupOffsetsResponseGroup {
             true,
             &self.topics,
             "DescribeShareGroupOffsetsResponseGroup.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int16(self.error_code);
         e.nullable_string(
@@ -162,7 +162,7 @@ impl DescribeShareGroupOffsetsResponseTopic {
             true,
             &self.partitions,
             "DescribeShareGroupOffsetsResponseTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

@@ -61,10 +61,10 @@ impl Message for DescribeTopicPartitionsRequest {
             true,
             &self.topics,
             "DescribeTopicPartitionsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int32(self.response_partition_limit);
-        e.nullable_struct(&self.cursor, |e, it| it.encode(e, version))?;
+        e.nullable_struct(&self.cursor, |e, value| value.encode(e, version))?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
             "DescribeTopicPartitionsRequest.tags",

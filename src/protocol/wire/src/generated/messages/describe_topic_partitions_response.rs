@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeTopicPartitionsResponse`: API 75, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescribeTopicPartitionsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// Each topic in the response.
     pub topics: Vec<DescribeTopicPartitionsResponseTopic>,
@@ -50,9 +50,9 @@ impl Message for DescribeTopicPartitionsResponse {
             true,
             &self.topics,
             "DescribeTopicPartitionsResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
-        e.nullable_struct(&self.next_cursor, |e, it| it.encode(e, version))?;
+        e.nullable_struct(&self.next_cursor, |e, value| value.encode(e, version))?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
             "DescribeTopicPartitionsResponse.tags",
@@ -137,7 +137,7 @@ impl DescribeTopicPartitionsResponseTopic {
             true,
             &self.partitions,
             "DescribeTopicPartitionsResponseTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int32(self.topic_authorized_operations);
         e.unknown_tags(

@@ -11,7 +11,8 @@ use crate::{
 /// Kafka's `DescribeTransactionsRequest`: API 65, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescribeTransactionsRequest {
-    /// Array of transactionalIds to include in describe results. If empty, then no results will be returned.
+    /// Array of transactionalIds to include in describe results. If empty, then no results will be
+    /// returned.
     pub transactional_ids: Vec<Str>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -40,7 +41,7 @@ impl Message for DescribeTransactionsRequest {
             true,
             &self.transactional_ids,
             "DescribeTransactionsRequest.TransactionalIds",
-            |e, it| e.string(true, it, "DescribeTransactionsRequest.TransactionalIds"),
+            |e, item| e.string(true, item, "DescribeTransactionsRequest.TransactionalIds"),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

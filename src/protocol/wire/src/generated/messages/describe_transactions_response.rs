@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeTransactionsResponse`: API 65, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescribeTransactionsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The current state of the transaction.
     pub transaction_states: Vec<TransactionState>,
@@ -44,7 +44,7 @@ impl Message for DescribeTransactionsResponse {
             true,
             &self.transaction_states,
             "DescribeTransactionsResponse.TransactionStates",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -71,8 +71,8 @@ pub struct TransactionState {
     pub producer_id: i64,
     /// The current epoch associated with the producer id.
     pub producer_epoch: i16,
-    /// The set of partitions included in the current transaction (if active). When a transaction is preparing
-    /// to commit or abort, this will include only partitions which do not have markers.
+    /// The set of partitions included in the current transaction (if active). When a transaction is
+    /// preparing to commit or abort, this will include only partitions which do not have markers.
     pub topics: Vec<TopicData>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -125,16 +125,16 @@ impl TransactionState {
             w.int16(self.producer_epoch);
         });
 
-        e.array(true, &self.topics, "TransactionState.Topics", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.topics, "TransactionState.Topics", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TransactionState.tags")?;
         Ok(())
     }
 }
 
-/// The set of partitions included in the current transaction (if active). When a transaction is preparing to
-/// commit or abort, this will include only partitions which do not have markers.
+/// The set of partitions included in the current transaction (if active). When a transaction is
+/// preparing to commit or abort, this will include only partitions which do not have markers.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TopicData {
     /// The topic name.

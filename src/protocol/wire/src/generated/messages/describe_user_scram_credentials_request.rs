@@ -48,7 +48,7 @@ impl Message for DescribeUserScramCredentialsRequest {
             true,
             &self.users,
             "DescribeUserScramCredentialsRequest.Users",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

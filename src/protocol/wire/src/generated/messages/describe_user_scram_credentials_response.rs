@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `DescribeUserScramCredentialsResponse`: API 50, version 0, flexible.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribeUserScramCredentialsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The message-level error code, 0 except for user authorization or infrastructure issues.
     pub error_code: i16,
@@ -72,7 +72,7 @@ impl Message for DescribeUserScramCredentialsResponse {
             true,
             &self.results,
             "DescribeUserScramCredentialsResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -144,7 +144,7 @@ impl DescribeUserScramCredentialsResult {
             true,
             &self.credential_infos,
             "DescribeUserScramCredentialsResult.CredentialInfos",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

@@ -11,8 +11,9 @@ use crate::{
 /// Kafka's `ElectLeadersRequest`: API 43, versions 0 to 2, flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ElectLeadersRequest {
-    /// Type of elections to conduct for the partition. A value of '0' elects the preferred replica. A value
-    /// of '1' elects the first live replica if there are no in-sync replica. (Versions 1 and up.)
+    /// Type of elections to conduct for the partition. A value of '0' elects the preferred replica.
+    /// A value of '1' elects the first live replica if there are no in-sync replica. (Versions 1
+    /// and up.)
     pub election_type: i8,
     /// The topic partitions to elect leaders.
     pub topic_partitions: Option<Vec<TopicPartitions>>,
@@ -75,7 +76,7 @@ impl Message for ElectLeadersRequest {
             flexible,
             &self.topic_partitions,
             "ElectLeadersRequest.TopicPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int32(self.timeout_ms);
         if flexible {

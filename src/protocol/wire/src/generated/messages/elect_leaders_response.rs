@@ -8,13 +8,13 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `ElectLeadersResponse`: API 43, versions 0 to 2, flexible from 2.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ElectLeadersResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top level response error code. (Versions 1 and up.)
     pub error_code: i16,
-    /// The election results, or an empty array if the requester did not have permission and the request asks
-    /// for all partitions.
+    /// The election results, or an empty array if the requester did not have permission and the
+    /// request asks for all partitions.
     pub replica_election_results: Vec<ReplicaElectionResult>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -68,7 +68,7 @@ impl Message for ElectLeadersResponse {
             flexible,
             &self.replica_election_results,
             "ElectLeadersResponse.ReplicaElectionResults",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ElectLeadersResponse.tags")?;
@@ -79,8 +79,8 @@ impl Message for ElectLeadersResponse {
     }
 }
 
-/// The election results, or an empty array if the requester did not have permission and the request asks for
-/// all partitions.
+/// The election results, or an empty array if the requester did not have permission and the request
+/// asks for all partitions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ReplicaElectionResult {
     /// The topic name.
@@ -119,7 +119,7 @@ impl ReplicaElectionResult {
             flexible,
             &self.partition_result,
             "ReplicaElectionResult.PartitionResult",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ReplicaElectionResult.tags")?;

@@ -66,14 +66,14 @@ impl Message for EndQuorumEpochRequest {
             flexible,
             &self.topics,
             "EndQuorumEpochRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 1 {
             e.array(
                 true,
                 &self.leader_endpoints,
                 "EndQuorumEpochRequest.LeaderEndpoints",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         }
         if flexible {
@@ -124,7 +124,7 @@ impl TopicData {
             flexible,
             &self.partitions,
             "TopicData.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
@@ -212,7 +212,7 @@ impl PartitionData {
                 true,
                 &self.preferred_candidates,
                 "PartitionData.PreferredCandidates",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         }
         if flexible {

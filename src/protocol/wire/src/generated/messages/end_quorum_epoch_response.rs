@@ -62,7 +62,7 @@ impl Message for EndQuorumEpochResponse {
             flexible,
             &self.topics,
             "EndQuorumEpochResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version < 1 {
             e.absent(
@@ -82,7 +82,7 @@ impl Message for EndQuorumEpochResponse {
                         true,
                         &self.node_endpoints,
                         "EndQuorumEpochResponse.NodeEndpoints",
-                        |e, it| it.encode(e, version),
+                        |e, item| item.encode(e, version),
                     )
                 })?;
             }
@@ -133,7 +133,7 @@ impl TopicData {
             flexible,
             &self.partitions,
             "TopicData.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;

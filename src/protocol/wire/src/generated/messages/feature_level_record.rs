@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Record, Str, Un
 pub struct FeatureLevelRecord {
     /// The feature name.
     pub name: Str,
-    /// The current finalized feature level of this feature for the cluster, a value of 0 means feature not
-    /// supported.
+    /// The current finalized feature level of this feature for the cluster, a value of 0 means
+    /// feature not supported.
     pub feature_level: i16,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

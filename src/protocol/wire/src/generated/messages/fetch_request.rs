@@ -14,8 +14,8 @@ use crate::{
 /// Kafka's `FetchRequest`: API 1, versions 4 to 18, flexible from 12.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchRequest {
-    /// The clusterId if known. This is used to validate metadata fetches prior to broker registration.
-    /// (Versions 12 and up; tag 0.)
+    /// The clusterId if known. This is used to validate metadata fetches prior to broker
+    /// registration. (Versions 12 and up; tag 0.)
     pub cluster_id: Option<Str>,
     /// The broker ID of the follower, of -1 if this request is from a consumer. (Versions 4 to 14.)
     pub replica_id: i32,
@@ -27,15 +27,17 @@ pub struct FetchRequest {
     pub min_bytes: i32,
     /// The maximum bytes to fetch. See KIP-74 for cases where this limit may not be honored.
     pub max_bytes: i32,
-    /// This setting controls the visibility of transactional records. Using READ_UNCOMMITTED (isolation_level
-    /// = 0) makes all records visible. With READ_COMMITTED (isolation_level = 1), non-transactional and
-    /// COMMITTED transactional records are visible. To be more concrete, READ_COMMITTED returns all data from
-    /// offsets smaller than the current LSO (last stable offset), and enables the inclusion of the list of
-    /// aborted transactions in the result, which allows consumers to discard ABORTED transactional records.
+    /// This setting controls the visibility of transactional records. Using READ_UNCOMMITTED
+    /// (isolation_level = 0) makes all records visible. With READ_COMMITTED (isolation_level = 1),
+    /// non-transactional and COMMITTED transactional records are visible. To be more concrete,
+    /// READ_COMMITTED returns all data from offsets smaller than the current LSO (last stable
+    /// offset), and enables the inclusion of the list of aborted transactions in the result, which
+    /// allows consumers to discard ABORTED transactional records.
     pub isolation_level: i8,
     /// The fetch session ID. (Versions 7 and up.)
     pub session_id: i32,
-    /// The fetch session epoch, which is used for ordering requests in a session. (Versions 7 and up.)
+    /// The fetch session epoch, which is used for ordering requests in a session. (Versions 7 and
+    /// up.)
     pub session_epoch: i32,
     /// The topics to fetch.
     pub topics: Vec<FetchTopic>,
@@ -170,15 +172,15 @@ impl Message for FetchRequest {
             e.absent(self.replica_id == -1, "FetchRequest.ReplicaId")?;
         }
 
-        e.array(flexible, &self.topics, "FetchRequest.Topics", |e, it| {
-            it.encode(e, version)
+        e.array(flexible, &self.topics, "FetchRequest.Topics", |e, item| {
+            item.encode(e, version)
         })?;
         if version >= 7 {
             e.array(
                 flexible,
                 &self.forgotten_topics_data,
                 "FetchRequest.ForgottenTopicsData",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(
@@ -309,7 +311,7 @@ impl FetchTopic {
             flexible,
             &self.partitions,
             "FetchTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "FetchTopic.tags")?;
@@ -331,16 +333,16 @@ pub struct FetchPartition {
     pub fetch_offset: i64,
     /// The epoch of the last fetched record or -1 if there is none. (Versions 12 and up.)
     pub last_fetched_epoch: i32,
-    /// The earliest available offset of the follower replica. The field is only used when the request is sent
-    /// by the follower. (Versions 5 and up.)
+    /// The earliest available offset of the follower replica. The field is only used when the
+    /// request is sent by the follower. (Versions 5 and up.)
     pub log_start_offset: i64,
-    /// The maximum bytes to fetch from this partition. See KIP-74 for cases where this limit may not be
-    /// honored.
+    /// The maximum bytes to fetch from this partition. See KIP-74 for cases where this limit may
+    /// not be honored.
     pub partition_max_bytes: i32,
     /// The directory id of the follower fetching. (Versions 17 and up; tag 0.)
     pub replica_directory_id: Uuid,
-    /// The high-watermark known by the replica. -1 if the high-watermark is not known and 9223372036854775807
-    /// if the feature is not supported. (Versions 18 and up; tag 1.)
+    /// The high-watermark known by the replica. -1 if the high-watermark is not known and
+    /// 9223372036854775807 if the feature is not supported. (Versions 18 and up; tag 1.)
     pub high_watermark: i64,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

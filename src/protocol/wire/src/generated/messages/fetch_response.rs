@@ -13,8 +13,8 @@ use crate::{
 /// Kafka's `FetchResponse`: API 1, versions 4 to 18, flexible from 12.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FetchResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top level response error code. (Versions 7 and up.)
     pub error_code: i16,
@@ -22,8 +22,8 @@ pub struct FetchResponse {
     pub session_id: i32,
     /// The response topics.
     pub responses: Vec<FetchableTopicResponse>,
-    /// Endpoints for all current-leaders enumerated in PartitionData, with errors NOT_LEADER_OR_FOLLOWER &
-    /// FENCED_LEADER_EPOCH. (Versions 16 and up; tag 0.)
+    /// Endpoints for all current-leaders enumerated in PartitionData, with errors
+    /// NOT_LEADER_OR_FOLLOWER & FENCED_LEADER_EPOCH. (Versions 16 and up; tag 0.)
     pub node_endpoints: Vec<NodeEndpoint>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -53,17 +53,13 @@ impl Message for FetchResponse {
         let mut node_endpoints = Vec::new();
         let unknown_tagged_fields = if flexible {
             d.tags("FetchResponse.tags", |d, tag| {
-                match tag {
-                    0 if version >= 16 => {
-                        node_endpoints = d.array(true, "FetchResponse.NodeEndpoints", |d| {
-                            NodeEndpoint::decode(d, version)
-                        })?
-                    }
-                    0 => return Err(d.error("FetchResponse.tags", DecodeProblem::TagNotInVersion(0))),
-                    _ => return Ok(false),
-                }
-                Ok(true)
-            })?
+match tag {
+0 if version >= 16 => node_endpoints = d.array(true, "FetchResponse.NodeEndpoints", |d| NodeEndpoint::decode(d, version))?,
+0 => return Err(d.error("FetchResponse.tags", DecodeProblem::TagNotInVersion(0))),
+_ => return Ok(false),
+}
+Ok(true)
+})?
         } else {
             UnknownTags::new()
         };
@@ -97,7 +93,7 @@ impl Message for FetchResponse {
             flexible,
             &self.responses,
             "FetchResponse.Responses",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version < 16 {
             e.absent(
@@ -113,7 +109,7 @@ impl Message for FetchResponse {
                         true,
                         &self.node_endpoints,
                         "FetchResponse.NodeEndpoints",
-                        |e, it| it.encode(e, version),
+                        |e, item| item.encode(e, version),
                     )
                 })?;
             }
@@ -181,7 +177,7 @@ impl FetchableTopicResponse {
             flexible,
             &self.partitions,
             "FetchableTopicResponse.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "FetchableTopicResponse.tags")?;
@@ -201,23 +197,25 @@ pub struct PartitionData {
     pub error_code: i16,
     /// The current high water mark.
     pub high_watermark: i64,
-    /// The last stable offset (or LSO) of the partition. This is the last offset such that the state of all
-    /// transactional records prior to this offset have been decided (ABORTED or COMMITTED).
+    /// The last stable offset (or LSO) of the partition. This is the last offset such that the
+    /// state of all transactional records prior to this offset have been decided (ABORTED or
+    /// COMMITTED).
     pub last_stable_offset: i64,
     /// The current log start offset. (Versions 5 and up.)
     pub log_start_offset: i64,
-    /// In case divergence is detected based on the `LastFetchedEpoch` and `FetchOffset` in the request, this
-    /// field indicates the largest epoch and its end offset such that subsequent records are known to
-    /// diverge. (Versions 12 and up; tag 0.)
+    /// In case divergence is detected based on the `LastFetchedEpoch` and `FetchOffset` in the
+    /// request, this field indicates the largest epoch and its end offset such that subsequent
+    /// records are known to diverge. (Versions 12 and up; tag 0.)
     pub diverging_epoch: EpochEndOffset,
     /// The current leader of the partition. (Versions 12 and up; tag 1.)
     pub current_leader: LeaderIdAndEpoch,
-    /// In the case of fetching an offset less than the LogStartOffset, this is the end offset and epoch that
-    /// should be used in the FetchSnapshot request. (Versions 12 and up; tag 2.)
+    /// In the case of fetching an offset less than the LogStartOffset, this is the end offset and
+    /// epoch that should be used in the FetchSnapshot request. (Versions 12 and up; tag 2.)
     pub snapshot_id: SnapshotId,
     /// The aborted transactions.
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
-    /// The preferred read replica for the consumer to use on its next fetch request. (Versions 11 and up.)
+    /// The preferred read replica for the consumer to use on its next fetch request. (Versions 11
+    /// and up.)
     pub preferred_read_replica: i32,
     /// The record data.
     pub records: Option<Records>,
@@ -334,7 +332,7 @@ impl PartitionData {
             flexible,
             &self.aborted_transactions,
             "PartitionData.AbortedTransactions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 11 {
             e.int32(self.preferred_read_replica);
@@ -364,9 +362,9 @@ impl PartitionData {
     }
 }
 
-/// In case divergence is detected based on the `LastFetchedEpoch` and `FetchOffset` in the request, this
-/// field indicates the largest epoch and its end offset such that subsequent records are known to diverge.
-/// (Versions 12 and up.)
+/// In case divergence is detected based on the `LastFetchedEpoch` and `FetchOffset` in the request,
+/// this field indicates the largest epoch and its end offset such that subsequent records are known
+/// to diverge. (Versions 12 and up.)
 #[derive(Clone, Debug, PartialEq)]
 pub struct EpochEndOffset {
     /// The largest epoch.
@@ -458,8 +456,8 @@ impl LeaderIdAndEpoch {
     }
 }
 
-/// In the case of fetching an offset less than the LogStartOffset, this is the end offset and epoch that
-/// should be used in the FetchSnapshot request. (Versions 12 and up.)
+/// In the case of fetching an offset less than the LogStartOffset, this is the end offset and epoch
+/// that should be used in the FetchSnapshot request. (Versions 12 and up.)
 #[derive(Clone, Debug, PartialEq)]
 pub struct SnapshotId {
     /// The end offset of the epoch.
@@ -551,8 +549,8 @@ impl AbortedTransaction {
     }
 }
 
-/// Endpoints for all current-leaders enumerated in PartitionData, with errors NOT_LEADER_OR_FOLLOWER &
-/// FENCED_LEADER_EPOCH. (Versions 16 and up.)
+/// Endpoints for all current-leaders enumerated in PartitionData, with errors
+/// NOT_LEADER_OR_FOLLOWER & FENCED_LEADER_EPOCH. (Versions 16 and up.)
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeEndpoint {
     /// The ID of the associated node.

@@ -14,8 +14,8 @@ use crate::{
 /// Kafka's `FetchSnapshotRequest`: API 59, versions 0 to 1, flexible.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchSnapshotRequest {
-    /// The clusterId if known, this is used to validate metadata fetches prior to broker registration. (Tag
-    /// 0.)
+    /// The clusterId if known, this is used to validate metadata fetches prior to broker
+    /// registration. (Tag 0.)
     pub cluster_id: Option<Str>,
     /// The broker ID of the follower.
     pub replica_id: i32,
@@ -78,7 +78,7 @@ impl Message for FetchSnapshotRequest {
             true,
             &self.topics,
             "FetchSnapshotRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "FetchSnapshotRequest.tags");
         if self.cluster_id.is_some() {
@@ -124,7 +124,7 @@ impl TopicSnapshot {
             true,
             &self.partitions,
             "TopicSnapshot.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicSnapshot.tags")?;
         Ok(())
@@ -156,20 +156,21 @@ impl PartitionSnapshot {
         let snapshot_id = SnapshotId::decode(d, version)?;
         let position = d.int64("PartitionSnapshot.Position")?;
         let mut replica_directory_id = Uuid::ZERO;
-        let unknown_tagged_fields = d.tags("PartitionSnapshot.tags", |d, tag| {
-            match tag {
-                0 if version >= 1 => {
-                    replica_directory_id = d.uuid("PartitionSnapshot.ReplicaDirectoryId")?
+        let unknown_tagged_fields =
+            d.tags("PartitionSnapshot.tags", |d, tag| {
+                match tag {
+                    0 if version >= 1 => {
+                        replica_directory_id = d.uuid("PartitionSnapshot.ReplicaDirectoryId")?
+                    }
+                    0 => {
+                        return Err(
+                            d.error("PartitionSnapshot.tags", DecodeProblem::TagNotInVersion(0))
+                        );
+                    }
+                    _ => return Ok(false),
                 }
-                0 => {
-                    return Err(
-                        d.error("PartitionSnapshot.tags", DecodeProblem::TagNotInVersion(0))
-                    );
-                }
-                _ => return Ok(false),
-            }
-            Ok(true)
-        })?;
+                Ok(true)
+            })?;
         Ok(PartitionSnapshot {
             partition,
             current_leader_epoch,

@@ -11,14 +11,15 @@ use crate::{
 /// Kafka's `FetchSnapshotResponse`: API 59, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FetchSnapshotResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top level response error code.
     pub error_code: i16,
     /// The topics to fetch.
     pub topics: Vec<TopicSnapshot>,
-    /// Endpoints for all current-leaders enumerated in PartitionSnapshot. (Versions 1 and up; tag 0.)
+    /// Endpoints for all current-leaders enumerated in PartitionSnapshot. (Versions 1 and up; tag
+    /// 0.)
     pub node_endpoints: Vec<NodeEndpoint>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -73,7 +74,7 @@ impl Message for FetchSnapshotResponse {
             true,
             &self.topics,
             "FetchSnapshotResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version < 1 {
             e.absent(
@@ -88,7 +89,7 @@ impl Message for FetchSnapshotResponse {
                     true,
                     &self.node_endpoints,
                     "FetchSnapshotResponse.NodeEndpoints",
-                    |e, it| it.encode(e, version),
+                    |e, item| item.encode(e, version),
                 )
             })?;
         }
@@ -130,7 +131,7 @@ impl TopicSnapshot {
             true,
             &self.partitions,
             "TopicSnapshot.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicSnapshot.tags")?;
         Ok(())

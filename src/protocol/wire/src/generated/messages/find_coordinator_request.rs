@@ -76,7 +76,7 @@ impl Message for FindCoordinatorRequest {
                 true,
                 &self.coordinator_keys,
                 "FindCoordinatorRequest.CoordinatorKeys",
-                |e, it| e.string(true, it, "FindCoordinatorRequest.CoordinatorKeys"),
+                |e, item| e.string(true, item, "FindCoordinatorRequest.CoordinatorKeys"),
             )?;
         } else {
             e.absent(

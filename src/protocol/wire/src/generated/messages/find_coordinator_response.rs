@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `FindCoordinatorResponse`: API 10, versions 0 to 6, flexible from 3.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FindCoordinatorResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota. (Versions 1 and up.)
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota. (Versions 1 and up.)
     pub throttle_time_ms: i32,
     /// The error code, or 0 if there was no error. (Versions 0 to 3.)
     pub error_code: i16,
@@ -145,7 +145,7 @@ impl Message for FindCoordinatorResponse {
                 true,
                 &self.coordinators,
                 "FindCoordinatorResponse.Coordinators",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(

@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `GetTelemetrySubscriptionsResponse`: API 71, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GetTelemetrySubscriptionsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The error code, or 0 if there was no error.
     pub error_code: i16,
@@ -21,14 +21,15 @@ pub struct GetTelemetrySubscriptionsResponse {
     pub subscription_id: i32,
     /// Compression types that broker accepts for the PushTelemetryRequest.
     pub accepted_compression_types: Vec<i8>,
-    /// Configured push interval, which is the lowest configured interval in the current subscription set.
+    /// Configured push interval, which is the lowest configured interval in the current
+    /// subscription set.
     pub push_interval_ms: i32,
     /// The maximum bytes of binary data the broker accepts in PushTelemetryRequest.
     pub telemetry_max_bytes: i32,
     /// Flag to indicate monotonic/counter metrics are to be emitted as deltas or cumulative values.
     pub delta_temporality: bool,
-    /// Requested metrics prefix string match. Empty array: No metrics subscribed, Array\[0\] empty string:
-    /// All metrics subscribed.
+    /// Requested metrics prefix string match. Empty array: No metrics subscribed, Array\[0\] empty
+    /// string: All metrics subscribed.
     pub requested_metrics: Vec<Str>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -97,10 +98,10 @@ impl Message for GetTelemetrySubscriptionsResponse {
             true,
             &self.requested_metrics,
             "GetTelemetrySubscriptionsResponse.RequestedMetrics",
-            |e, it| {
+            |e, item| {
                 e.string(
                     true,
-                    it,
+                    item,
                     "GetTelemetrySubscriptionsResponse.RequestedMetrics",
                 )
             },

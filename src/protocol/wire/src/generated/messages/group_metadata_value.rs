@@ -93,7 +93,7 @@ impl Message for GroupMetadataValue {
             flexible,
             &self.members,
             "GroupMetadataValue.members",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "GroupMetadataValue.tags")?;

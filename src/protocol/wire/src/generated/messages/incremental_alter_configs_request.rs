@@ -49,7 +49,7 @@ impl Message for IncrementalAlterConfigsRequest {
             flexible,
             &self.resources,
             "IncrementalAlterConfigsRequest.Resources",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.boolean(self.validate_only);
         if flexible {
@@ -115,7 +115,7 @@ impl AlterConfigsResource {
             flexible,
             &self.configs,
             "AlterConfigsResource.Configs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "AlterConfigsResource.tags")?;

@@ -13,20 +13,20 @@ use crate::{
 pub struct InitProducerIdRequest {
     /// The transactional id, or null if the producer is not transactional.
     pub transactional_id: Option<Str>,
-    /// The time in ms to wait before aborting idle transactions sent by this producer. This is only relevant
-    /// if a TransactionalId has been defined.
+    /// The time in ms to wait before aborting idle transactions sent by this producer. This is only
+    /// relevant if a TransactionalId has been defined.
     pub transaction_timeout_ms: i32,
-    /// The producer id. This is used to disambiguate requests if a transactional id is reused following its
-    /// expiration. (Versions 3 and up.)
+    /// The producer id. This is used to disambiguate requests if a transactional id is reused
+    /// following its expiration. (Versions 3 and up.)
     pub producer_id: i64,
-    /// The producer's current epoch. This will be checked against the producer epoch on the broker, and the
-    /// request will return an error if they do not match. (Versions 3 and up.)
+    /// The producer's current epoch. This will be checked against the producer epoch on the broker,
+    /// and the request will return an error if they do not match. (Versions 3 and up.)
     pub producer_epoch: i16,
-    /// True if the client wants to enable two-phase commit (2PC) protocol for transactions. (Versions 6 and
-    /// up.)
+    /// True if the client wants to enable two-phase commit (2PC) protocol for transactions.
+    /// (Versions 6 and up.)
     pub enable2_pc: bool,
-    /// True if the client wants to keep the currently ongoing transaction instead of aborting it. (Versions 6
-    /// and up.)
+    /// True if the client wants to keep the currently ongoing transaction instead of aborting it.
+    /// (Versions 6 and up.)
     pub keep_prepared_txn: bool,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, UnknownTags};
 /// Kafka's `InitProducerIdResponse`: API 22, versions 0 to 6, flexible from 2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InitProducerIdResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The error code, or 0 if there was no error.
     pub error_code: i16,
@@ -17,11 +17,11 @@ pub struct InitProducerIdResponse {
     pub producer_id: i64,
     /// The current epoch associated with the producer id.
     pub producer_epoch: i16,
-    /// The producer id for ongoing transaction when KeepPreparedTxn is used, -1 if there is no transaction
-    /// ongoing. (Versions 6 and up.)
+    /// The producer id for ongoing transaction when KeepPreparedTxn is used, -1 if there is no
+    /// transaction ongoing. (Versions 6 and up.)
     pub ongoing_txn_producer_id: i64,
-    /// The epoch associated with the producer id for ongoing transaction when KeepPreparedTxn is used, -1 if
-    /// there is no transaction ongoing. (Versions 6 and up.)
+    /// The epoch associated with the producer id for ongoing transaction when KeepPreparedTxn is
+    /// used, -1 if there is no transaction ongoing. (Versions 6 and up.)
     pub ongoing_txn_producer_epoch: i16,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

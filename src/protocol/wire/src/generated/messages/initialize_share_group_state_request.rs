@@ -50,7 +50,7 @@ impl Message for InitializeShareGroupStateRequest {
             true,
             &self.topics,
             "InitializeShareGroupStateRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -93,7 +93,7 @@ impl InitializeStateData {
             true,
             &self.partitions,
             "InitializeStateData.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "InitializeStateData.tags")?;
         Ok(())

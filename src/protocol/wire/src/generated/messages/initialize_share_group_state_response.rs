@@ -38,7 +38,7 @@ impl Message for InitializeShareGroupStateResponse {
             true,
             &self.results,
             "InitializeShareGroupStateResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -81,7 +81,7 @@ impl InitializeStateResult {
             true,
             &self.partitions,
             "InitializeStateResult.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "InitializeStateResult.tags")?;
         Ok(())

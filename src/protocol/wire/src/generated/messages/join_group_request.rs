@@ -15,11 +15,11 @@ use crate::{
 pub struct JoinGroupRequest {
     /// The group identifier.
     pub group_id: Str,
-    /// The coordinator considers the consumer dead if it receives no heartbeat after this timeout in
-    /// milliseconds.
+    /// The coordinator considers the consumer dead if it receives no heartbeat after this timeout
+    /// in milliseconds.
     pub session_timeout_ms: i32,
-    /// The maximum time in milliseconds that the coordinator will wait for each member to rejoin when
-    /// rebalancing the group. (Versions 1 and up.)
+    /// The maximum time in milliseconds that the coordinator will wait for each member to rejoin
+    /// when rebalancing the group. (Versions 1 and up.)
     pub rebalance_timeout_ms: i32,
     /// The member id assigned by the group coordinator.
     pub member_id: Str,
@@ -131,7 +131,7 @@ impl Message for JoinGroupRequest {
             flexible,
             &self.protocols,
             "JoinGroupRequest.Protocols",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 8 {
             e.nullable_string(true, &self.reason, "JoinGroupRequest.Reason")?;

@@ -53,14 +53,17 @@ impl Message for LeaderChangeMessage {
             w.int32(self.leader_id);
         });
 
-        e.array(true, &self.voters, "LeaderChangeMessage.Voters", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.voters,
+            "LeaderChangeMessage.Voters",
+            |e, item| item.encode(e, version),
+        )?;
         e.array(
             true,
             &self.granting_voters,
             "LeaderChangeMessage.GrantingVoters",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "LeaderChangeMessage.tags")?;
         Ok(())

@@ -68,7 +68,7 @@ impl Message for LeaveGroupRequest {
                 flexible,
                 &self.members,
                 "LeaveGroupRequest.Members",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(self.members.is_empty(), "LeaveGroupRequest.Members")?;

@@ -9,8 +9,8 @@ use crate::{ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, Request
 /// Kafka's `ListConfigResourcesRequest`: API 74, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListConfigResourcesRequest {
-    /// The list of resource type. If the list is empty, it uses default supported config resource types.
-    /// (Versions 1 and up.)
+    /// The list of resource type. If the list is empty, it uses default supported config resource
+    /// types. (Versions 1 and up.)
     pub resource_types: Vec<i8>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

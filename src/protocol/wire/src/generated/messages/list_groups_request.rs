@@ -11,11 +11,11 @@ use crate::{
 /// Kafka's `ListGroupsRequest`: API 16, versions 0 to 5, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListGroupsRequest {
-    /// The states of the groups we want to list. If empty, all groups are returned with their state.
-    /// (Versions 4 and up.)
+    /// The states of the groups we want to list. If empty, all groups are returned with their
+    /// state. (Versions 4 and up.)
     pub states_filter: Vec<Str>,
-    /// The types of the groups we want to list. If empty, all groups are returned with their type. (Versions
-    /// 5 and up.)
+    /// The types of the groups we want to list. If empty, all groups are returned with their type.
+    /// (Versions 5 and up.)
     pub types_filter: Vec<Str>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -62,7 +62,7 @@ impl Message for ListGroupsRequest {
                 true,
                 &self.states_filter,
                 "ListGroupsRequest.StatesFilter",
-                |e, it| e.string(true, it, "ListGroupsRequest.StatesFilter"),
+                |e, item| e.string(true, item, "ListGroupsRequest.StatesFilter"),
             )?;
         } else {
             e.absent(
@@ -75,7 +75,7 @@ impl Message for ListGroupsRequest {
                 true,
                 &self.types_filter,
                 "ListGroupsRequest.TypesFilter",
-                |e, it| e.string(true, it, "ListGroupsRequest.TypesFilter"),
+                |e, item| e.string(true, item, "ListGroupsRequest.TypesFilter"),
             )?;
         } else {
             e.absent(

@@ -13,17 +13,17 @@ use crate::{
 pub struct ListOffsetsRequest {
     /// The broker ID of the requester, or -1 if this request is being made by a normal consumer.
     pub replica_id: i32,
-    /// This setting controls the visibility of transactional records. Using READ_UNCOMMITTED (isolation_level
-    /// = 0) makes all records visible. With READ_COMMITTED (isolation_level = 1), non-transactional and
-    /// COMMITTED transactional records are visible. To be more concrete, READ_COMMITTED returns all data from
-    /// offsets smaller than the current LSO (last stable offset), and enables the inclusion of the list of
-    /// aborted transactions in the result, which allows consumers to discard ABORTED transactional records.
-    /// (Versions 2 and up.)
+    /// This setting controls the visibility of transactional records. Using READ_UNCOMMITTED
+    /// (isolation_level = 0) makes all records visible. With READ_COMMITTED (isolation_level = 1),
+    /// non-transactional and COMMITTED transactional records are visible. To be more concrete,
+    /// READ_COMMITTED returns all data from offsets smaller than the current LSO (last stable
+    /// offset), and enables the inclusion of the list of aborted transactions in the result, which
+    /// allows consumers to discard ABORTED transactional records. (Versions 2 and up.)
     pub isolation_level: i8,
     /// Each topic in the request.
     pub topics: Vec<ListOffsetsTopic>,
-    /// The timeout to await a response in milliseconds for requests that require reading from remote storage
-    /// for topics enabled with tiered storage. (Versions 10 and up.)
+    /// The timeout to await a response in milliseconds for requests that require reading from
+    /// remote storage for topics enabled with tiered storage. (Versions 10 and up.)
     pub timeout_ms: i32,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -84,7 +84,7 @@ impl Message for ListOffsetsRequest {
             flexible,
             &self.topics,
             "ListOffsetsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 10 {
             e.int32(self.timeout_ms);
@@ -137,7 +137,7 @@ impl ListOffsetsTopic {
             flexible,
             &self.partitions,
             "ListOffsetsTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ListOffsetsTopic.tags")?;

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `ListOffsetsResponse`: API 2, versions 1 to 11, flexible from 6.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListOffsetsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota. (Versions 2 and up.)
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota. (Versions 2 and up.)
     pub throttle_time_ms: i32,
     /// Each topic in the response.
     pub topics: Vec<ListOffsetsTopicResponse>,
@@ -54,7 +54,7 @@ impl Message for ListOffsetsResponse {
             flexible,
             &self.topics,
             "ListOffsetsResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ListOffsetsResponse.tags")?;
@@ -104,7 +104,7 @@ impl ListOffsetsTopicResponse {
             flexible,
             &self.partitions,
             "ListOffsetsTopicResponse.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ListOffsetsTopicResponse.tags")?;

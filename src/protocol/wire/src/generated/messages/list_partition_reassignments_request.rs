@@ -54,7 +54,7 @@ impl Message for ListPartitionReassignmentsRequest {
             true,
             &self.topics,
             "ListPartitionReassignmentsRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `ListPartitionReassignmentsResponse`: API 46, version 0, flexible.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListPartitionReassignmentsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top-level error code, or 0 if there was no error.
     pub error_code: i16,
@@ -72,7 +72,7 @@ impl Message for ListPartitionReassignmentsResponse {
             true,
             &self.topics,
             "ListPartitionReassignmentsResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -115,7 +115,7 @@ impl OngoingTopicReassignment {
             true,
             &self.partitions,
             "OngoingTopicReassignment.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "OngoingTopicReassignment.tags")?;
         Ok(())

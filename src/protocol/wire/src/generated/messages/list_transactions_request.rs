@@ -11,18 +11,18 @@ use crate::{
 /// Kafka's `ListTransactionsRequest`: API 66, versions 0 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListTransactionsRequest {
-    /// The transaction states to filter by: if empty, all transactions are returned; if non-empty, then only
-    /// transactions matching one of the filtered states will be returned.
+    /// The transaction states to filter by: if empty, all transactions are returned; if non-empty,
+    /// then only transactions matching one of the filtered states will be returned.
     pub state_filters: Vec<Str>,
-    /// The producerIds to filter by: if empty, all transactions will be returned; if non-empty, only
-    /// transactions which match one of the filtered producerIds will be returned.
+    /// The producerIds to filter by: if empty, all transactions will be returned; if non-empty,
+    /// only transactions which match one of the filtered producerIds will be returned.
     pub producer_id_filters: Vec<i64>,
-    /// Duration (in millis) to filter by: if \< 0, all transactions will be returned; otherwise, only
-    /// transactions running longer than this duration will be returned. (Versions 1 and up.)
+    /// Duration (in millis) to filter by: if \< 0, all transactions will be returned; otherwise,
+    /// only transactions running longer than this duration will be returned. (Versions 1 and up.)
     pub duration_filter: i64,
-    /// The transactional ID regular expression pattern to filter by: if it is empty or null, all transactions
-    /// are returned; Otherwise then only the transactions matching the given regular expression will be
-    /// returned. (Versions 2 and up.)
+    /// The transactional ID regular expression pattern to filter by: if it is empty or null, all
+    /// transactions are returned; Otherwise then only the transactions matching the given regular
+    /// expression will be returned. (Versions 2 and up.)
     pub transactional_id_pattern: Option<Str>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -80,7 +80,7 @@ impl Message for ListTransactionsRequest {
             true,
             &self.state_filters,
             "ListTransactionsRequest.StateFilters",
-            |e, it| e.string(true, it, "ListTransactionsRequest.StateFilters"),
+            |e, item| e.string(true, item, "ListTransactionsRequest.StateFilters"),
         )?;
         e.numbers(
             true,

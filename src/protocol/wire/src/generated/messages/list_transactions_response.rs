@@ -8,12 +8,13 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `ListTransactionsResponse`: API 66, versions 0 to 2, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ListTransactionsResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The error code, or 0 if there was no error.
     pub error_code: i16,
-    /// Set of state filters provided in the request which were unknown to the transaction coordinator.
+    /// Set of state filters provided in the request which were unknown to the transaction
+    /// coordinator.
     pub unknown_state_filters: Vec<Str>,
     /// The current state of the transaction for the transactional id.
     pub transaction_states: Vec<TransactionState>,
@@ -58,13 +59,13 @@ impl Message for ListTransactionsResponse {
             true,
             &self.unknown_state_filters,
             "ListTransactionsResponse.UnknownStateFilters",
-            |e, it| e.string(true, it, "ListTransactionsResponse.UnknownStateFilters"),
+            |e, item| e.string(true, item, "ListTransactionsResponse.UnknownStateFilters"),
         )?;
         e.array(
             true,
             &self.transaction_states,
             "ListTransactionsResponse.TransactionStates",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ListTransactionsResponse.tags")?;
         Ok(())

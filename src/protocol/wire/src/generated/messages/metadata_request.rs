@@ -15,8 +15,8 @@ use crate::{
 pub struct MetadataRequest {
     /// The topics to fetch metadata for. (May be null in versions 1 and up.)
     pub topics: Option<Vec<MetadataRequestTopic>>,
-    /// If this is true, the broker may auto-create topics that we requested which do not already exist, if it
-    /// is configured to do so. (Versions 4 and up.)
+    /// If this is true, the broker may auto-create topics that we requested which do not already
+    /// exist, if it is configured to do so. (Versions 4 and up.)
     pub allow_auto_topic_creation: bool,
     /// Whether to include cluster authorized operations. (Versions 8 to 10.)
     pub include_cluster_authorized_operations: bool,
@@ -87,15 +87,18 @@ impl Message for MetadataRequest {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         let flexible = version >= 9;
         if version >= 1 {
-            e.nullable_array(flexible, &self.topics, "MetadataRequest.Topics", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.nullable_array(
+                flexible,
+                &self.topics,
+                "MetadataRequest.Topics",
+                |e, item| item.encode(e, version),
+            )?;
         } else {
             e.array(
                 flexible,
                 e.not_null(&self.topics, "MetadataRequest.Topics")?,
                 "MetadataRequest.Topics",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         }
         e.fixed::<3>(|w| {

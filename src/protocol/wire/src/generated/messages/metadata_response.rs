@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `MetadataResponse`: API 3, versions 0 to 13, flexible from 9.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetadataResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota. (Versions 3 and up.)
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota. (Versions 3 and up.)
     pub throttle_time_ms: i32,
     /// A list of brokers present in the cluster.
     pub brokers: Vec<MetadataResponseBroker>,
@@ -109,7 +109,7 @@ impl Message for MetadataResponse {
             flexible,
             &self.brokers,
             "MetadataResponse.Brokers",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 2 {
             e.nullable_string(flexible, &self.cluster_id, "MetadataResponse.ClusterId")?;
@@ -121,7 +121,7 @@ impl Message for MetadataResponse {
             flexible,
             &self.topics,
             "MetadataResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.fixed::<6>(|w| {
             if (8..=10).contains(&version) {
@@ -211,11 +211,12 @@ impl MetadataResponseBroker {
 pub struct MetadataResponseTopic {
     /// The topic error, or 0 if there was no error.
     pub error_code: i16,
-    /// The topic name. Null for non-existing topics queried by ID. This is never null when ErrorCode is zero.
-    /// One of Name and TopicId is always populated. (May be null in versions 12 and up.)
+    /// The topic name. Null for non-existing topics queried by ID. This is never null when
+    /// ErrorCode is zero. One of Name and TopicId is always populated. (May be null in versions 12
+    /// and up.)
     pub name: Option<Str>,
-    /// The topic id. Zero for non-existing topics queried by name. This is never zero when ErrorCode is zero.
-    /// One of Name and TopicId is always populated. (Versions 10 and up.)
+    /// The topic id. Zero for non-existing topics queried by name. This is never zero when
+    /// ErrorCode is zero. One of Name and TopicId is always populated. (Versions 10 and up.)
     pub topic_id: Uuid,
     /// True if the topic is internal. (Versions 1 and up.)
     pub is_internal: bool,
@@ -311,7 +312,7 @@ impl MetadataResponseTopic {
             flexible,
             &self.partitions,
             "MetadataResponseTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 8 {
             e.int32(self.topic_authorized_operations);

@@ -15,8 +15,8 @@ use crate::{
 pub struct OffsetCommitRequest {
     /// The unique group identifier.
     pub group_id: Str,
-    /// The generation of the group if using the classic group protocol or the member epoch if using the
-    /// consumer protocol.
+    /// The generation of the group if using the classic group protocol or the member epoch if using
+    /// the consumer protocol.
     pub generation_id_or_member_epoch: i32,
     /// The member ID assigned by the group coordinator.
     pub member_id: Str,
@@ -109,7 +109,7 @@ impl Message for OffsetCommitRequest {
             flexible,
             &self.topics,
             "OffsetCommitRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitRequest.tags")?;
@@ -176,7 +176,7 @@ impl OffsetCommitRequestTopic {
             flexible,
             &self.partitions,
             "OffsetCommitRequestTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitRequestTopic.tags")?;

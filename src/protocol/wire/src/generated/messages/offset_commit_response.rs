@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `OffsetCommitResponse`: API 8, versions 2 to 10, flexible from 8.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OffsetCommitResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota. (Versions 3 and up.)
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota. (Versions 3 and up.)
     pub throttle_time_ms: i32,
     /// The responses for each topic.
     pub topics: Vec<OffsetCommitResponseTopic>,
@@ -56,7 +56,7 @@ impl Message for OffsetCommitResponse {
             flexible,
             &self.topics,
             "OffsetCommitResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetCommitResponse.tags")?;
@@ -123,7 +123,7 @@ impl OffsetCommitResponseTopic {
             flexible,
             &self.partitions,
             "OffsetCommitResponseTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(

@@ -35,7 +35,7 @@ impl Message for OffsetDeleteRequest {
             false,
             &self.topics,
             "OffsetDeleteRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         Ok(())
     }
@@ -67,7 +67,7 @@ impl OffsetDeleteRequestTopic {
             false,
             &self.partitions,
             "OffsetDeleteRequestTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         Ok(())
     }

@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str};
 pub struct OffsetDeleteResponse {
     /// The top-level error code, or 0 if there was no error.
     pub error_code: i16,
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The responses for each topic.
     pub topics: Vec<OffsetDeleteResponseTopic>,
@@ -46,7 +46,7 @@ impl Message for OffsetDeleteResponse {
             false,
             &self.topics,
             "OffsetDeleteResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         Ok(())
     }
@@ -78,7 +78,7 @@ impl OffsetDeleteResponseTopic {
             false,
             &self.partitions,
             "OffsetDeleteResponseTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         Ok(())
     }

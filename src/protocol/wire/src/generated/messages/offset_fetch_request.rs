@@ -15,13 +15,13 @@ use crate::{
 pub struct OffsetFetchRequest {
     /// The group to fetch offsets for. (Versions 1 to 7.)
     pub group_id: Str,
-    /// Each topic we would like to fetch offsets for, or null to fetch offsets for all topics. (Versions 1 to
-    /// 7; may be null in versions 2 and up.)
+    /// Each topic we would like to fetch offsets for, or null to fetch offsets for all topics.
+    /// (Versions 1 to 7; may be null in versions 2 and up.)
     pub topics: Option<Vec<OffsetFetchRequestTopic>>,
     /// Each group we would like to fetch offsets for. (Versions 8 and up.)
     pub groups: Vec<OffsetFetchRequestGroup>,
-    /// Whether broker should hold on returning unstable offsets but set a retriable error code for the
-    /// partitions. (Versions 7 and up.)
+    /// Whether broker should hold on returning unstable offsets but set a retriable error code for
+    /// the partitions. (Versions 7 and up.)
     pub require_stable: bool,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -104,26 +104,29 @@ impl Message for OffsetFetchRequest {
                     flexible,
                     &self.topics,
                     "OffsetFetchRequest.Topics",
-                    |e, it| it.encode(e, version),
+                    |e, item| item.encode(e, version),
                 )?;
             } else {
                 e.array(
                     flexible,
                     e.not_null(&self.topics, "OffsetFetchRequest.Topics")?,
                     "OffsetFetchRequest.Topics",
-                    |e, it| it.encode(e, version),
+                    |e, item| item.encode(e, version),
                 )?;
             }
         } else {
             e.absent(
-                self.topics.as_ref().is_some_and(|it| it.is_empty()),
+                self.topics.as_ref().is_some_and(|value| value.is_empty()),
                 "OffsetFetchRequest.Topics",
             )?;
         }
         if version >= 8 {
-            e.array(true, &self.groups, "OffsetFetchRequest.Groups", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.groups,
+                "OffsetFetchRequest.Groups",
+                |e, item| item.encode(e, version),
+            )?;
         } else {
             e.absent(self.groups.is_empty(), "OffsetFetchRequest.Groups")?;
         }
@@ -141,7 +144,8 @@ impl Message for OffsetFetchRequest {
     }
 }
 
-/// Each topic we would like to fetch offsets for, or null to fetch offsets for all topics. (Versions 1 to 7.)
+/// Each topic we would like to fetch offsets for, or null to fetch offsets for all topics.
+/// (Versions 1 to 7.)
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OffsetFetchRequestTopic {
     /// The topic name.
@@ -260,15 +264,15 @@ impl OffsetFetchRequestGroup {
             true,
             &self.topics,
             "OffsetFetchRequestGroup.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchRequestGroup.tags")?;
         Ok(())
     }
 }
 
-/// Each topic we would like to fetch offsets for, or null to fetch offsets for all topics. (Versions 8 and
-/// up.)
+/// Each topic we would like to fetch offsets for, or null to fetch offsets for all topics.
+/// (Versions 8 and up.)
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OffsetFetchRequestTopics {
     /// The topic name. (Versions 8 to 9.)

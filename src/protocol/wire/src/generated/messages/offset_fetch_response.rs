@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `OffsetFetchResponse`: API 9, versions 1 to 10, flexible from 6.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OffsetFetchResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota. (Versions 3 and up.)
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota. (Versions 3 and up.)
     pub throttle_time_ms: i32,
     /// The responses per topic. (Versions 1 to 7.)
     pub topics: Vec<OffsetFetchResponseTopic>,
@@ -79,7 +79,7 @@ impl Message for OffsetFetchResponse {
                 flexible,
                 &self.topics,
                 "OffsetFetchResponse.Topics",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(self.topics.is_empty(), "OffsetFetchResponse.Topics")?;
@@ -88,9 +88,12 @@ impl Message for OffsetFetchResponse {
             e.int16(self.error_code);
         }
         if version >= 8 {
-            e.array(true, &self.groups, "OffsetFetchResponse.Groups", |e, it| {
-                it.encode(e, version)
-            })?;
+            e.array(
+                true,
+                &self.groups,
+                "OffsetFetchResponse.Groups",
+                |e, item| item.encode(e, version),
+            )?;
         } else {
             e.absent(self.groups.is_empty(), "OffsetFetchResponse.Groups")?;
         }
@@ -142,7 +145,7 @@ impl OffsetFetchResponseTopic {
             flexible,
             &self.partitions,
             "OffsetFetchResponseTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchResponseTopic.tags")?;
@@ -280,7 +283,7 @@ impl OffsetFetchResponseGroup {
             true,
             &self.topics,
             "OffsetFetchResponseGroup.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int16(self.error_code);
         e.unknown_tags(&self.unknown_tagged_fields, "OffsetFetchResponseGroup.tags")?;
@@ -338,7 +341,7 @@ impl OffsetFetchResponseTopics {
             true,
             &self.partitions,
             "OffsetFetchResponseTopics.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

@@ -11,7 +11,8 @@ use crate::{
 /// Kafka's `OffsetForLeaderEpochRequest`: API 23, versions 2 to 4, flexible from 4.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OffsetForLeaderEpochRequest {
-    /// The broker ID of the follower, of -1 if this request is from a consumer. (Versions 3 and up.)
+    /// The broker ID of the follower, of -1 if this request is from a consumer. (Versions 3 and
+    /// up.)
     pub replica_id: i32,
     /// Each topic to get offsets for.
     pub topics: Vec<OffsetForLeaderTopic>,
@@ -66,7 +67,7 @@ impl Message for OffsetForLeaderEpochRequest {
             flexible,
             &self.topics,
             "OffsetForLeaderEpochRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(
@@ -122,7 +123,7 @@ impl OffsetForLeaderTopic {
             flexible,
             &self.partitions,
             "OffsetForLeaderTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "OffsetForLeaderTopic.tags")?;
@@ -138,9 +139,10 @@ impl OffsetForLeaderTopic {
 pub struct OffsetForLeaderPartition {
     /// The partition index.
     pub partition: i32,
-    /// An epoch used to fence consumers/replicas with old metadata. If the epoch provided by the client is
-    /// larger than the current epoch known to the broker, then the UNKNOWN_LEADER_EPOCH error code will be
-    /// returned. If the provided epoch is smaller, then the FENCED_LEADER_EPOCH error code will be returned.
+    /// An epoch used to fence consumers/replicas with old metadata. If the epoch provided by the
+    /// client is larger than the current epoch known to the broker, then the UNKNOWN_LEADER_EPOCH
+    /// error code will be returned. If the provided epoch is smaller, then the FENCED_LEADER_EPOCH
+    /// error code will be returned.
     pub current_leader_epoch: i32,
     /// The epoch to look up an offset for.
     pub leader_epoch: i32,

@@ -18,7 +18,8 @@ pub struct PartitionChangeRecord {
     pub topic_id: Uuid,
     /// null if the ISR didn't change; the new in-sync replicas otherwise. (Tag 0.)
     pub isr: Option<Vec<i32>>,
-    /// -1 if there is now no leader; -2 if the leader didn't change; the new leader otherwise. (Tag 1.)
+    /// -1 if there is now no leader; -2 if the leader didn't change; the new leader otherwise. (Tag
+    /// 1.)
     pub leader: i32,
     /// null if the replicas didn't change; the new replicas otherwise. (Tag 2.)
     pub replicas: Option<Vec<i32>>,
@@ -26,17 +27,18 @@ pub struct PartitionChangeRecord {
     pub removing_replicas: Option<Vec<i32>>,
     /// null if the adding replicas didn't change; the new adding replicas otherwise. (Tag 4.)
     pub adding_replicas: Option<Vec<i32>>,
-    /// -1 if it didn't change; 0 if the leader was elected from the ISR or recovered from an unclean
-    /// election; 1 if the leader that was elected using unclean leader election and it is still recovering.
-    /// (Tag 5.)
+    /// -1 if it didn't change; 0 if the leader was elected from the ISR or recovered from an
+    /// unclean election; 1 if the leader that was elected using unclean leader election and it is
+    /// still recovering. (Tag 5.)
     pub leader_recovery_state: i8,
-    /// null if the log dirs didn't change; the new log directory for each replica otherwise. (Versions 1 and
-    /// up; tag 8.)
+    /// null if the log dirs didn't change; the new log directory for each replica otherwise.
+    /// (Versions 1 and up; tag 8.)
     pub directories: Option<Vec<Uuid>>,
-    /// null if the ELR didn't change; the new eligible leader replicas otherwise. (Versions 2 and up; tag 6.)
+    /// null if the ELR didn't change; the new eligible leader replicas otherwise. (Versions 2 and
+    /// up; tag 6.)
     pub eligible_leader_replicas: Option<Vec<i32>>,
-    /// null if the LastKnownElr didn't change; the last known eligible leader replicas otherwise. (Versions 2
-    /// and up; tag 7.)
+    /// null if the LastKnownElr didn't change; the last known eligible leader replicas otherwise.
+    /// (Versions 2 and up; tag 7.)
     pub last_known_elr: Option<Vec<i32>>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -267,7 +269,7 @@ impl Message for PartitionChangeRecord {
                     true,
                     &self.directories,
                     "PartitionChangeRecord.Directories",
-                    |it| it.0,
+                    |uuid| uuid.0,
                 )
             })?;
         }

@@ -32,8 +32,8 @@ pub struct PartitionRecord {
     pub leader_epoch: i32,
     /// An epoch that gets incremented each time we change anything in the partition.
     pub partition_epoch: i32,
-    /// The log directory hosting each replica, sorted in the same exact order as the Replicas field.
-    /// (Versions 1 and up.)
+    /// The log directory hosting each replica, sorted in the same exact order as the Replicas
+    /// field. (Versions 1 and up.)
     pub directories: Vec<Uuid>,
     /// The eligible leader replicas of this partition. (Versions 2 and up; tag 1.)
     pub eligible_leader_replicas: Option<Vec<i32>>,
@@ -167,7 +167,7 @@ impl Message for PartitionRecord {
                 true,
                 &self.directories,
                 "PartitionRecord.Directories",
-                |it| it.0,
+                |uuid| uuid.0,
             )?;
         } else {
             e.absent(self.directories.is_empty(), "PartitionRecord.Directories")?;

@@ -15,9 +15,9 @@ use crate::{
 pub struct ProduceRequest {
     /// The transactional ID, or null if the producer is not transactional.
     pub transactional_id: Option<Str>,
-    /// The number of acknowledgments the producer requires the leader to have received before considering a
-    /// request complete. Allowed values: 0 for no acknowledgments, 1 for only the leader and -1 for the full
-    /// ISR.
+    /// The number of acknowledgments the producer requires the leader to have received before
+    /// considering a request complete. Allowed values: 0 for no acknowledgments, 1 for only the
+    /// leader and -1 for the full ISR.
     pub acks: i16,
     /// The timeout to await a response in milliseconds.
     pub timeout_ms: i32,
@@ -71,7 +71,7 @@ impl Message for ProduceRequest {
             flexible,
             &self.topic_data,
             "ProduceRequest.TopicData",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "ProduceRequest.tags")?;
@@ -138,7 +138,7 @@ impl TopicProduceData {
             flexible,
             &self.partition_data,
             "TopicProduceData.PartitionData",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicProduceData.tags")?;

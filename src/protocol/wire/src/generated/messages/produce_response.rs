@@ -14,8 +14,8 @@ use crate::{
 pub struct ProduceResponse {
     /// Each produce response.
     pub responses: Vec<TopicProduceResponse>,
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// Endpoints for all current-leaders enumerated in PartitionProduceResponses, with errors
     /// NOT_LEADER_OR_FOLLOWER. (Versions 10 and up; tag 0.)
@@ -71,7 +71,7 @@ impl Message for ProduceResponse {
             flexible,
             &self.responses,
             "ProduceResponse.Responses",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version < 10 {
             e.absent(
@@ -88,7 +88,7 @@ impl Message for ProduceResponse {
                         true,
                         &self.node_endpoints,
                         "ProduceResponse.NodeEndpoints",
-                        |e, it| it.encode(e, version),
+                        |e, item| item.encode(e, version),
                     )
                 })?;
             }
@@ -157,7 +157,7 @@ impl TopicProduceResponse {
             flexible,
             &self.partition_responses,
             "TopicProduceResponse.PartitionResponses",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TopicProduceResponse.tags")?;
@@ -177,18 +177,19 @@ pub struct PartitionProduceResponse {
     pub error_code: i16,
     /// The base offset.
     pub base_offset: i64,
-    /// The timestamp returned by broker after appending the messages. If CreateTime is used for the topic,
-    /// the timestamp will be -1. If LogAppendTime is used for the topic, the timestamp will be the broker
-    /// local time when the messages are appended.
+    /// The timestamp returned by broker after appending the messages. If CreateTime is used for the
+    /// topic, the timestamp will be -1. If LogAppendTime is used for the topic, the timestamp will
+    /// be the broker local time when the messages are appended.
     pub log_append_time_ms: i64,
     /// The log start offset. (Versions 5 and up.)
     pub log_start_offset: i64,
     /// The batch indices of records that caused the batch to be dropped. (Versions 8 and up.)
     pub record_errors: Vec<BatchIndexAndErrorMessage>,
-    /// The global error message summarizing the common root cause of the records that caused the batch to be
-    /// dropped. (Versions 8 and up.)
+    /// The global error message summarizing the common root cause of the records that caused the
+    /// batch to be dropped. (Versions 8 and up.)
     pub error_message: Option<Str>,
-    /// The leader broker that the producer should use for future requests. (Versions 10 and up; tag 0.)
+    /// The leader broker that the producer should use for future requests. (Versions 10 and up; tag
+    /// 0.)
     pub current_leader: LeaderIdAndEpoch,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -284,7 +285,7 @@ impl PartitionProduceResponse {
                 flexible,
                 &self.record_errors,
                 "PartitionProduceResponse.RecordErrors",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         }
         if version >= 8 {

@@ -12,7 +12,8 @@ pub struct ProducerIdsRecord {
     pub broker_id: i32,
     /// The epoch of the requesting broker.
     pub broker_epoch: i64,
-    /// The next producerId that will be assigned (i.e. the first producerId in the next assigned block)
+    /// The next producerId that will be assigned (i.e. the first producerId in the next assigned
+    /// block)
     pub next_producer_id: i64,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

@@ -37,7 +37,7 @@ impl Message for ProducerSnapshot {
             false,
             &self.producer_entries,
             "ProducerSnapshot.ProducerEntries",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         Ok(())
     }

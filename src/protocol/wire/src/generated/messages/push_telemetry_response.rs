@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, UnknownTags};
 /// Kafka's `PushTelemetryResponse`: API 72, version 0, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PushTelemetryResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The error code, or 0 if there was no error.
     pub error_code: i16,

@@ -120,11 +120,13 @@ impl Message for QuorumStateData {
                 true,
                 &self.current_voters,
                 "QuorumStateData.CurrentVoters",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         } else {
             e.absent(
-                self.current_voters.as_ref().is_some_and(|it| it.is_empty()),
+                self.current_voters
+                    .as_ref()
+                    .is_some_and(|value| value.is_empty()),
                 "QuorumStateData.CurrentVoters",
             )?;
         }

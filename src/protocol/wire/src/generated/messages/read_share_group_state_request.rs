@@ -46,7 +46,7 @@ impl Message for ReadShareGroupStateRequest {
             true,
             &self.topics,
             "ReadShareGroupStateRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -89,7 +89,7 @@ impl ReadStateData {
             true,
             &self.partitions,
             "ReadStateData.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReadStateData.tags")?;
         Ok(())

@@ -38,7 +38,7 @@ impl Message for ReadShareGroupStateResponse {
             true,
             &self.results,
             "ReadShareGroupStateResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -81,7 +81,7 @@ impl ReadStateResult {
             true,
             &self.partitions,
             "ReadStateResult.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReadStateResult.tags")?;
         Ok(())
@@ -147,7 +147,7 @@ impl PartitionResult {
             true,
             &self.state_batches,
             "PartitionResult.StateBatches",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionResult.tags")?;
         Ok(())

@@ -50,7 +50,7 @@ impl Message for ReadShareGroupStateSummaryRequest {
             true,
             &self.topics,
             "ReadShareGroupStateSummaryRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -93,7 +93,7 @@ impl ReadStateSummaryData {
             true,
             &self.partitions,
             "ReadStateSummaryData.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReadStateSummaryData.tags")?;
         Ok(())

@@ -38,7 +38,7 @@ impl Message for ReadShareGroupStateSummaryResponse {
             true,
             &self.results,
             "ReadShareGroupStateSummaryResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -81,7 +81,7 @@ impl ReadStateSummaryResult {
             true,
             &self.partitions,
             "ReadStateSummaryResult.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ReadStateSummaryResult.tags")?;
         Ok(())
@@ -103,8 +103,8 @@ pub struct PartitionResult {
     pub leader_epoch: i32,
     /// The share-partition start offset.
     pub start_offset: i64,
-    /// The number of offsets greater than or equal to share-partition start offset for which delivery has
-    /// been completed. (Versions 1 and up.)
+    /// The number of offsets greater than or equal to share-partition start offset for which
+    /// delivery has been completed. (Versions 1 and up.)
     pub delivery_complete_count: i32,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

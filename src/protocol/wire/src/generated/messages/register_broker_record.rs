@@ -33,8 +33,8 @@ pub struct RegisterBrokerRecord {
     pub in_controlled_shutdown: bool,
     /// Log directories configured in this broker which are available. (Versions 3 and up; tag 0.)
     pub log_dirs: Vec<Uuid>,
-    /// Log directories that are cordoned. This is initially null before the broker starts sending the value
-    /// via its heartbeats. (Versions 4 and up; tag 1.)
+    /// Log directories that are cordoned. This is initially null before the broker starts sending
+    /// the value via its heartbeats. (Versions 4 and up; tag 1.)
     pub cordoned_log_dirs: Option<Vec<Uuid>>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -150,13 +150,13 @@ impl Message for RegisterBrokerRecord {
             true,
             &self.end_points,
             "RegisterBrokerRecord.EndPoints",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.features,
             "RegisterBrokerRecord.Features",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.nullable_string(true, &self.rack, "RegisterBrokerRecord.Rack")?;
         if version < 3 {
@@ -184,9 +184,12 @@ impl Message for RegisterBrokerRecord {
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "RegisterBrokerRecord.tags");
         if version >= 3 && !self.log_dirs.is_empty() {
             tags.field(e, 0, |e| {
-                e.numbers(true, &self.log_dirs, "RegisterBrokerRecord.LogDirs", |it| {
-                    it.0
-                })
+                e.numbers(
+                    true,
+                    &self.log_dirs,
+                    "RegisterBrokerRecord.LogDirs",
+                    |uuid| uuid.0,
+                )
             })?;
         }
         if version >= 4 && self.cordoned_log_dirs.is_some() {
@@ -195,7 +198,7 @@ impl Message for RegisterBrokerRecord {
                     true,
                     &self.cordoned_log_dirs,
                     "RegisterBrokerRecord.CordonedLogDirs",
-                    |it| it.0,
+                    |uuid| uuid.0,
                 )
             })?;
         }

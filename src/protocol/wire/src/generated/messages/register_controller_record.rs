@@ -62,13 +62,13 @@ impl Message for RegisterControllerRecord {
             true,
             &self.end_points,
             "RegisterControllerRecord.EndPoints",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.features,
             "RegisterControllerRecord.Features",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "RegisterControllerRecord.tags")?;
         Ok(())

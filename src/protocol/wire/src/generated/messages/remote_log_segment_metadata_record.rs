@@ -98,7 +98,7 @@ impl Message for RemoteLogSegmentMetadataRecord {
             true,
             &self.segment_leader_epochs,
             "RemoteLogSegmentMetadataRecord.SegmentLeaderEpochs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int32(self.segment_size_in_bytes);
         e.nullable_bytes(

@@ -106,7 +106,7 @@ impl Message for RemoteLogSegmentMetadataSnapshotRecord {
             true,
             &self.segment_leader_epochs,
             "RemoteLogSegmentMetadataSnapshotRecord.SegmentLeaderEpochs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.int32(self.segment_size_in_bytes);
         e.nullable_bytes(

@@ -12,9 +12,9 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Record, Str, Un
 pub struct RemotePartitionDeleteMetadataRecord {
     /// Represents unique topic partition.
     pub topic_id_partition: TopicIdPartitionEntry,
-    /// Broker (controller or leader) id from which this event is created. DELETE_PARTITION_MARKED is sent by
-    /// the controller. DELETE_PARTITION_STARTED and DELETE_PARTITION_FINISHED are sent by remote log metadata
-    /// topic partition leader.
+    /// Broker (controller or leader) id from which this event is created. DELETE_PARTITION_MARKED
+    /// is sent by the controller. DELETE_PARTITION_STARTED and DELETE_PARTITION_FINISHED are sent
+    /// by remote log metadata topic partition leader.
     pub broker_id: i32,
     /// Epoch time in milliseconds at which this event is generated.
     pub event_timestamp_ms: i64,

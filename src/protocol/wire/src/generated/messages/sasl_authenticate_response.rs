@@ -16,8 +16,8 @@ pub struct SaslAuthenticateResponse {
     pub error_message: Option<Str>,
     /// The SASL authentication bytes from the server, as defined by the SASL mechanism.
     pub auth_bytes: Bytes,
-    /// Number of milliseconds after which only re-authentication over the existing connection to create a new
-    /// session can occur. (Versions 1 and up.)
+    /// Number of milliseconds after which only re-authentication over the existing connection to
+    /// create a new session can occur. (Versions 1 and up.)
     pub session_lifetime_ms: i64,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

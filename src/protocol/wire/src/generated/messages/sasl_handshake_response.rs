@@ -37,7 +37,7 @@ impl Message for SaslHandshakeResponse {
             false,
             &self.mechanisms,
             "SaslHandshakeResponse.Mechanisms",
-            |e, it| e.string(false, it, "SaslHandshakeResponse.Mechanisms"),
+            |e, item| e.string(false, item, "SaslHandshakeResponse.Mechanisms"),
         )?;
         Ok(())
     }

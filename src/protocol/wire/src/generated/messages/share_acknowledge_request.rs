@@ -17,8 +17,8 @@ pub struct ShareAcknowledgeRequest {
     pub group_id: Option<Str>,
     /// The member ID.
     pub member_id: Option<Str>,
-    /// The current share session epoch: 0 to open a share session; -1 to close it; otherwise increments for
-    /// consecutive requests.
+    /// The current share session epoch: 0 to open a share session; -1 to close it; otherwise
+    /// increments for consecutive requests.
     pub share_session_epoch: i32,
     /// Whether Renew type acknowledgements present in AcknowledgementBatches. (Versions 2 and up.)
     pub is_renew_ack: bool,
@@ -87,7 +87,7 @@ impl Message for ShareAcknowledgeRequest {
             true,
             &self.topics,
             "ShareAcknowledgeRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ShareAcknowledgeRequest.tags")?;
         Ok(())
@@ -127,7 +127,7 @@ impl AcknowledgeTopic {
             true,
             &self.partitions,
             "AcknowledgeTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AcknowledgeTopic.tags")?;
         Ok(())
@@ -168,7 +168,7 @@ impl AcknowledgePartition {
             true,
             &self.acknowledgement_batches,
             "AcknowledgePartition.AcknowledgementBatches",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "AcknowledgePartition.tags")?;
         Ok(())

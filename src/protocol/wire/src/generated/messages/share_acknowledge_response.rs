@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `ShareAcknowledgeResponse`: API 79, versions 1 to 2, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ShareAcknowledgeResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top level response error code.
     pub error_code: i16,
@@ -21,7 +21,8 @@ pub struct ShareAcknowledgeResponse {
     pub acquisition_lock_timeout_ms: i32,
     /// The response topics.
     pub responses: Vec<ShareAcknowledgeTopicResponse>,
-    /// Endpoints for all current leaders enumerated in PartitionData with error NOT_LEADER_OR_FOLLOWER.
+    /// Endpoints for all current leaders enumerated in PartitionData with error
+    /// NOT_LEADER_OR_FOLLOWER.
     pub node_endpoints: Vec<NodeEndpoint>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -78,13 +79,13 @@ impl Message for ShareAcknowledgeResponse {
             true,
             &self.responses,
             "ShareAcknowledgeResponse.Responses",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.node_endpoints,
             "ShareAcknowledgeResponse.NodeEndpoints",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ShareAcknowledgeResponse.tags")?;
         Ok(())
@@ -124,7 +125,7 @@ impl ShareAcknowledgeTopicResponse {
             true,
             &self.partitions,
             "ShareAcknowledgeTopicResponse.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

@@ -17,8 +17,8 @@ pub struct ShareFetchRequest {
     pub group_id: Option<Str>,
     /// The member ID.
     pub member_id: Option<Str>,
-    /// The current share session epoch: 0 to open a share session; -1 to close it; otherwise increments for
-    /// consecutive requests.
+    /// The current share session epoch: 0 to open a share session; -1 to close it; otherwise
+    /// increments for consecutive requests.
     pub share_session_epoch: i32,
     /// The maximum time in milliseconds to wait for the response.
     pub max_wait_ms: i32,
@@ -26,12 +26,13 @@ pub struct ShareFetchRequest {
     pub min_bytes: i32,
     /// The maximum bytes to fetch. See KIP-74 for cases where this limit may not be honored.
     pub max_bytes: i32,
-    /// The maximum number of records to fetch. This limit can be exceeded for alignment of batch boundaries.
+    /// The maximum number of records to fetch. This limit can be exceeded for alignment of batch
+    /// boundaries.
     pub max_records: i32,
     /// The optimal number of records for batches of acquired records and acknowledgements.
     pub batch_size: i32,
-    /// The acquire mode to control the fetch behavior - 0:batch-optimized,1:record-limit. (Versions 2 and
-    /// up.)
+    /// The acquire mode to control the fetch behavior - 0:batch-optimized,1:record-limit. (Versions
+    /// 2 and up.)
     pub share_acquire_mode: i8,
     /// Whether Renew type acknowledgements present in AcknowledgementBatches. (Versions 2 and up.)
     pub is_renew_ack: bool,
@@ -134,14 +135,14 @@ impl Message for ShareFetchRequest {
             e.absent(!self.is_renew_ack, "ShareFetchRequest.IsRenewAck")?;
         }
 
-        e.array(true, &self.topics, "ShareFetchRequest.Topics", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.topics, "ShareFetchRequest.Topics", |e, item| {
+            item.encode(e, version)
         })?;
         e.array(
             true,
             &self.forgotten_topics_data,
             "ShareFetchRequest.ForgottenTopicsData",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ShareFetchRequest.tags")?;
         Ok(())
@@ -177,9 +178,12 @@ impl FetchTopic {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.uuid(self.topic_id);
-        e.array(true, &self.partitions, "FetchTopic.Partitions", |e, it| {
-            it.encode(e, version)
-        })?;
+        e.array(
+            true,
+            &self.partitions,
+            "FetchTopic.Partitions",
+            |e, item| item.encode(e, version),
+        )?;
         e.unknown_tags(&self.unknown_tagged_fields, "FetchTopic.tags")?;
         Ok(())
     }
@@ -219,7 +223,7 @@ impl FetchPartition {
             true,
             &self.acknowledgement_batches,
             "FetchPartition.AcknowledgementBatches",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "FetchPartition.tags")?;
         Ok(())

@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Records, Str, U
 /// Kafka's `ShareFetchResponse`: API 78, versions 1 to 2, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ShareFetchResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top-level response error code.
     pub error_code: i16,
@@ -21,7 +21,8 @@ pub struct ShareFetchResponse {
     pub acquisition_lock_timeout_ms: i32,
     /// The response topics.
     pub responses: Vec<ShareFetchableTopicResponse>,
-    /// Endpoints for all current leaders enumerated in PartitionData with error NOT_LEADER_OR_FOLLOWER.
+    /// Endpoints for all current leaders enumerated in PartitionData with error
+    /// NOT_LEADER_OR_FOLLOWER.
     pub node_endpoints: Vec<NodeEndpoint>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -68,13 +69,13 @@ impl Message for ShareFetchResponse {
             true,
             &self.responses,
             "ShareFetchResponse.Responses",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.node_endpoints,
             "ShareFetchResponse.NodeEndpoints",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "ShareFetchResponse.tags")?;
         Ok(())
@@ -114,7 +115,7 @@ impl ShareFetchableTopicResponse {
             true,
             &self.partitions,
             "ShareFetchableTopicResponse.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -195,7 +196,7 @@ impl PartitionData {
             true,
             &self.acquired_records,
             "PartitionData.AcquiredRecords",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionData.tags")?;
         Ok(())

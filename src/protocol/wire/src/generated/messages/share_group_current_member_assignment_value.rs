@@ -12,8 +12,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Record, Unknown
 pub struct ShareGroupCurrentMemberAssignmentValue {
     /// The current member epoch that is expected from the member in the heartbeat request.
     pub member_epoch: i32,
-    /// If the last epoch bump is lost before reaching the member, the member will retry with the previous
-    /// epoch.
+    /// If the last epoch bump is lost before reaching the member, the member will retry with the
+    /// previous epoch.
     pub previous_member_epoch: i32,
     /// The member state. See MemberState for the possible values.
     pub state: i8,
@@ -61,7 +61,7 @@ impl Message for ShareGroupCurrentMemberAssignmentValue {
             true,
             &self.assigned_partitions,
             "ShareGroupCurrentMemberAssignmentValue.AssignedPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

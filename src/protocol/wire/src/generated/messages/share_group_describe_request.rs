@@ -44,7 +44,7 @@ impl Message for ShareGroupDescribeRequest {
             true,
             &self.group_ids,
             "ShareGroupDescribeRequest.GroupIds",
-            |e, it| e.string(true, it, "ShareGroupDescribeRequest.GroupIds"),
+            |e, item| e.string(true, item, "ShareGroupDescribeRequest.GroupIds"),
         )?;
         e.boolean(self.include_authorized_operations);
         e.unknown_tags(

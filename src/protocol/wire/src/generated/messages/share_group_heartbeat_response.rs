@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `ShareGroupHeartbeatResponse`: API 76, version 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ShareGroupHeartbeatResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top-level error code, or 0 if there was no error.
     pub error_code: i16,
@@ -79,7 +79,7 @@ impl Message for ShareGroupHeartbeatResponse {
             w.int32(self.heartbeat_interval_ms);
         });
 
-        e.nullable_struct(&self.assignment, |e, it| it.encode(e, version))?;
+        e.nullable_struct(&self.assignment, |e, value| value.encode(e, version))?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
             "ShareGroupHeartbeatResponse.tags",
@@ -116,7 +116,7 @@ impl Assignment {
             true,
             &self.topic_partitions,
             "Assignment.TopicPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Assignment.tags")?;
         Ok(())

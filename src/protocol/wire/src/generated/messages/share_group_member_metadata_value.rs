@@ -73,10 +73,10 @@ impl Message for ShareGroupMemberMetadataValue {
             true,
             &self.subscribed_topic_names,
             "ShareGroupMemberMetadataValue.SubscribedTopicNames",
-            |e, it| {
+            |e, item| {
                 e.string(
                     true,
-                    it,
+                    item,
                     "ShareGroupMemberMetadataValue.SubscribedTopicNames",
                 )
             },

@@ -56,19 +56,19 @@ impl Message for ShareGroupStatePartitionMetadataValue {
             true,
             &self.initializing_topics,
             "ShareGroupStatePartitionMetadataValue.InitializingTopics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.initialized_topics,
             "ShareGroupStatePartitionMetadataValue.InitializedTopics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.deleting_topics,
             "ShareGroupStatePartitionMetadataValue.DeletingTopics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

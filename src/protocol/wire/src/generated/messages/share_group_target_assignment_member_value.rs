@@ -40,7 +40,7 @@ impl Message for ShareGroupTargetAssignmentMemberValue {
             true,
             &self.topic_partitions,
             "ShareGroupTargetAssignmentMemberValue.TopicPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

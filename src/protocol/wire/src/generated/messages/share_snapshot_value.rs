@@ -16,8 +16,8 @@ pub struct ShareSnapshotValue {
     pub leader_epoch: i32,
     /// The share-partition start offset.
     pub start_offset: i64,
-    /// The number of offsets greater than or equal to share-partition start offset for which delivery has
-    /// been completed. (Tag 0.)
+    /// The number of offsets greater than or equal to share-partition start offset for which
+    /// delivery has been completed. (Tag 0.)
     pub delivery_complete_count: i32,
     /// The time at which the state was created.
     pub create_timestamp: i64,
@@ -98,7 +98,7 @@ impl Message for ShareSnapshotValue {
             true,
             &self.state_batches,
             "ShareSnapshotValue.StateBatches",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "ShareSnapshotValue.tags");
         if self.delivery_complete_count != -1 {

@@ -14,8 +14,8 @@ pub struct ShareUpdateValue {
     pub leader_epoch: i32,
     /// The share-partition start offset, or -1 if the start offset is not being updated.
     pub start_offset: i64,
-    /// The number of offsets greater than or equal to share-partition start offset for which delivery has
-    /// been completed. (Tag 0.)
+    /// The number of offsets greater than or equal to share-partition start offset for which
+    /// delivery has been completed. (Tag 0.)
     pub delivery_complete_count: i32,
     /// The state batches that have been updated.
     pub state_batches: Vec<StateBatch>,
@@ -78,7 +78,7 @@ impl Message for ShareUpdateValue {
             true,
             &self.state_batches,
             "ShareUpdateValue.StateBatches",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         let mut tags = Tags::begin(e, &self.unknown_tagged_fields, "ShareUpdateValue.tags");
         if self.delivery_complete_count != -1 {

@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Record, Str, Ta
 pub struct StreamsGroupCurrentMemberAssignmentValue {
     /// The current member epoch that is expected from the member in the heartbeat request.
     pub member_epoch: i32,
-    /// If the last epoch bump is lost before reaching the member, the member will retry with the previous
-    /// epoch.
+    /// If the last epoch bump is lost before reaching the member, the member will retry with the
+    /// previous epoch.
     pub previous_member_epoch: i32,
     /// The member state. See StreamsGroupMember.MemberState for the possible values.
     pub state: i8,
@@ -99,37 +99,37 @@ impl Message for StreamsGroupCurrentMemberAssignmentValue {
             true,
             &self.active_tasks,
             "StreamsGroupCurrentMemberAssignmentValue.ActiveTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.standby_tasks,
             "StreamsGroupCurrentMemberAssignmentValue.StandbyTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.warmup_tasks,
             "StreamsGroupCurrentMemberAssignmentValue.WarmupTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.active_tasks_pending_revocation,
             "StreamsGroupCurrentMemberAssignmentValue.ActiveTasksPendingRevocation",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.standby_tasks_pending_revocation,
             "StreamsGroupCurrentMemberAssignmentValue.StandbyTasksPendingRevocation",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.warmup_tasks_pending_revocation,
             "StreamsGroupCurrentMemberAssignmentValue.WarmupTasksPendingRevocation",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -146,8 +146,8 @@ pub struct TaskIds {
     pub subtopology_id: Str,
     /// The partitions of the input topics processed by this member.
     pub partitions: Vec<i32>,
-    /// The epoch at which the partition was assigned to the member. Used to fence zombie commits requests. Of
-    /// the same length as Partitions. Only defined for active tasks. (Tag 0.)
+    /// The epoch at which the partition was assigned to the member. Used to fence zombie commits
+    /// requests. Of the same length as Partitions. Only defined for active tasks. (Tag 0.)
     pub assignment_epochs: Option<Vec<i32>>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -201,7 +201,7 @@ impl TaskIds {
         if !self
             .assignment_epochs
             .as_ref()
-            .is_some_and(|it| it.is_empty())
+            .is_some_and(|value| value.is_empty())
         {
             tags.field(e, 0, |e| {
                 e.nullable_numbers(

@@ -15,8 +15,8 @@ pub struct StreamsGroupDescribeRequest {
     pub group_ids: Vec<Str>,
     /// Whether to include authorized operations.
     pub include_authorized_operations: bool,
-    /// Whether to include the full topology description from the topology description plugin in the response.
-    /// (Versions 1 and up.)
+    /// Whether to include the full topology description from the topology description plugin in the
+    /// response. (Versions 1 and up.)
     pub include_topology_description: bool,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -53,7 +53,7 @@ impl Message for StreamsGroupDescribeRequest {
             true,
             &self.group_ids,
             "StreamsGroupDescribeRequest.GroupIds",
-            |e, it| e.string(true, it, "StreamsGroupDescribeRequest.GroupIds"),
+            |e, item| e.string(true, item, "StreamsGroupDescribeRequest.GroupIds"),
         )?;
         e.fixed::<2>(|w| {
             w.boolean(self.include_authorized_operations);

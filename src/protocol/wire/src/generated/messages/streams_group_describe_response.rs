@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `StreamsGroupDescribeResponse`: API 89, versions 0 to 1, flexible.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StreamsGroupDescribeResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// Each described group.
     pub groups: Vec<DescribedGroup>,
@@ -42,7 +42,7 @@ impl Message for StreamsGroupDescribeResponse {
             true,
             &self.groups,
             "StreamsGroupDescribeResponse.Groups",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -67,25 +67,27 @@ pub struct DescribedGroup {
     pub group_epoch: i32,
     /// The assignment epoch.
     pub assignment_epoch: i32,
-    /// The topology metadata currently initialized for the streams application. Can be null in case of a
-    /// describe error.
+    /// The topology metadata currently initialized for the streams application. Can be null in case
+    /// of a describe error.
     pub topology: Option<Topology>,
     /// The members.
     pub members: Vec<Member>,
     /// 32-bit bitfield to represent authorized operations for this group.
     pub authorized_operations: i32,
-    /// The full topology description for this group. Non-null if and only if TopologyDescriptionStatus is
-    /// AVAILABLE (3); null otherwise. (Versions 1 and up.)
+    /// The full topology description for this group. Non-null if and only if
+    /// TopologyDescriptionStatus is AVAILABLE (3); null otherwise. (Versions 1 and up.)
     pub topology_description: Option<TopologyDescription>,
     /// The status of the topology description for this group, paired with TopologyDescription:
-    /// 0=NOT_REQUESTED (client did not set IncludeTopologyDescription; TopologyDescription is null);
-    /// 1=NOT_STORED (no description recorded for this group; TopologyDescription is null); 2=ERROR (broker
-    /// failed to fetch the description, see broker logs; TopologyDescription is null); 3=AVAILABLE
-    /// (TopologyDescription is non-null and carries the description). (Versions 1 and up.)
+    /// 0=NOT_REQUESTED (client did not set IncludeTopologyDescription; TopologyDescription is
+    /// null); 1=NOT_STORED (no description recorded for this group; TopologyDescription is null);
+    /// 2=ERROR (broker failed to fetch the description, see broker logs; TopologyDescription is
+    /// null); 3=AVAILABLE (TopologyDescription is non-null and carries the description). (Versions
+    /// 1 and up.)
     pub topology_description_status: i8,
-    /// The task assignor that the group coordinator will use for the next assignment computation. This may
-    /// differ from the assignor that computed the current assignment, because changing the assignor
-    /// configuration does not trigger a rebalance. Null in case of a describe error. (Versions 1 and up.)
+    /// The task assignor that the group coordinator will use for the next assignment computation.
+    /// This may differ from the assignor that computed the current assignment, because changing the
+    /// assignor configuration does not trigger a rebalance. Null in case of a describe error.
+    /// (Versions 1 and up.)
     pub assignor_name: Option<Str>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -172,13 +174,15 @@ impl DescribedGroup {
             w.int32(self.assignment_epoch);
         });
 
-        e.nullable_struct(&self.topology, |e, it| it.encode(e, version))?;
-        e.array(true, &self.members, "DescribedGroup.Members", |e, it| {
-            it.encode(e, version)
+        e.nullable_struct(&self.topology, |e, value| value.encode(e, version))?;
+        e.array(true, &self.members, "DescribedGroup.Members", |e, item| {
+            item.encode(e, version)
         })?;
         e.int32(self.authorized_operations);
         if version >= 1 {
-            e.nullable_struct(&self.topology_description, |e, it| it.encode(e, version))?;
+            e.nullable_struct(&self.topology_description, |e, value| {
+                value.encode(e, version)
+            })?;
         } else {
             e.absent(
                 self.topology_description.is_none(),
@@ -201,15 +205,16 @@ impl DescribedGroup {
     }
 }
 
-/// The topology metadata currently initialized for the streams application. Can be null in case of a describe
-/// error.
+/// The topology metadata currently initialized for the streams application. Can be null in case of
+/// a describe error.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Topology {
     /// The epoch of the currently initialized topology for this group.
     pub epoch: i32,
-    /// The subtopologies of the streams application. This contains the configured subtopologies, where the
-    /// number of partitions are set and any regular expressions are resolved to actual topics. Null if the
-    /// group is uninitialized, source topics are missing or incorrectly partitioned.
+    /// The subtopologies of the streams application. This contains the configured subtopologies,
+    /// where the number of partitions are set and any regular expressions are resolved to actual
+    /// topics. Null if the group is uninitialized, source topics are missing or incorrectly
+    /// partitioned.
     pub subtopologies: Option<Vec<Subtopology>>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -237,16 +242,16 @@ impl Topology {
             true,
             &self.subtopologies,
             "Topology.Subtopologies",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Topology.tags")?;
         Ok(())
     }
 }
 
-/// The subtopologies of the streams application. This contains the configured subtopologies, where the number
-/// of partitions are set and any regular expressions are resolved to actual topics. Null if the group is
-/// uninitialized, source topics are missing or incorrectly partitioned.
+/// The subtopologies of the streams application. This contains the configured subtopologies, where
+/// the number of partitions are set and any regular expressions are resolved to actual topics. Null
+/// if the group is uninitialized, source topics are missing or incorrectly partitioned.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Subtopology {
     /// String to uniquely identify the subtopology.
@@ -257,7 +262,8 @@ pub struct Subtopology {
     pub repartition_sink_topics: Vec<Str>,
     /// The set of state changelog topics associated with this subtopology. Created automatically.
     pub state_changelog_topics: Vec<TopicInfo>,
-    /// The set of source topics that are internally created repartition topics. Created automatically.
+    /// The set of source topics that are internally created repartition topics. Created
+    /// automatically.
     pub repartition_source_topics: Vec<TopicInfo>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -298,25 +304,25 @@ impl Subtopology {
             true,
             &self.source_topics,
             "Subtopology.SourceTopics",
-            |e, it| e.string(true, it, "Subtopology.SourceTopics"),
+            |e, item| e.string(true, item, "Subtopology.SourceTopics"),
         )?;
         e.array(
             true,
             &self.repartition_sink_topics,
             "Subtopology.RepartitionSinkTopics",
-            |e, it| e.string(true, it, "Subtopology.RepartitionSinkTopics"),
+            |e, item| e.string(true, item, "Subtopology.RepartitionSinkTopics"),
         )?;
         e.array(
             true,
             &self.state_changelog_topics,
             "Subtopology.StateChangelogTopics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.repartition_source_topics,
             "Subtopology.RepartitionSourceTopics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Subtopology.tags")?;
         Ok(())
@@ -414,18 +420,18 @@ impl Member {
         e.string(true, &self.client_host, "Member.ClientHost")?;
         e.int32(self.topology_epoch);
         e.string(true, &self.process_id, "Member.ProcessId")?;
-        e.nullable_struct(&self.user_endpoint, |e, it| it.encode(e, version))?;
-        e.array(true, &self.client_tags, "Member.ClientTags", |e, it| {
-            it.encode(e, version)
+        e.nullable_struct(&self.user_endpoint, |e, value| value.encode(e, version))?;
+        e.array(true, &self.client_tags, "Member.ClientTags", |e, item| {
+            item.encode(e, version)
         })?;
-        e.array(true, &self.task_offsets, "Member.TaskOffsets", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.task_offsets, "Member.TaskOffsets", |e, item| {
+            item.encode(e, version)
         })?;
         e.array(
             true,
             &self.task_end_offsets,
             "Member.TaskEndOffsets",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         self.assignment.encode(e, version)?;
         self.target_assignment.encode(e, version)?;
@@ -549,19 +555,19 @@ impl Assignment {
             true,
             &self.active_tasks,
             "Assignment.ActiveTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.standby_tasks,
             "Assignment.StandbyTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.warmup_tasks,
             "Assignment.WarmupTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Assignment.tags")?;
         Ok(())
@@ -644,10 +650,11 @@ impl KeyValue {
 pub struct TopicInfo {
     /// The name of the topic.
     pub name: Str,
-    /// The number of partitions in the topic. Can be 0 if no specific number of partitions is enforced.
-    /// Always 0 for changelog topics.
+    /// The number of partitions in the topic. Can be 0 if no specific number of partitions is
+    /// enforced. Always 0 for changelog topics.
     pub partitions: i32,
-    /// The replication factor of the topic. Can be 0 if the default replication factor should be used.
+    /// The replication factor of the topic. Can be 0 if the default replication factor should be
+    /// used.
     pub replication_factor: i16,
     /// Topic-level configurations as key-value pairs.
     pub topic_configs: Vec<KeyValue>,
@@ -686,7 +693,7 @@ impl TopicInfo {
             true,
             &self.topic_configs,
             "TopicInfo.TopicConfigs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicInfo.tags")?;
         Ok(())
@@ -727,13 +734,13 @@ impl TopologyDescription {
             true,
             &self.subtopologies,
             "TopologyDescription.Subtopologies",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.global_stores,
             "TopologyDescription.GlobalStores",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescription.tags")?;
         Ok(())
@@ -777,7 +784,7 @@ impl TopologyDescriptionSubtopology {
             true,
             &self.nodes,
             "TopologyDescriptionSubtopology.Nodes",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -794,16 +801,16 @@ pub struct TopologyDescriptionNode {
     pub name: Str,
     /// The type of this node: 1=SOURCE, 2=PROCESSOR, 3=SINK.
     pub node_type: i8,
-    /// The source topics this node reads from. Defined only for source nodes, may be empty if source topics
-    /// are dynamically determined.
+    /// The source topics this node reads from. Defined only for source nodes, may be empty if
+    /// source topics are dynamically determined.
     pub source_topics: Vec<Str>,
-    /// The topic this node writes to. Defined only for sink nodes, may be null if sink topic is dynamically
-    /// determined.
+    /// The topic this node writes to. Defined only for sink nodes, may be null if sink topic is
+    /// dynamically determined.
     pub sink_topic: Option<Str>,
     /// The state store names accessed by this node. Defined only for processor nodes.
     pub stores: Vec<Str>,
-    /// The names of successor nodes in the processing graph. Predecessor relationships are reconstructed from
-    /// this field.
+    /// The names of successor nodes in the processing graph. Predecessor relationships are
+    /// reconstructed from this field.
     pub successors: Vec<Str>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -844,20 +851,20 @@ impl TopologyDescriptionNode {
             true,
             &self.source_topics,
             "TopologyDescriptionNode.SourceTopics",
-            |e, it| e.string(true, it, "TopologyDescriptionNode.SourceTopics"),
+            |e, item| e.string(true, item, "TopologyDescriptionNode.SourceTopics"),
         )?;
         e.nullable_string(true, &self.sink_topic, "TopologyDescriptionNode.SinkTopic")?;
         e.array(
             true,
             &self.stores,
             "TopologyDescriptionNode.Stores",
-            |e, it| e.string(true, it, "TopologyDescriptionNode.Stores"),
+            |e, item| e.string(true, item, "TopologyDescriptionNode.Stores"),
         )?;
         e.array(
             true,
             &self.successors,
             "TopologyDescriptionNode.Successors",
-            |e, it| e.string(true, it, "TopologyDescriptionNode.Successors"),
+            |e, item| e.string(true, item, "TopologyDescriptionNode.Successors"),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescriptionNode.tags")?;
         Ok(())

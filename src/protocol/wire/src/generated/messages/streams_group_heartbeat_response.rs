@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `StreamsGroupHeartbeatResponse`: API 88, versions 0 to 1, flexible.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StreamsGroupHeartbeatResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top-level error code, or 0 if there was no error.
     pub error_code: i16,
@@ -21,15 +21,16 @@ pub struct StreamsGroupHeartbeatResponse {
     pub member_epoch: i32,
     /// The heartbeat interval in milliseconds.
     pub heartbeat_interval_ms: i32,
-    /// Deprecated. The maximum acceptable lag (number of offsets to catch up) for a client to be considered
-    /// caught-up enough to receive an active task assignment. Use AcceptableRecoveryLag instead. (Version 0.)
+    /// Deprecated. The maximum acceptable lag (number of offsets to catch up) for a client to be
+    /// considered caught-up enough to receive an active task assignment. Use AcceptableRecoveryLag
+    /// instead. (Version 0.)
     pub acceptable_recovery_lag_legacy: i32,
-    /// The interval in which the task changelog offsets on a client are updated on the broker. The offsets
-    /// are sent with the next heartbeat after this time has passed.
+    /// The interval in which the task changelog offsets on a client are updated on the broker. The
+    /// offsets are sent with the next heartbeat after this time has passed.
     pub task_offset_interval_ms: i32,
-    /// The maximum acceptable lag (number of offsets to catch up) for a client to be considered caught-up
-    /// enough to receive an active task assignment. A value of -1 indicates the broker does not support this
-    /// configuration. (Versions 1 and up.)
+    /// The maximum acceptable lag (number of offsets to catch up) for a client to be considered
+    /// caught-up enough to receive an active task assignment. A value of -1 indicates the broker
+    /// does not support this configuration. (Versions 1 and up.)
     pub acceptable_recovery_lag: i64,
     /// Indicate zero or more status for the group.
     pub status: Option<Vec<Status>>,
@@ -39,14 +40,15 @@ pub struct StreamsGroupHeartbeatResponse {
     pub standby_tasks: Option<Vec<TaskIds>>,
     /// Assigned warm-up tasks for this client. Null if unchanged since last heartbeat.
     pub warmup_tasks: Option<Vec<TaskIds>>,
-    /// True if the broker does not have an up-to-date topology description for this group. The client should
-    /// send the topology description via StreamsGroupTopologyDescriptionUpdate. (Versions 1 and up.)
+    /// True if the broker does not have an up-to-date topology description for this group. The
+    /// client should send the topology description via StreamsGroupTopologyDescriptionUpdate.
+    /// (Versions 1 and up.)
     pub topology_description_required: bool,
     /// The endpoint epoch set in the response.
     pub endpoint_information_epoch: i32,
-    /// Global assignment information used for IQ. There is one entry per member, so several entries carry the
-    /// same UserEndpoint when a client runs more than one stream thread; clients must union the entries of an
-    /// endpoint. Null if unchanged since last heartbeat.
+    /// Global assignment information used for IQ. There is one entry per member, so several entries
+    /// carry the same UserEndpoint when a client runs more than one stream thread; clients must
+    /// union the entries of an endpoint. Null if unchanged since last heartbeat.
     pub partitions_by_user_endpoint: Option<Vec<EndpointToPartitions>>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -189,25 +191,25 @@ impl Message for StreamsGroupHeartbeatResponse {
             true,
             &self.status,
             "StreamsGroupHeartbeatResponse.Status",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.nullable_array(
             true,
             &self.active_tasks,
             "StreamsGroupHeartbeatResponse.ActiveTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.nullable_array(
             true,
             &self.standby_tasks,
             "StreamsGroupHeartbeatResponse.StandbyTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.nullable_array(
             true,
             &self.warmup_tasks,
             "StreamsGroupHeartbeatResponse.WarmupTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.fixed::<5>(|w| {
             if version >= 1 {
@@ -226,7 +228,7 @@ impl Message for StreamsGroupHeartbeatResponse {
             true,
             &self.partitions_by_user_endpoint,
             "StreamsGroupHeartbeatResponse.PartitionsByUserEndpoint",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -236,18 +238,18 @@ impl Message for StreamsGroupHeartbeatResponse {
     }
 }
 
-/// Global assignment information used for IQ. There is one entry per member, so several entries carry the
-/// same UserEndpoint when a client runs more than one stream thread; clients must union the entries of an
-/// endpoint. Null if unchanged since last heartbeat.
+/// Global assignment information used for IQ. There is one entry per member, so several entries
+/// carry the same UserEndpoint when a client runs more than one stream thread; clients must union
+/// the entries of an endpoint. Null if unchanged since last heartbeat.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EndpointToPartitions {
     /// User-defined endpoint to connect to the node.
     pub user_endpoint: Endpoint,
-    /// The source topic partitions, including repartition source topics, of the active tasks assigned to this
-    /// member.
-    pub active_partitions: Vec<TopicPartition>,
-    /// The source topic partitions, including repartition source topics, of the standby and warm-up tasks
+    /// The source topic partitions, including repartition source topics, of the active tasks
     /// assigned to this member.
+    pub active_partitions: Vec<TopicPartition>,
+    /// The source topic partitions, including repartition source topics, of the standby and warm-up
+    /// tasks assigned to this member.
     pub standby_partitions: Vec<TopicPartition>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -279,13 +281,13 @@ impl EndpointToPartitions {
             true,
             &self.active_partitions,
             "EndpointToPartitions.ActivePartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.standby_partitions,
             "EndpointToPartitions.StandbyPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "EndpointToPartitions.tags")?;
         Ok(())

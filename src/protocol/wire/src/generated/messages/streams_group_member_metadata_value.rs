@@ -114,12 +114,12 @@ impl Message for StreamsGroupMemberMetadataValue {
             &self.process_id,
             "StreamsGroupMemberMetadataValue.ProcessId",
         )?;
-        e.nullable_struct(&self.user_endpoint, |e, it| it.encode(e, version))?;
+        e.nullable_struct(&self.user_endpoint, |e, value| value.encode(e, version))?;
         e.array(
             true,
             &self.client_tags,
             "StreamsGroupMemberMetadataValue.ClientTags",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

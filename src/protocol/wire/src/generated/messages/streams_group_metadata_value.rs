@@ -12,17 +12,19 @@ pub struct StreamsGroupMetadataValue {
     pub epoch: i32,
     /// The hash of all topics in the group.
     pub metadata_hash: i64,
-    /// The topology epoch whose topics are validated to be present in a valid configuration in the metadata.
-    /// (Tag 0.)
+    /// The topology epoch whose topics are validated to be present in a valid configuration in the
+    /// metadata. (Tag 0.)
     pub validated_topology_epoch: i32,
     /// The last used configuration parameters as key-value pairs. (Tag 1.)
     pub last_assignment_configs: Option<Vec<LastAssignmentConfig>>,
-    /// The topology epoch the plugin holds, or -1 if none. -2 (uncertain) marks an interrupted plugin
-    /// operation: it solicits a push like -1 and is delete-eligible like a stored epoch. (Tag 2.)
+    /// The topology epoch the plugin holds, or -1 if none. -2 (uncertain) marks an interrupted
+    /// plugin operation: it solicits a push like -1 and is delete-eligible like a stored epoch.
+    /// (Tag 2.)
     pub stored_description_topology_epoch: i32,
     /// The topology epoch whose description push the plugin permanently rejected (signalled by
-    /// StreamsTopologyDescriptionPermanentFailureException), or -1 if none. Heartbeat-path solicitation is
-    /// suppressed while this equals the current topology epoch, to avoid hot-looping. (Tag 3.)
+    /// StreamsTopologyDescriptionPermanentFailureException), or -1 if none. Heartbeat-path
+    /// solicitation is suppressed while this equals the current topology epoch, to avoid
+    /// hot-looping. (Tag 3.)
     pub failed_description_topology_epoch: i32,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -111,14 +113,14 @@ impl Message for StreamsGroupMetadataValue {
         if !self
             .last_assignment_configs
             .as_ref()
-            .is_some_and(|it| it.is_empty())
+            .is_some_and(|value| value.is_empty())
         {
             tags.field(e, 1, |e| {
                 e.nullable_array(
                     true,
                     &self.last_assignment_configs,
                     "StreamsGroupMetadataValue.LastAssignmentConfigs",
-                    |e, it| it.encode(e, version),
+                    |e, item| item.encode(e, version),
                 )
             })?;
         }

@@ -55,19 +55,19 @@ impl Message for StreamsGroupTargetAssignmentMemberValue {
             true,
             &self.active_tasks,
             "StreamsGroupTargetAssignmentMemberValue.ActiveTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.standby_tasks,
             "StreamsGroupTargetAssignmentMemberValue.StandbyTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.warmup_tasks,
             "StreamsGroupTargetAssignmentMemberValue.WarmupTasks",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,

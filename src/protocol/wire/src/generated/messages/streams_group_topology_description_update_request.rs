@@ -13,9 +13,9 @@ use crate::{
 pub struct StreamsGroupTopologyDescriptionUpdateRequest {
     /// The streams group identifier.
     pub group_id: Str,
-    /// The ID of the streams group member sending the push. The broker validates that this member is still in
-    /// the group; mismatches (including when the group itself has been deleted) are rejected with
-    /// UNKNOWN_MEMBER_ID so the client treats itself as fenced and rejoins.
+    /// The ID of the streams group member sending the push. The broker validates that this member
+    /// is still in the group; mismatches (including when the group itself has been deleted) are
+    /// rejected with UNKNOWN_MEMBER_ID so the client treats itself as fenced and rejoins.
     pub member_id: Str,
     /// The epoch of the topology being described.
     pub topology_epoch: i32,
@@ -106,13 +106,13 @@ impl TopologyDescription {
             true,
             &self.subtopologies,
             "TopologyDescription.Subtopologies",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.global_stores,
             "TopologyDescription.GlobalStores",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescription.tags")?;
         Ok(())
@@ -156,7 +156,7 @@ impl TopologyDescriptionSubtopology {
             true,
             &self.nodes,
             "TopologyDescriptionSubtopology.Nodes",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -173,16 +173,16 @@ pub struct TopologyDescriptionNode {
     pub name: Str,
     /// The type of this node: 1=SOURCE, 2=PROCESSOR, 3=SINK.
     pub node_type: i8,
-    /// The source topics this node reads from. Defined only for source nodes, may be empty if source topics
-    /// are dynamically determined.
+    /// The source topics this node reads from. Defined only for source nodes, may be empty if
+    /// source topics are dynamically determined.
     pub source_topics: Vec<Str>,
-    /// The topic this node writes to. Defined only for sink nodes, may be null if sink topic is dynamically
-    /// determined.
+    /// The topic this node writes to. Defined only for sink nodes, may be null if sink topic is
+    /// dynamically determined.
     pub sink_topic: Option<Str>,
     /// The state store names accessed by this node. Defined only for processor nodes.
     pub stores: Vec<Str>,
-    /// The names of successor nodes in the processing graph. Predecessor relationships are reconstructed from
-    /// this field.
+    /// The names of successor nodes in the processing graph. Predecessor relationships are
+    /// reconstructed from this field.
     pub successors: Vec<Str>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -223,20 +223,20 @@ impl TopologyDescriptionNode {
             true,
             &self.source_topics,
             "TopologyDescriptionNode.SourceTopics",
-            |e, it| e.string(true, it, "TopologyDescriptionNode.SourceTopics"),
+            |e, item| e.string(true, item, "TopologyDescriptionNode.SourceTopics"),
         )?;
         e.nullable_string(true, &self.sink_topic, "TopologyDescriptionNode.SinkTopic")?;
         e.array(
             true,
             &self.stores,
             "TopologyDescriptionNode.Stores",
-            |e, it| e.string(true, it, "TopologyDescriptionNode.Stores"),
+            |e, item| e.string(true, item, "TopologyDescriptionNode.Stores"),
         )?;
         e.array(
             true,
             &self.successors,
             "TopologyDescriptionNode.Successors",
-            |e, it| e.string(true, it, "TopologyDescriptionNode.Successors"),
+            |e, item| e.string(true, item, "TopologyDescriptionNode.Successors"),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopologyDescriptionNode.tags")?;
         Ok(())

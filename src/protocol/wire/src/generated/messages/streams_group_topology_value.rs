@@ -41,7 +41,7 @@ impl Message for StreamsGroupTopologyValue {
             true,
             &self.subtopologies,
             "StreamsGroupTopologyValue.Subtopologies",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -115,37 +115,37 @@ impl Subtopology {
             true,
             &self.source_topics,
             "Subtopology.SourceTopics",
-            |e, it| e.string(true, it, "Subtopology.SourceTopics"),
+            |e, item| e.string(true, item, "Subtopology.SourceTopics"),
         )?;
         e.array(
             true,
             &self.source_topic_regex,
             "Subtopology.SourceTopicRegex",
-            |e, it| e.string(true, it, "Subtopology.SourceTopicRegex"),
+            |e, item| e.string(true, item, "Subtopology.SourceTopicRegex"),
         )?;
         e.array(
             true,
             &self.state_changelog_topics,
             "Subtopology.StateChangelogTopics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.repartition_sink_topics,
             "Subtopology.RepartitionSinkTopics",
-            |e, it| e.string(true, it, "Subtopology.RepartitionSinkTopics"),
+            |e, item| e.string(true, item, "Subtopology.RepartitionSinkTopics"),
         )?;
         e.array(
             true,
             &self.repartition_source_topics,
             "Subtopology.RepartitionSourceTopics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.array(
             true,
             &self.copartition_groups,
             "Subtopology.CopartitionGroups",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "Subtopology.tags")?;
         Ok(())
@@ -157,11 +157,11 @@ impl Subtopology {
 pub struct CopartitionGroup {
     /// The topics the topology reads from. Index into the array on the subtopology level.
     pub source_topics: Vec<i16>,
-    /// Regular expressions identifying topics the subtopology reads from. Index into the array on the
-    /// subtopology level.
+    /// Regular expressions identifying topics the subtopology reads from. Index into the array on
+    /// the subtopology level.
     pub source_topic_regex: Vec<i16>,
-    /// The set of source topics that are internally created repartition topics. Index into the array on the
-    /// subtopology level.
+    /// The set of source topics that are internally created repartition topics. Index into the
+    /// array on the subtopology level.
     pub repartition_source_topics: Vec<i16>,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -253,10 +253,11 @@ impl TopicConfig {
 pub struct TopicInfo {
     /// The name of the topic.
     pub name: Str,
-    /// The number of partitions in the topic. Can be 0 if no specific number of partitions is enforced.
-    /// Always 0 for changelog topics.
+    /// The number of partitions in the topic. Can be 0 if no specific number of partitions is
+    /// enforced. Always 0 for changelog topics.
     pub partitions: i32,
-    /// The replication factor of the topic. Can be 0 if the default replication factor should be used.
+    /// The replication factor of the topic. Can be 0 if the default replication factor should be
+    /// used.
     pub replication_factor: i16,
     /// Topic-level configurations as key-value pairs.
     pub topic_configs: Vec<TopicConfig>,
@@ -295,7 +296,7 @@ impl TopicInfo {
             true,
             &self.topic_configs,
             "TopicInfo.TopicConfigs",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicInfo.tags")?;
         Ok(())

@@ -104,7 +104,7 @@ impl Message for SyncGroupRequest {
             flexible,
             &self.assignments,
             "SyncGroupRequest.Assignments",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "SyncGroupRequest.tags")?;

@@ -12,7 +12,8 @@ pub struct TransactionLogValue {
     pub producer_id: i64,
     /// Producer id used by the last committed transaction. (Versions 1 and up; tag 0.)
     pub previous_producer_id: i64,
-    /// Latest producer ID sent to the producer for the given transactional id. (Versions 1 and up; tag 1.)
+    /// Latest producer ID sent to the producer for the given transactional id. (Versions 1 and up;
+    /// tag 1.)
     pub next_producer_id: i64,
     /// Epoch associated with the producer id.
     pub producer_epoch: i16,
@@ -143,7 +144,7 @@ impl Message for TransactionLogValue {
             flexible,
             &self.transaction_partitions,
             "TransactionLogValue.TransactionPartitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version < 1 {
             e.absent(

@@ -21,8 +21,8 @@ pub struct TxnOffsetCommitRequest {
     pub producer_id: i64,
     /// The current epoch associated with the producer ID.
     pub producer_epoch: i16,
-    /// The generation of the group if using the classic group protocol or the member epoch if using the
-    /// consumer protocol. (Versions 3 and up.)
+    /// The generation of the group if using the classic group protocol or the member epoch if using
+    /// the consumer protocol. (Versions 3 and up.)
     pub generation_id_or_member_epoch: i32,
     /// The member ID assigned by the group coordinator. (Versions 3 and up.)
     pub member_id: Str,
@@ -141,7 +141,7 @@ impl Message for TxnOffsetCommitRequest {
             flexible,
             &self.topics,
             "TxnOffsetCommitRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TxnOffsetCommitRequest.tags")?;
@@ -208,7 +208,7 @@ impl TxnOffsetCommitRequestTopic {
             flexible,
             &self.partitions,
             "TxnOffsetCommitRequestTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(

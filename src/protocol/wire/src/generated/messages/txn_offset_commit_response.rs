@@ -10,8 +10,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `TxnOffsetCommitResponse`: API 28, versions 0 to 6, flexible from 3.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TxnOffsetCommitResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The responses for each topic.
     pub topics: Vec<TxnOffsetCommitResponseTopic>,
@@ -50,7 +50,7 @@ impl Message for TxnOffsetCommitResponse {
             flexible,
             &self.topics,
             "TxnOffsetCommitResponse.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(&self.unknown_tagged_fields, "TxnOffsetCommitResponse.tags")?;
@@ -117,7 +117,7 @@ impl TxnOffsetCommitResponseTopic {
             flexible,
             &self.partitions,
             "TxnOffsetCommitResponseTopic.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if flexible {
             e.unknown_tags(

@@ -15,7 +15,8 @@ pub struct UpdateFeaturesRequest {
     pub timeout_ms: i32,
     /// The list of updates to finalized features.
     pub feature_updates: Vec<FeatureUpdateKey>,
-    /// True if we should validate the request, but not perform the upgrade or downgrade. (Versions 1 and up.)
+    /// True if we should validate the request, but not perform the upgrade or downgrade. (Versions
+    /// 1 and up.)
     pub validate_only: bool,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -63,7 +64,7 @@ impl Message for UpdateFeaturesRequest {
             true,
             &self.feature_updates,
             "UpdateFeaturesRequest.FeatureUpdates",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         if version >= 1 {
             e.boolean(self.validate_only);
@@ -80,15 +81,16 @@ impl Message for UpdateFeaturesRequest {
 pub struct FeatureUpdateKey {
     /// The name of the finalized feature to be updated.
     pub feature: Str,
-    /// The new maximum version level for the finalized feature. A value \>= 1 is valid. A value \< 1, is
-    /// special, and can be used to request the deletion of the finalized feature.
+    /// The new maximum version level for the finalized feature. A value \>= 1 is valid. A value \<
+    /// 1, is special, and can be used to request the deletion of the finalized feature.
     pub max_version_level: i16,
-    /// DEPRECATED in version 1 (see DowngradeType). When set to true, the finalized feature version level is
-    /// allowed to be downgraded/deleted. The downgrade request will fail if the new maximum version level is
-    /// a value that's not lower than the existing maximum finalized version level. (Version 0.)
+    /// DEPRECATED in version 1 (see DowngradeType). When set to true, the finalized feature version
+    /// level is allowed to be downgraded/deleted. The downgrade request will fail if the new
+    /// maximum version level is a value that's not lower than the existing maximum finalized
+    /// version level. (Version 0.)
     pub allow_downgrade: bool,
-    /// Determine which type of upgrade will be performed: 1 will perform an upgrade only (default), 2 is safe
-    /// downgrades only (lossless), 3 is unsafe downgrades (lossy). (Versions 1 and up.)
+    /// Determine which type of upgrade will be performed: 1 will perform an upgrade only (default),
+    /// 2 is safe downgrades only (lossless), 3 is unsafe downgrades (lossy). (Versions 1 and up.)
     pub upgrade_type: i8,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,

@@ -8,8 +8,8 @@ use crate::{DecodeError, Decoder, EncodeError, Encoder, Message, Str, UnknownTag
 /// Kafka's `UpdateFeaturesResponse`: API 57, versions 0 to 2, flexible.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UpdateFeaturesResponse {
-    /// The duration in milliseconds for which the request was throttled due to a quota violation, or zero if
-    /// the request did not violate any quota.
+    /// The duration in milliseconds for which the request was throttled due to a quota violation,
+    /// or zero if the request did not violate any quota.
     pub throttle_time_ms: i32,
     /// The top-level error code, or `0` if there was no top-level error.
     pub error_code: i16,
@@ -76,7 +76,7 @@ impl Message for UpdateFeaturesResponse {
                 true,
                 &self.results,
                 "UpdateFeaturesResponse.Results",
-                |e, it| it.encode(e, version),
+                |e, item| item.encode(e, version),
             )?;
         }
         e.unknown_tags(&self.unknown_tagged_fields, "UpdateFeaturesResponse.tags")?;

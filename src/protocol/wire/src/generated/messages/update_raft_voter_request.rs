@@ -82,7 +82,7 @@ impl Message for UpdateRaftVoterRequest {
             true,
             &self.listeners,
             "UpdateRaftVoterRequest.Listeners",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         self.k_raft_version_feature.encode(e, version)?;
         e.unknown_tags(&self.unknown_tagged_fields, "UpdateRaftVoterRequest.tags")?;

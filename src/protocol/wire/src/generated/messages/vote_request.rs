@@ -64,8 +64,8 @@ impl Message for VoteRequest {
         if version >= 1 {
             e.int32(self.voter_id);
         }
-        e.array(true, &self.topics, "VoteRequest.Topics", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.topics, "VoteRequest.Topics", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "VoteRequest.tags")?;
         Ok(())
@@ -101,8 +101,8 @@ impl TopicData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic_name, "TopicData.TopicName")?;
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())

@@ -54,8 +54,8 @@ impl Message for VoteResponse {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int16(self.error_code);
-        e.array(true, &self.topics, "VoteResponse.Topics", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.topics, "VoteResponse.Topics", |e, item| {
+            item.encode(e, version)
         })?;
         if version < 1 {
             e.absent(self.node_endpoints.is_empty(), "VoteResponse.NodeEndpoints")?;
@@ -67,7 +67,7 @@ impl Message for VoteResponse {
                     true,
                     &self.node_endpoints,
                     "VoteResponse.NodeEndpoints",
-                    |e, it| it.encode(e, version),
+                    |e, item| item.encode(e, version),
                 )
             })?;
         }
@@ -105,8 +105,8 @@ impl TopicData {
     #[inline]
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.string(true, &self.topic_name, "TopicData.TopicName")?;
-        e.array(true, &self.partitions, "TopicData.Partitions", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.partitions, "TopicData.Partitions", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "TopicData.tags")?;
         Ok(())

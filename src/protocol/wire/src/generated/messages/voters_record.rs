@@ -37,8 +37,8 @@ impl Message for VotersRecord {
     fn encode(&self, e: &mut Encoder, version: i16) -> Result<(), EncodeError> {
         e.begin(Self::NAME, Self::VERSIONS, version)?;
         e.int16(self.version);
-        e.array(true, &self.voters, "VotersRecord.Voters", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.voters, "VotersRecord.Voters", |e, item| {
+            item.encode(e, version)
         })?;
         e.unknown_tags(&self.unknown_tagged_fields, "VotersRecord.tags")?;
         Ok(())
@@ -84,8 +84,8 @@ impl Voter {
             w.uuid(self.voter_directory_id);
         });
 
-        e.array(true, &self.endpoints, "Voter.Endpoints", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.endpoints, "Voter.Endpoints", |e, item| {
+            item.encode(e, version)
         })?;
         self.k_raft_version_feature.encode(e, version)?;
         e.unknown_tags(&self.unknown_tagged_fields, "Voter.tags")?;

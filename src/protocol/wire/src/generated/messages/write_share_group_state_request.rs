@@ -46,7 +46,7 @@ impl Message for WriteShareGroupStateRequest {
             true,
             &self.topics,
             "WriteShareGroupStateRequest.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -89,7 +89,7 @@ impl WriteStateData {
             true,
             &self.partitions,
             "WriteStateData.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WriteStateData.tags")?;
         Ok(())
@@ -107,8 +107,8 @@ pub struct PartitionData {
     pub leader_epoch: i32,
     /// The share-partition start offset, or -1 if the start offset is not being written.
     pub start_offset: i64,
-    /// The number of offsets greater than or equal to share-partition start offset for which delivery has
-    /// been completed. (Versions 1 and up.)
+    /// The number of offsets greater than or equal to share-partition start offset for which
+    /// delivery has been completed. (Versions 1 and up.)
     pub delivery_complete_count: i32,
     /// The state batches for the share-partition.
     pub state_batches: Vec<StateBatch>,
@@ -173,7 +173,7 @@ impl PartitionData {
             true,
             &self.state_batches,
             "PartitionData.StateBatches",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "PartitionData.tags")?;
         Ok(())

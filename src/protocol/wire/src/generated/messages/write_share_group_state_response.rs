@@ -38,7 +38,7 @@ impl Message for WriteShareGroupStateResponse {
             true,
             &self.results,
             "WriteShareGroupStateResponse.Results",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
@@ -81,7 +81,7 @@ impl WriteStateResult {
             true,
             &self.partitions,
             "WriteStateResult.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WriteStateResult.tags")?;
         Ok(())

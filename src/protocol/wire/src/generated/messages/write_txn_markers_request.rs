@@ -39,7 +39,7 @@ impl Message for WriteTxnMarkersRequest {
             true,
             &self.markers,
             "WriteTxnMarkersRequest.Markers",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WriteTxnMarkersRequest.tags")?;
         Ok(())
@@ -57,9 +57,11 @@ pub struct WritableTxnMarker {
     pub transaction_result: bool,
     /// Each topic that we want to write transaction marker(s) for.
     pub topics: Vec<WritableTxnMarkerTopic>,
-    /// Epoch associated with the transaction state partition hosted by this transaction coordinator.
+    /// Epoch associated with the transaction state partition hosted by this transaction
+    /// coordinator.
     pub coordinator_epoch: i32,
-    /// Transaction version of the marker. Ex: 0/1 = legacy (TV0/TV1), 2 = TV2 etc. (Versions 2 and up.)
+    /// Transaction version of the marker. Ex: 0/1 = legacy (TV0/TV1), 2 = TV2 etc. (Versions 2 and
+    /// up.)
     pub transaction_version: i8,
     /// Tagged fields that this definition does not know.
     pub unknown_tagged_fields: UnknownTags,
@@ -100,8 +102,8 @@ impl WritableTxnMarker {
             w.boolean(self.transaction_result);
         });
 
-        e.array(true, &self.topics, "WritableTxnMarker.Topics", |e, it| {
-            it.encode(e, version)
+        e.array(true, &self.topics, "WritableTxnMarker.Topics", |e, item| {
+            item.encode(e, version)
         })?;
         e.fixed::<5>(|w| {
             w.int32(self.coordinator_epoch);

@@ -36,7 +36,7 @@ impl Message for WriteTxnMarkersResponse {
             true,
             &self.markers,
             "WriteTxnMarkersResponse.Markers",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WriteTxnMarkersResponse.tags")?;
         Ok(())
@@ -76,7 +76,7 @@ impl WritableTxnMarkerResult {
             true,
             &self.topics,
             "WritableTxnMarkerResult.Topics",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(&self.unknown_tagged_fields, "WritableTxnMarkerResult.tags")?;
         Ok(())
@@ -116,7 +116,7 @@ impl WritableTxnMarkerTopicResult {
             true,
             &self.partitions,
             "WritableTxnMarkerTopicResult.Partitions",
-            |e, it| it.encode(e, version),
+            |e, item| item.encode(e, version),
         )?;
         e.unknown_tags(
             &self.unknown_tagged_fields,
