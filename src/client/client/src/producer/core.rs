@@ -27,7 +27,7 @@ use milena_types::{
 };
 
 use super::batch::{Batch, Payload, Stamp};
-use super::partition::{Identity, Partition};
+use super::partition::{Identity, IdentityState, Partition};
 use crate::{Acks, ClientError, ProduceError, ProducerConfig};
 
 /// A successful result for a record.
@@ -76,19 +76,6 @@ pub struct Answer {
     pub base_offset: i64,
     /// The append time.
     pub append_time: i64,
-}
-
-/// The state of the producer id.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum IdentityState {
-    /// The producer is not idempotent.
-    NotNeeded,
-    /// It must be requested.
-    Missing,
-    /// It was requested.
-    Requested,
-    /// It is in use.
-    Ready(Identity),
 }
 
 /// A request that has not ended.

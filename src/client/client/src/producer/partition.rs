@@ -7,7 +7,19 @@ use milena_probe::{always, expensive};
 use milena_types::{Instant, ProducerEpoch, ProducerId, Sequence};
 
 use super::batch::{Batch, Stamp};
-use super::core::IdentityState;
+
+/// The state of the producer id.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum IdentityState {
+    /// The producer is not idempotent.
+    NotNeeded,
+    /// It must be requested.
+    Missing,
+    /// It was requested.
+    Requested,
+    /// It is in use.
+    Ready(Identity),
+}
 
 /// A broker remembers the last five batches of a producer, so it cannot recognize duplicates among
 /// more unresolved ones.
