@@ -16,6 +16,7 @@ mod group_command;
 mod groups;
 mod kcat;
 mod listeners;
+mod manual;
 mod registry;
 mod replication;
 mod security;

@@ -10,6 +10,8 @@ pub mod format;
 pub mod group;
 pub mod moves;
 pub mod produce;
+#[cfg(all(test, feature = "connect", feature = "sql", feature = "streams"))]
+mod reference;
 #[cfg(feature = "registry")]
 pub mod schema;
 pub mod serve;
@@ -140,28 +142,19 @@ impl Bootstrap {
 mod tests {
     use clap::CommandFactory;
 
-    /// Appends the help of `command`, and then that of each command below it.
-    fn append_help(command: &mut clap::Command, text: &mut String) {
-        let name = command.get_bin_name().unwrap_or("milena").to_owned();
-        text.push_str(&format!(
-            "$ {name} --help\n{}\n",
-            command.render_long_help()
-        ));
-
-        for subcommand in command.get_subcommands_mut() {
-            if subcommand.get_name() != "help" {
-                append_help(subcommand, text);
-            }
-        }
-    }
-
+    /// The help of all other commands is in `docs/reference/commands.md`.
     #[test]
-    fn the_help_of_every_command() {
+    fn the_help_of_milena_and_of_one_command() {
         let mut command = super::Cli::command().term_width(100);
         command.build();
 
-        let mut text = String::new();
-        append_help(&mut command, &mut text);
+        let overview = command.render_long_help();
+        let serve = command.find_subcommand_mut("serve").unwrap();
+        let text = format!(
+            "$ milena --help\n{overview}\n$ milena serve --help\n{}",
+            serve.render_long_help()
+        );
+
         insta::assert_snapshot!("help", text);
     }
 }

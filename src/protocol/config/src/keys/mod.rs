@@ -10,6 +10,8 @@ mod log;
 mod network;
 mod of_group;
 mod own;
+#[cfg(test)]
+mod reference;
 mod removed;
 mod security;
 mod tiered;
