@@ -64,7 +64,7 @@ pub fn page(root: &Path, bugs: &[PlantedBug]) -> String {
         };
         let _ = writeln!(
             page,
-            "| [{id}](../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} \
+            "| [{id}](../../scenarios/museum/{id}/bug.toml) | {what} | {source} | {check} \
              | {median} | {nodes} |"
         );
     }

@@ -67,6 +67,8 @@ mod coordinator;
 mod error;
 mod fetch;
 mod groups;
+#[cfg(doctest)]
+mod manual;
 mod metadata;
 mod producer;
 mod properties;

@@ -19,6 +19,8 @@ mod error;
 mod fetcher;
 mod instance;
 mod limits;
+#[cfg(doctest)]
+mod manual;
 mod membership;
 mod metrics;
 mod query;

@@ -57,6 +57,7 @@ pub fn problems(root: &Path) -> Vec<String> {
     }
 
     found.extend(docs::dead_paths(root));
+    found.extend(docs::unlisted_pages(root));
     found
 }
 
