@@ -194,7 +194,37 @@ const SECTIONS: &[Section] = &[
         name: "sweeps",
         shows: "in the simulator, each disk fault has the effect in its table, log directories \
                 fail alone, only dead brokers are fenced, and replicas stay equal",
-        command: &["cargo", "test", "--workspace", "--test=sweeps"],
+        command: &[
+            "cargo",
+            "test",
+            "--profile=campaign",
+            "--package=milena-sim",
+            "--test=sweeps",
+        ],
+    },
+    Section {
+        name: "lean-client",
+        shows: "the client compiles without TLS, SASL and HTTP",
+        command: &[
+            "cargo",
+            "clippy",
+            "--package=milena-client",
+            "--no-default-features",
+            "--",
+            "-Dwarnings",
+        ],
+    },
+    Section {
+        name: "lean-binary",
+        shows: "the binary compiles without the registry, Connect, Streams and SQL",
+        command: &[
+            "cargo",
+            "clippy",
+            "--package=milena",
+            "--no-default-features",
+            "--",
+            "-Dwarnings",
+        ],
     },
     Section {
         name: "double-run",
