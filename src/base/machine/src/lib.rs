@@ -39,6 +39,12 @@ pub struct Now {
 /// Only `apply` changes *hard* state. It never fails and makes no decisions, so replaying the log
 /// rebuilds the state. `decide` may change only *soft* state such as deadlines, heartbeats and
 /// waiting requests. Soft state is lost at a failover, and the new leader rebuilds it.
+///
+/// There is one exception. An active coordinator changes KIP-848 and Streams groups in `decide`,
+/// and `apply` changes them only during a replay.
+///
+/// There is one exception. An active coordinator changes KIP-848 and Streams groups in `decide`,
+/// and `apply` changes them only during a replay.
 pub trait Decide {
     /// A request.
     type Request;
