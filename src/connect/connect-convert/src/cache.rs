@@ -75,7 +75,7 @@ pub fn weight(schema: &Schema) -> usize {
     own_weight(schema) + children
 }
 
-/// The same without the nested schemas.
+/// Like [`weight`], but without the nested schemas.
 pub fn own_weight(schema: &Schema) -> usize {
     let mut bytes = size_of::<Schema>();
     bytes += schema.name.as_ref().map_or(0, String::len);

@@ -16,7 +16,7 @@ pub(crate) use refuse;
 /// The logical types that Connect itself knows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Logical {
-    /// With its scale.
+    /// A decimal with its scale.
     Decimal(i32),
     Date,
     Time,

@@ -47,8 +47,8 @@ pub fn plugins() -> Vec<Plugin> {
     ]
 }
 
-/// A full disk or a missing right can be mended while the task waits. A path that the worker
-/// forbids fails it.
+/// A full disk or a missing permission can be fixed while the task waits. A path that the worker
+/// forbids fails the task.
 fn task_error(error: io::Error) -> Error {
     match ForbiddenPath::of(&error) {
         Some(_) => Error::Fatal(error.to_string()),

@@ -205,6 +205,7 @@ impl Core for Keys {
             ("POST", [name, "deks"]) => self.create_dek(call, name, None),
             ("POST", [name, "deks", subject]) => self.create_dek(call, name, Some(subject)),
             (method, [name, "deks", subject, rest @ ..]) => {
+                // A change also finds a deleted KEK.
                 let kek = self.kek(name, deleted || method != "GET")?;
                 self.about_deks(call, kek, &call.subject(subject), rest)
             }
@@ -225,11 +226,8 @@ impl Keys {
         };
 
         let material = &requested.encrypted_key_material;
-        requested.deleted
-            || self
-                .deks
-                .values()
-                .any(|old| old.deleted && old.encrypted_key_material == *material)
+        let restores = |old: &Dek| old.deleted && old.encrypted_key_material == *material;
+        requested.deleted || self.deks.values().any(restores)
     }
 
     fn kek(&self, name: &str, with_deleted: bool) -> Result<&Kek> {
@@ -239,7 +237,8 @@ impl Keys {
             .ok_or_else(|| no_key(name))
     }
 
-    /// The DEKs of `kek` in the order of their subjects, beginning at the subject `from`.
+    /// The DEKs of `kek` in the order of their subjects, beginning at the subject `from`. With an
+    /// empty `from`, these are all.
     fn deks(&self, kek: &Kek, from: &str) -> impl Iterator<Item = &Dek> {
         let first = KeyId {
             kek_name: kek.name.clone(),
@@ -300,6 +299,7 @@ impl Keys {
     }
 
     fn delete_kek(&self, kek: &Kek, permanent: bool) -> Result<Decision> {
+        // A soft-deleted DEK only prevents the permanent deletion.
         if let Some(dek) = self.deks(kek, "").find(|dek| permanent || !dek.deleted) {
             return Err(Code::KeyReferenced.with(format!(
                 "Key '{}' encrypts the key of subject '{}'",
@@ -307,13 +307,16 @@ impl Keys {
             )));
         }
 
-        let record = match (permanent, kek.deleted) {
-            (false, _) => kek.id().put(&Kek {
+        let record = if !permanent {
+            let deleted = Kek {
                 deleted: true,
                 ..kek.clone()
-            }),
-            (true, false) => return Err(not_soft_deleted(&kek.name)),
-            (true, true) => Entry::tombstone(&kek.id()),
+            };
+            kek.id().put(&deleted)
+        } else if kek.deleted {
+            Entry::tombstone(&kek.id())
+        } else {
+            return Err(not_soft_deleted(&kek.name));
         };
 
         Ok(Decision {
@@ -365,6 +368,7 @@ impl Keys {
         store(vec![dek.id().put(&dek)], &dek)
     }
 
+    /// Answers a request about the DEKs of one subject. `path` is what follows the subject.
     fn about_deks(&self, call: &Call, kek: &Kek, subject: &str, path: &[&str]) -> Result<Decision> {
         let method = call.method.as_str();
         let algorithm = algorithm(call.text("algorithm"))?;
@@ -376,6 +380,7 @@ impl Keys {
             dek.algorithm == algorithm && (method != "GET" || call.shows(dek.deleted))
         });
 
+        // A change without a version concerns all versions.
         let (version, action) = match (method, path) {
             ("GET", ["versions"]) => return call.page(deks.iter().map(|dek| dek.version)),
             // Records without a key version were encrypted with the first one.

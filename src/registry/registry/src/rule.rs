@@ -9,14 +9,14 @@ use crate::error::{Code, Result};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Rule {
-    /// Each of these. With none, every user may.
+    /// The user needs each of these. With none, every user is allowed.
     All(Vec<Need>),
-    /// One of these, which are described by the text. The answer shows only subjects that the user
-    /// may read.
+    /// The user needs one of these, which the text describes. The answer shows only subjects that
+    /// the user may read.
     Any(Vec<Need>, String),
-    /// Every user may, and sees only the subjects for which these are granted.
+    /// Every user is allowed, and sees only the subjects for which these are granted.
     Filter(Vec<Need>),
-    /// No user may.
+    /// The path is not served.
     NoRoute,
 }
 
@@ -42,7 +42,11 @@ impl Rule {
     /// The message of `Forbidden` is what the user lacks.
     pub fn check(&self, call: &Call) -> Result<()> {
         let grants: &Grants = &call.grants;
-        if !call.is_last_attempt && !self.needs().iter().all(|need| grants.knows(need)) {
+
+        // The state may have changed since the brokers were asked. On the last attempt, a need that
+        // they were not asked about counts as denied.
+        let are_all_known = self.needs().iter().all(|need| grants.knows(need));
+        if !are_all_known && !call.is_last_attempt {
             return Err(Code::Undecided.with("the subjects of the request have changed"));
         }
 

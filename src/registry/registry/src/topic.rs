@@ -42,7 +42,7 @@ pub(crate) enum TopicError {
 
 pub(crate) struct Topic {
     topic: StateTopic,
-    /// `None`: that of the offsets topic.
+    /// With `None`, the topic gets the replication factor of the offsets topic.
     replication_factor: Option<i16>,
 }
 
@@ -163,6 +163,8 @@ impl Topic {
             .first()
             .and_then(|topic| topic.partition_responses.first());
 
+        // A sequence error means that a batch for `end` is there already. The read tells whose it
+        // is.
         match answer.and_then(|answer| ErrorCode::from_wire(answer.error_code)) {
             Some(
                 ErrorCode::None

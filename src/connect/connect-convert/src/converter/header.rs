@@ -135,6 +135,7 @@ fn number(text: &str) -> Option<Data> {
             .map(typed);
     }
 
+    // A fraction becomes a float if it is in the range of one. Any other number becomes a decimal.
     let single = text.parse::<f32>().ok()?;
     let double = text.parse::<f64>().ok()?;
     if decimal.scale() != 0 && single.is_finite() {
@@ -158,14 +159,14 @@ fn of_json(json: &Json) -> Option<Data> {
             moment(text).unwrap_or_else(|| typed(Value::String(text.to_string())))
         }
         Json::Array(items) => {
-            let (schema, items) = aligned(items.iter())?;
+            let (schema, items) = with_common_schema(items.iter())?;
             Data {
                 schema: schema.map(|items| required(Type::Array(items))),
                 value: Value::Array(items),
             }
         }
         Json::Object(members) => {
-            let (schema, values) = aligned(members.iter().map(|(_, value)| value))?;
+            let (schema, values) = with_common_schema(members.iter().map(|(_, value)| value))?;
             let keys = members
                 .iter()
                 .map(|(key, _)| Value::String(key.to_string()));
@@ -179,7 +180,8 @@ fn of_json(json: &Json) -> Option<Data> {
 }
 
 /// The values with their common schema, if they have one. Numbers get the widest type among them.
-fn aligned<'a>(
+/// Returns `None` if an item is null, or would lose its meaning without a schema.
+fn with_common_schema<'a>(
     items: impl Iterator<Item = &'a Json<'a>>,
 ) -> Option<(Option<Arc<Schema>>, Vec<Value>)> {
     let items: Vec<Data> = items.map(of_json).collect::<Option<_>>()?;
@@ -191,8 +193,9 @@ fn aligned<'a>(
         return Some((Some(required(kind)), values));
     }
 
-    let first = items.first().and_then(|first| first.schema.clone());
-    let common = first.filter(|first| items.iter().all(|item| item.schema.as_ref() == Some(first)));
+    let first_schema = items.first().and_then(|first| first.schema.clone());
+    let have_same_schema = items.iter().all(|item| item.schema == first_schema);
+    let common = if have_same_schema { first_schema } else { None };
 
     // Without its schema, a date or decimal would turn into a plain number or bytes.
     let is_logical = |item: &Data| item.schema.as_deref().is_some_and(contains_logical);

@@ -42,12 +42,12 @@ pub struct JsonConverter {
     has_envelope: bool,
     style: Style,
     fixed_schema: Option<Arc<Schema>>,
-    /// With the bytes before the payload.
+    /// For each schema that was written: its plan, and the bytes before the payload.
     plans: SchemaCache<(Plan, Vec<u8>)>,
-    /// By their text.
+    /// The schemas that were read, by their text.
     schemas: BTreeMap<Vec<u8>, Option<Arc<Schema>>>,
     schema_bytes: usize,
-    /// The size of the last payload.
+    /// The size of the last payload, which is the guess for the next buffer.
     expected_bytes: usize,
 }
 

@@ -88,7 +88,7 @@ impl Format {
         }
     }
 
-    fn has(&self, role: Role) -> bool {
+    fn has_role(&self, role: Role) -> bool {
         match self {
             Format::HeaderText => role == Role::HeaderConverter,
             Format::Registry(_) => role == Role::Converter,
@@ -101,7 +101,7 @@ pub fn classes() -> impl Iterator<Item = Class> {
     let mut classes = Vec::new();
     for role in [Role::Converter, Role::HeaderConverter] {
         for (name, format) in &FORMATS {
-            if format.has(role) {
+            if format.has_role(role) {
                 classes.push(Class {
                     name: (*name).to_owned(),
                     role,
@@ -141,7 +141,8 @@ impl Local {
     }
 }
 
-/// `R` is what there is of a converter with a registry: its settings, and later the converter.
+/// A converter of either kind. For one with a registry, `R` is first its settings, and after
+/// `start` the converter itself.
 enum Built<R> {
     Local(Local),
     Registry(R),
@@ -158,7 +159,8 @@ impl Built<Settings> {
     }
 }
 
-/// Builds the converter that `key` names, from the keys that start with `prefix`.
+/// Builds the converter `class`, which `key` names, from the keys that start with `prefix`.
+/// Returns it with the full name of its class.
 fn build(
     role: Role,
     key: &str,
@@ -168,7 +170,7 @@ fn build(
 ) -> std::result::Result<(&'static str, Built<Settings>), Vec<Problem>> {
     let Some((name, format)) = FORMATS
         .iter()
-        .find(|(name, format)| format.has(role) && is_named(name, class))
+        .find(|(name, format)| format.has_role(role) && is_named(name, class))
     else {
         let reason = format!("Class {class} could not be found.");
         return Err(vec![Problem::invalid(key, class, reason)]);

@@ -28,7 +28,7 @@ const BYTE_ORDER_MARK: u16 = 0xfeff;
 #[derive(Clone, Copy)]
 enum Charset {
     Utf8,
-    /// With its highest character.
+    /// One byte for each character, up to this one.
     SingleByte(u8),
     Utf16 {
         is_little_endian: bool,

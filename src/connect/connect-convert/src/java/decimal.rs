@@ -74,17 +74,20 @@ impl Decimal {
         }
     }
 
-    /// Without an exponent, unless that would need more than a thousand zeroes.
+    /// The text without an exponent, unless that would need more than a thousand zeroes.
     pub fn plain(&self) -> String {
-        match usize::try_from(self.scale()) {
-            Ok(places)
-                if places <= DIGITS_MAX || places - DIGITS_MAX <= self.0.precision() as usize =>
-            {
-                self.0.to_string()
+        if let Ok(places) = usize::try_from(self.scale()) {
+            let has_few_leading_zeroes =
+                places <= DIGITS_MAX || places - DIGITS_MAX <= self.0.precision() as usize;
+            if has_few_leading_zeroes {
+                return self.0.to_string();
             }
-            Err(_) if self.is_near(0) => self.0.rescale(0, Rounding::Down).to_string(),
-            _ => self.to_string(),
+        } else if self.is_near(0) {
+            // A negative scale stands for trailing zeroes, which rescaling writes out.
+            return self.0.rescale(0, Rounding::Down).to_string();
         }
+
+        self.to_string()
     }
 
     /// Whether rescaling to `scale` adds or drops at most `DIGITS_MAX` digits.

@@ -97,6 +97,7 @@ impl Reader {
         let mut best = None;
         let mut best_score = 0;
         for (index, branch) in branches.iter().enumerate() {
+            // A branch that does not fit scores 0.
             let score = match (&branch.schema.kind, json) {
                 (Type::Struct(fields), Json::Object(_)) => {
                     let present = fields.iter().filter(|field| find(0, &field.name).is_some());

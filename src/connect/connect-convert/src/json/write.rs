@@ -34,11 +34,11 @@ impl Style {
 pub struct Plan {
     schema: Arc<Schema>,
     style: Style,
-    /// Of a decimal that is written as a number.
+    /// The scale, if the schema is a decimal that is written as a number.
     scale: Option<i32>,
     /// For a field: the comma, the name and the colon before its value.
     prefix: Vec<u8>,
-    /// Of the items, of keys and values, or of the fields.
+    /// The plans of an array's items, a map's keys and values, or a struct's fields.
     children: Vec<Plan>,
 }
 
@@ -86,12 +86,10 @@ impl Plan {
             (Type::String, Value::String(text), _) => tokens::string(text, out),
             (Type::Int64, Value::Int64(number), _) => tokens::integer(*number, out),
             (Type::Int32, Value::Int32(number), _) => tokens::integer((*number).into(), out),
-            (kind, Value::Null, _) => match &self.schema.default {
-                Some(default) if self.style.null_as_default && *default != Value::Null => {
-                    self.write(default, out)?
-                }
-                _ if self.schema.optional => out.extend_from_slice(b"null"),
-                _ => return Err(mismatch(kind, value)),
+            (kind, Value::Null, _) => match self.null_replacement() {
+                Some(default) => self.write(default, out)?,
+                None if self.schema.optional => out.extend_from_slice(b"null"),
+                None => return Err(mismatch(kind, value)),
             },
             (Type::Struct(_), Value::Struct(values), plans)
                 if self.style.is_union(&self.schema) =>
@@ -130,13 +128,12 @@ impl Plan {
                     MapForm::Pairs
                 };
 
-                map(
-                    entries,
-                    form,
-                    out,
-                    |key, out| keys.write(key, out),
-                    |value, out| values.write(value, out),
-                )?;
+                let write_key = |key: &Value, out: &mut Vec<u8>| match form {
+                    MapForm::Members => keys.write_member_name(key, out),
+                    MapForm::Pairs | MapForm::Entries => keys.write(key, out),
+                };
+                let write_value = |value: &Value, out: &mut Vec<u8>| values.write(value, out);
+                map(entries, form, out, write_key, write_value)?;
             }
             (Type::Int8, Value::Int8(_), _)
             | (Type::Int16, Value::Int16(_), _)
@@ -147,6 +144,26 @@ impl Plan {
         }
 
         Ok(())
+    }
+
+    /// Writes a map's key as the name of an object's member. That must be a string, so a null key
+    /// becomes `"null"`.
+    fn write_member_name(&self, key: &Value, out: &mut Vec<u8>) -> Result<()> {
+        let stays_null = matches!(key, Value::Null) && self.null_replacement().is_none();
+        if stays_null && self.schema.optional {
+            tokens::string("null", out);
+            return Ok(());
+        }
+
+        self.write(key, out)
+    }
+
+    /// The default, if it is written in place of null.
+    fn null_replacement(&self) -> Option<&Value> {
+        match &self.schema.default {
+            Some(default) if self.style.null_as_default && *default != Value::Null => Some(default),
+            _ => None,
+        }
     }
 }
 
@@ -206,13 +223,6 @@ fn map(
     sequence(brackets, entries, out, |(key, value), out| {
         out.extend_from_slice(before.as_bytes());
         write_key(key, out)?;
-
-        // The name of a member must be a string.
-        if form == MapForm::Members && out.ends_with(b"null") {
-            out.truncate(out.len() - 4);
-            tokens::string("null", out);
-        }
-
         out.extend_from_slice(between.as_bytes());
         write_value(value, out)?;
         out.extend_from_slice(after.as_bytes());

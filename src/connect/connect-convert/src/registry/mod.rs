@@ -150,10 +150,11 @@ pub struct RegistryConverter {
     registries: Vec<Registry>,
     strategy: Strategy,
     is_key: bool,
+    /// The bindings of each schema, by topic. Finding one here does not need the schema's text.
     by_address: SchemaCache<BTreeMap<String, Binding>>,
-    /// By subject and schema text.
+    /// The bindings by subject and schema text.
     by_text: Bounded<(String, String), Binding>,
-    /// By id and topic.
+    /// The readers by schema id and topic.
     readers: Bounded<(SchemaId, String), Box<dyn Reader>>,
 }
 
@@ -196,6 +197,7 @@ impl RegistryConverter {
     }
 
     pub async fn encode(&mut self, topic: &str, data: &Data) -> Result<Option<Bytes>> {
+        // Only the JSON converter writes null as a record, and only with an optional schema.
         let writes_null = self.format == Format::Json
             && data.schema.as_ref().is_some_and(|schema| schema.optional);
         if matches!(data.value, Value::Null) && !writes_null {
@@ -212,7 +214,7 @@ impl RegistryConverter {
         let mut tries = 0;
         let binding = loop {
             let result = self.bind(topic, data.schema.as_ref()).await;
-            if !self.fails_over(&result, &mut tries) {
+            if !self.fail_over(&result, &mut tries) {
                 break result?;
             }
         };
@@ -242,20 +244,23 @@ impl RegistryConverter {
         }
 
         let mut tries = 0;
-        let (mut reader, bytes) = loop {
+        let (mut reader, parsed_bytes) = loop {
             let result = self.reader(topic, id).await;
-            if !self.fails_over(&result, &mut tries) {
+            if !self.fail_over(&result, &mut tries) {
                 break result?;
             }
         };
+
+        // The reader is weighed after the read, in which it may derive a schema.
         let data = reader.read(payload);
-        let bytes = bytes + reader.weight();
+        let bytes = parsed_bytes + reader.weight();
         self.readers.insert(key, reader, bytes);
         data
     }
 
-    /// Whether another registry is left to try after `result`.
-    fn fails_over<T>(&mut self, result: &Result<T>, tries: &mut usize) -> bool {
+    /// Moves on to the next registry if `result` says that this one is unavailable. Returns whether
+    /// to try again, which ends when each has been tried.
+    fn fail_over<T>(&mut self, result: &Result<T>, tries: &mut usize) -> bool {
         if !matches!(result, Err(Error::Retriable(_))) {
             return false;
         }
@@ -291,9 +296,10 @@ impl RegistryConverter {
             return Ok(known.clone());
         }
 
-        let is_foreign = schema.is_none();
+        let is_schemaless = schema.is_none();
         let registry = &self.registries[0];
-        let (id, parsed) = resolve(registry, self.format, &self.config, &key, is_foreign).await?;
+        let (id, parsed) =
+            resolve(registry, self.format, &self.config, &key, is_schemaless).await?;
 
         let writer: Arc<dyn Writer> = match self.format {
             Format::Avro => Arc::new(avro::AvroWriter::new(&parsed, &self.config)?),
@@ -307,12 +313,13 @@ impl RegistryConverter {
 
         let binding = Binding { id, writer };
         let (_, text) = &key;
+        // The weight in the cache is estimated from the lengths of the texts.
         let bytes = 8 * (text.len() + parsed.text().len());
         self.by_text.insert(key, binding.clone(), bytes);
         Ok(binding)
     }
 
-    /// With about the bytes that the parsed schema takes.
+    /// The reader for schema `id`, and about the bytes that the parsed schema takes.
     async fn reader(&mut self, topic: &str, id: SchemaId) -> Result<(Box<dyn Reader>, usize)> {
         let registry = &self.registries[0];
         let source = registry.source(id).await.map_err(failed)?;
@@ -360,13 +367,14 @@ fn framed(binding: &Binding, data: &Data) -> Result<Option<Bytes>> {
     Ok(Some(out.into()))
 }
 
-/// The id and the schema to write with. `is_foreign` says that `text` does not describe the data.
+/// The id and the schema to write with. If the data `is_schemaless`, `text` does not describe
+/// them, and is not checked against the registry's schema.
 async fn resolve(
     registry: &Registry,
     format: Format,
     config: &Config,
     (subject, text): &(String, String),
-    is_foreign: bool,
+    is_schemaless: bool,
 ) -> Result<(i32, milena_schema::Schema)> {
     let parse_own = || {
         if text.is_empty() {
@@ -378,7 +386,9 @@ async fn resolve(
 
     let registers = config.flag("auto.register.schemas");
     let fixed_id = config.parse("use.schema.id").unwrap_or(-1);
-    if registers || (fixed_id < 0 && !config.flag("use.latest.version")) {
+    let has_fixed_id = fixed_id >= 0;
+    let writes_own_schema = registers || (!has_fixed_id && !config.flag("use.latest.version"));
+    if writes_own_schema {
         let own = parse_own()?;
         let source = SchemaSource::new(format, own.text());
         let id = if registers {
@@ -391,7 +401,7 @@ async fn resolve(
     }
 
     // The records are written with a schema of the registry, not with their own.
-    let (id, source, strict_key) = if fixed_id >= 0 {
+    let (id, source, strict_key) = if has_fixed_id {
         let source = registry.source(SchemaId::Id(fixed_id)).await;
         (fixed_id, source.map_err(failed)?, "id.compatibility.strict")
     } else {
@@ -410,7 +420,7 @@ async fn resolve(
     }
 
     let parsed = registry.parse(subject, &source).await.map_err(failed)?;
-    if config.flag(strict_key) && !is_foreign {
+    if config.flag(strict_key) && !is_schemaless {
         let problems = parsed.check(Level::Backward, Policy::Strict, &[(0, parse_own()?)]);
         if let Some(found) = problems.first() {
             refuse!(
@@ -472,18 +482,23 @@ fn failed_in(subject: &str, error: RegistryError) -> Error {
 /// finite and small.
 #[derive(Default)]
 struct Unfolding {
+    /// The named types that are being written out.
     open: BTreeSet<String>,
     depth: usize,
     bytes: usize,
 }
 
 impl Unfolding {
-    /// `name` is empty for a type that cannot be referred to.
-    fn enter(&mut self, name: &str) -> Result<()> {
+    /// Starts to write out a type that others can refer to, unless `name` is empty.
+    fn enter_named(&mut self, name: &str) -> Result<()> {
         if !name.is_empty() && !self.open.insert(name.to_owned()) {
             refuse!("the type `{name}` contains itself; recursive schemas are not supported");
         }
+        self.enter()
+    }
 
+    /// Goes one level deeper.
+    fn enter(&mut self) -> Result<()> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
             refuse!("the schema is nested deeper than {MAX_DEPTH} levels");
@@ -491,9 +506,13 @@ impl Unfolding {
         Ok(())
     }
 
-    /// `bytes` is what the type took, without those nested in it.
-    fn leave(&mut self, name: &str, bytes: usize) -> Result<()> {
+    fn leave_named(&mut self, name: &str, bytes: usize) -> Result<()> {
         self.open.remove(name);
+        self.leave(bytes)
+    }
+
+    /// Goes one level up. `bytes` is what the type took, without those nested in it.
+    fn leave(&mut self, bytes: usize) -> Result<()> {
         self.depth -= 1;
         self.bytes += bytes;
 
@@ -545,12 +564,11 @@ fn set_parameters<'a>(
             .map_or_else(|| value.to_text(), str::to_owned);
         let parameter = (name.to_string(), text);
 
-        let position = *positions
-            .entry(name.to_string())
-            .or_insert(schema.parameters.len());
-        match schema.parameters.get_mut(position) {
-            Some(known) => *known = parameter,
-            None => schema.parameters.push(parameter),
+        if let Some(position) = positions.get(&**name) {
+            schema.parameters[*position] = parameter;
+        } else {
+            positions.insert(name.to_string(), schema.parameters.len());
+            schema.parameters.push(parameter);
         }
     }
 }

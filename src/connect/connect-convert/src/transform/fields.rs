@@ -45,6 +45,7 @@ fn extract_field(config: &Config, side: Side) -> Built {
 
     on_data(side, move |data| {
         for (index, step) in steps.iter().enumerate() {
+            // The structs on the way to the field always get their defaults.
             let is_last = index + 1 == steps.len();
             let value = if matches!(data.value, Value::Null) {
                 Value::Null
@@ -338,7 +339,8 @@ fn flatten(config: &Config, side: Side) -> Built {
     })
 }
 
-/// Each leaf repeats the names above it, so their size is limited.
+/// Builds the names of flattened fields. Each repeats the names above it, so their total size is
+/// limited.
 struct Names<'a> {
     delimiter: &'a str,
     budget: Budget,

@@ -288,6 +288,7 @@ pub fn undecided(error: TooMuchWork) -> milena_connect_api::Error {
 pub struct Router {
     pattern: Pattern,
     replacement: Replacement,
+    /// The results of earlier calls of `route`.
     known: BTreeMap<Arc<str>, Option<Arc<str>>>,
 }
 
@@ -308,8 +309,8 @@ impl Router {
         })
     }
 
-    /// Java's `replaceFirst` if the pattern matches the whole name. The first match may be shorter
-    /// than that.
+    /// The new name, or `None` if the pattern does not match the whole of `topic`. As in Java's
+    /// `replaceFirst`, the first match is replaced, which may be shorter than that.
     pub fn route(&mut self, topic: &Arc<str>) -> Result<Option<Arc<str>>> {
         if let Some(known) = self.known.get(topic) {
             return Ok(known.clone());

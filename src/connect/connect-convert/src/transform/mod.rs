@@ -144,12 +144,24 @@ pub struct TransformError {
     pub error: Error,
 }
 
+/// Selects the records that a transform applies to.
+struct Condition {
+    predicate: Predicate,
+    is_negated: bool,
+}
+
+impl Condition {
+    fn holds(&self, record: &Record) -> Result<bool> {
+        let matches = self.predicate.test(record)?;
+        Ok(if self.is_negated { !matches } else { matches })
+    }
+}
+
 struct Stage {
     alias: String,
     class: String,
     transform: Transform,
-    /// With the result for which the transform applies.
-    condition: Option<(Predicate, bool)>,
+    condition: Option<Condition>,
 }
 
 /// The transforms of one task, in their order.
@@ -210,8 +222,8 @@ impl Transforms {
                 class: stage.class.clone(),
                 error,
             };
-            if let Some((predicate, wanted)) = &stage.condition
-                && predicate.test(&record).map_err(failed)? != *wanted
+            if let Some(condition) = &stage.condition
+                && !condition.holds(&record).map_err(failed)?
             {
                 continue;
             }
@@ -313,12 +325,13 @@ fn transform(config: &Config, prefix: &str) -> Checked<(String, Transform)> {
     Ok((variant.class, transform))
 }
 
-/// A predicate that is `None` has problems of its own.
+/// The condition of the transform whose keys start with `prefix`. A predicate is `None` in
+/// `predicates` if it has problems of its own, which are not reported again.
 fn condition(
     config: &Config,
     prefix: &str,
     predicates: &[(&str, Option<Predicate>)],
-) -> Checked<Option<(Predicate, bool)>> {
+) -> Checked<Option<Condition>> {
     let is_negated = checked(config, prefix, &[NEGATE])?.flag(NEGATE.name);
     let invalid = |key, reason| vec![Invalid::new(key, reason).problem(config, prefix)];
 
@@ -333,5 +346,8 @@ fn condition(
     let Some((_, predicate)) = predicates.iter().find(|(alias, _)| *alias == name) else {
         return Err(invalid(PREDICATE.name, "It is not listed in `predicates`."));
     };
-    Ok(predicate.clone().map(|predicate| (predicate, !is_negated)))
+    Ok(predicate.clone().map(|predicate| Condition {
+        predicate,
+        is_negated,
+    }))
 }

@@ -1,6 +1,7 @@
 //! Keys and values as transforms take them: a struct with its schema, or a map without one.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use milena_connect_api::{Config, Data, Error, Field, Key, KeyType, Result, Schema, Value};
@@ -73,11 +74,13 @@ pub fn is_key(key: &Value, name: &str) -> bool {
 
 /// The value of `name`, which is added as null if it is missing.
 pub fn entry<'a>(entries: &'a mut Entries, name: &str) -> &'a mut Value {
-    let found = entries.iter().position(|(key, _)| is_key(key, name));
-    let position = found.unwrap_or(entries.len());
-    if found.is_none() {
-        entries.push((Value::String(name.to_owned()), Value::Null));
-    }
+    let position = match entries.iter().position(|(key, _)| is_key(key, name)) {
+        Some(position) => position,
+        None => {
+            entries.push((Value::String(name.to_owned()), Value::Null));
+            entries.len() - 1
+        }
+    };
     &mut entries[position].1
 }
 
@@ -92,12 +95,14 @@ pub fn copy_of(entries: &Entries, name: &str) -> Value {
 /// A map in which the last value of each name counts.
 pub fn map_of(named: impl IntoIterator<Item = (String, Value)>) -> Entries {
     let mut entries = Entries::new();
-    let mut positions = BTreeMap::new();
+    let mut positions: BTreeMap<String, usize> = BTreeMap::new();
     for (name, value) in named {
-        let position = *positions.entry(name.clone()).or_insert(entries.len());
-        match entries.get_mut(position) {
-            Some(entry) => entry.1 = value,
-            None => entries.push((Value::String(name), value)),
+        match positions.entry(name.clone()) {
+            Entry::Occupied(position) => entries[*position.get()].1 = value,
+            Entry::Vacant(position) => {
+                position.insert(entries.len());
+                entries.push((Value::String(name), value));
+            }
         }
     }
 

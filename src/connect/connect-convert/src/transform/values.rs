@@ -16,8 +16,8 @@ use crate::model::{
     DAY_MS, Logical, in_field, integer, integer_as, primitive_type, refuse, type_name, value_name,
 };
 
-/// Replaces the values of the named fields, of a struct or of a map, which gets those that it
-/// lacks.
+/// Replaces the values of the named fields of a struct or map, except for null. A map gets null for
+/// each name that it lacks. `change` is given what `named` has for the field.
 fn change_fields<'a, T>(
     shape: &mut Shape,
     named: impl IntoIterator<Item = (&'a String, T)>,
@@ -180,6 +180,7 @@ fn cast_value(kind: &Type, schema: Option<&Schema>, value: &Value) -> Result<Val
     }
 
     let logical = schema.and_then(Logical::of);
+    // Java converts a float to a type below 64 bits by way of `int`.
     let of_float = |number: f64| match kind {
         Type::Int64 | Type::Boolean => wrapped(kind, number as i64),
         Type::Float32 => Value::Float32(number as f32),
@@ -258,6 +259,7 @@ fn mask_field(config: &Config, side: Side) -> Built {
     })
 }
 
+/// What replaces `value`: `replacement` in the value's type, or else its zero or empty value.
 fn masked(replacement: Option<&str>, schema: Option<&Schema>, value: &Value) -> Result<Value> {
     let impossible = || {
         let how = if replacement.is_some() {

@@ -20,10 +20,10 @@ impl Schemas {
         version: Option<i32>,
     ) -> Result<Decision> {
         let earlier = match version {
-            None => self.versions(subject, false).collect(),
-            Some(LATEST) => self.version(subject, LATEST, false).into_iter().collect(),
+            None => self.live_versions(subject).collect(),
+            Some(LATEST) => self.latest_version(subject).into_iter().collect(),
             Some(number) => {
-                let found = self.version(subject, number, false);
+                let found = self.live_version(subject, number);
                 vec![found.ok_or_else(|| no_version(number))?]
             }
         };
@@ -73,16 +73,20 @@ impl Schemas {
             Vec::new()
         };
 
-        let count = if level.is_transitive() {
+        let compared_versions = if level.is_transitive() {
             usize::MAX
+        } else if level == Level::None {
+            0
         } else {
-            usize::from(level != Level::None)
+            1
         };
+
+        // With a compatibility group, only versions with the same value of that property count.
         let group = config.compatibility_group.as_ref();
         let in_group = earlier
             .iter()
             .filter(|old| group.is_none_or(|key| old.property(key) == draft.property(key)));
-        for old in in_group.rev().take(count) {
+        for old in in_group.rev().take(compared_versions) {
             let number = old.version;
             let old_schema = self.parse(old).map_err(|error| {
                 error.code.with(format!(

@@ -22,7 +22,7 @@ impl Schemas {
         permanent: bool,
     ) -> Result<Decision> {
         let found = self
-            .version(subject, number, true)
+            .any_version(subject, number)
             .ok_or_else(|| self.missing(subject, true, no_version(number)))?;
         let name = format!("Version {} of subject '{subject}'", found.version);
         if found.deleted && !permanent {
@@ -48,9 +48,11 @@ impl Schemas {
 
     pub(super) fn delete_subject(&self, subject: &str, permanent: bool) -> Result<Decision> {
         let last = self
-            .versions(subject, true)
+            .all_versions(subject)
             .next_back()
             .ok_or_else(|| no_subject(subject))?;
+
+        // A permanent deletion covers the soft-deleted versions too.
         let versions: Vec<&Stored> = self.versions(subject, permanent).collect();
         if versions.is_empty() {
             return Err(
@@ -62,8 +64,8 @@ impl Schemas {
         self.check_unreferenced(&versions, permanent)?;
 
         let records = if !permanent {
-            // It covers deleted versions too, since compaction drops the earlier record with this
-            // key.
+            // The record names the last version even if that is deleted already, since compaction
+            // drops the earlier record with this key.
             let value = json!({ "subject": subject, "version": last.version });
             let key = Key::of_scope(KeyType::DeleteSubject, subject);
             vec![Entry::put(&key, &value)]
@@ -93,7 +95,8 @@ impl Schemas {
         })
     }
 
-    /// Fails if a version that stays refers to one of `versions`.
+    /// Fails if a version that stays refers to one of `versions`. A soft-deleted version only
+    /// prevents a `permanent` deletion.
     pub(super) fn check_unreferenced(&self, versions: &[&Stored], permanent: bool) -> Result<()> {
         let deleting: BTreeSet<_> = versions
             .iter()
@@ -117,10 +120,11 @@ impl Schemas {
         Ok(())
     }
 
-    /// The config and mode of a subject go with its last version.
+    /// The records that remove `versions` of `subject` for good. The config and mode of a subject
+    /// go with its last version.
     fn erase_from(&self, subject: &str, versions: &[&Stored]) -> Vec<Entry> {
         let mut records = self.erase(versions);
-        let is_emptied = self.versions(subject, true).nth(versions.len()).is_none();
+        let is_emptied = self.all_versions(subject).count() <= versions.len();
         if is_emptied && !subject.is_empty() {
             let tombstone = |keytype| Entry::tombstone(&Key::of_scope(keytype, subject));
             if self.modes.contains_key(subject) {
@@ -134,8 +138,8 @@ impl Schemas {
         records
     }
 
-    /// Tombstones, and a note of the highest id: after compaction, nothing else says that it was
-    /// used.
+    /// The tombstones for `versions`, and a note of the highest id: after compaction, nothing else
+    /// says that the id was used.
     pub(super) fn erase(&self, versions: &[&Stored]) -> Vec<Entry> {
         let contexts: BTreeSet<&str> = versions.iter().map(|stored| stored.context()).collect();
 

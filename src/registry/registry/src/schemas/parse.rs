@@ -38,6 +38,7 @@ impl Schemas {
 
         let context = subject::context(&draft.subject);
         for reference in &mut draft.references {
+            // A reference to the latest version gets its number.
             reference.version = self.target(context, reference, true)?.version;
         }
 
@@ -104,6 +105,7 @@ impl Schemas {
         while let Some(visit) = path.last_mut() {
             let version = visit.version;
             let Some(reference) = visit.remaining.next() else {
+                // All dependencies of this version are found, so it comes next.
                 if let Some(name) = visit.name {
                     found.push(Dependency {
                         name: name.to_owned(),

@@ -80,6 +80,7 @@ impl<'a> View<'a> {
         }
     }
 
+    /// A view of the content only, without subject, version and id.
     fn without_place(stored: &'a Stored) -> View<'a> {
         View {
             subject: None,
@@ -116,6 +117,7 @@ impl Schemas {
     }
 
     pub(super) fn list_subjects(&self, call: &Call) -> Result<Decision> {
+        // Unless the path names a context, the default is to list the subjects of all contexts.
         let everything = if call.context.is_some() { "" } else { ":*:" };
         let prefix = call.subject(call.target.value("subjectPrefix").unwrap_or(everything));
 
@@ -132,13 +134,14 @@ impl Schemas {
     }
 
     pub(super) fn list_versions(&self, call: &Call, subject: &str) -> Result<Decision> {
-        if self.versions(subject, call.shows(true)).next().is_none() {
+        let with_deleted = call.shows(true);
+        if self.versions(subject, with_deleted).next().is_none() {
             return Err(no_subject(subject));
         }
 
         let deleted_as_negative = call.flag("deletedAsNegative");
         let mut numbers = Vec::new();
-        for stored in self.versions(subject, true) {
+        for stored in self.all_versions(subject) {
             let number = i64::from(stored.version);
             if deleted_as_negative {
                 numbers.push(if stored.deleted { -number } else { number });
@@ -151,12 +154,18 @@ impl Schemas {
 
     pub(super) fn list_schemas(&self, call: &Call) -> Result<Decision> {
         let prefix = call.subject(call.text("subjectPrefix"));
+
+        // For each subject, those of its aliases that have the prefix.
         let mut aliases: BTreeMap<String, Vec<&String>> = BTreeMap::new();
-        for (name, config) in self.configs.iter().filter(|(name, _)| call.may_read(name)) {
-            if config.alias.is_some() && call.flag("aliases") && subject::has_prefix(name, &prefix)
-            {
-                let target = self.resolve_alias(name.clone());
-                aliases.entry(target).or_default().push(name);
+        if call.flag("aliases") {
+            for (name, config) in &self.configs {
+                if config.alias.is_some()
+                    && call.may_read(name)
+                    && subject::has_prefix(name, &prefix)
+                {
+                    let target = self.resolve_alias(name.clone());
+                    aliases.entry(target).or_default().push(name);
+                }
             }
         }
 

@@ -68,7 +68,7 @@ pub(super) struct Version {
     /// The GUID in base64. Confluent stores it if it has encrypted sensitive metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub md5: Option<String>,
-    /// Text, since a topic may hold types of plug-ins.
+    /// The type is kept as text, since a topic may hold the types of plug-ins.
     #[serde(default = "avro")]
     pub schema_type: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

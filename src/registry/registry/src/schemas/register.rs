@@ -19,11 +19,14 @@ use crate::subject::{self, TENANT};
 /// The property that lets the same schema be registered as a new version.
 const VERSION_PROPERTY: &str = "confluent:version";
 
+/// In a request, leaves the version number to the registry.
+const ANY_VERSION: i32 = 0;
+
 /// The body of requests that carry a schema.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Submission {
-    /// 0: any version. [`LATEST`]: it must become or be the latest one.
+    /// A number, [`ANY_VERSION`], or [`LATEST`] if the schema must be or become the latest version.
     #[serde(alias = "newVersion")]
     version: i32,
     id: Option<i32>,
@@ -42,7 +45,7 @@ pub(super) struct Submission {
 }
 
 impl Submission {
-    /// The version that is asked for. Its id is negative unless the request fixes it.
+    /// The version that the request describes. Its id is negative unless the request fixes it.
     pub fn draft(self, subject: &str) -> Result<Version> {
         // Ignoring this could leave a field unencrypted.
         let edits_tags = self.propagate_schema_tags
@@ -77,6 +80,18 @@ impl Submission {
     }
 }
 
+impl Version {
+    /// Whether the request for this draft names an id.
+    fn has_id(&self) -> bool {
+        self.id >= 0
+    }
+
+    /// Whether the request for this draft names a number, and not `ANY_VERSION` or `LATEST`.
+    fn has_version_number(&self) -> bool {
+        self.version > 0
+    }
+}
+
 impl Schemas {
     pub(super) fn register(
         &self,
@@ -85,14 +100,21 @@ impl Schemas {
         submission: Submission,
     ) -> Result<Decision> {
         subject::check_subject(subject)?;
-        let mut draft = submission.draft(subject)?;
+        let draft = submission.draft(subject)?;
         let config = self.config(subject)?;
 
-        let imports = matches!(self.mode(subject), Mode::Import | Mode::Forward);
-        let latest = self.version(subject, LATEST, false);
+        if matches!(self.mode(subject), Mode::Import | Mode::Forward) {
+            self.import(call, draft)
+        } else {
+            self.add(call, &config, draft)
+        }
+    }
+
+    /// Registers `draft` as the next version of its subject, unless it is registered already.
+    fn add(&self, call: &Call, config: &Config, mut draft: Version) -> Result<Decision> {
         // A request without a schema takes that of the latest version.
+        let latest = self.latest_version(&draft.subject);
         if let Some(latest) = latest
-            && !imports
             && draft.schema.trim().is_empty()
         {
             draft.schema = latest.schema.clone();
@@ -100,46 +122,73 @@ impl Schemas {
             draft.references = latest.references.clone();
         }
 
-        let parsed = self.canonicalize(&mut draft, !imports && config.normalizes(call))?;
-        let answer = |version: &Version, records| {
-            let mut view = self.formatted(call, View::of(version))?;
-            view.subject = None;
-            store(records, &view)
-        };
+        let parsed = self.canonicalize(&mut draft, config.normalizes(call))?;
 
         // Look for the schema before the mode is checked, so that producers keep working with a
         // read-only registry.
-        let mut known = None;
-        if imports || !config.adds_contracts() {
-            known = self.registered(&draft, &parsed);
-        }
-        if known.is_none() && !imports {
-            inherit(&mut draft, latest, &config);
-            known = self.registered(&draft, &parsed);
-        }
-
-        if let Some(known) = known {
-            return answer(known, Vec::new());
+        //
+        // First look for it as it was sent, unless the config adds metadata or rules to it.
+        if !config.adds_contracts()
+            && let Some(known) = self.registered(&draft, &parsed)
+        {
+            return self.registration(call, known, Vec::new());
         }
 
-        self.check_writable(subject)?;
-        let has_id = draft.id >= 0;
-        if imports != has_id {
-            let problem = if imports {
-                "is not in read-write mode: in IMPORT mode a schema needs an id"
-            } else {
-                "is not in import mode: leave out the id, or set the mode to IMPORT"
-            };
-            return Err(Code::NotPermitted.with(format!("Subject {subject} {problem}")));
+        // Then look for it as it would be stored.
+        inherit(&mut draft, latest, config);
+        if let Some(known) = self.registered(&draft, &parsed) {
+            return self.registration(call, known, Vec::new());
         }
 
-        if !imports {
-            self.check_new(call, &config, &draft, &parsed)?;
+        self.check_writable(&draft.subject)?;
+        if draft.has_id() {
+            return Err(Code::NotPermitted.with(format!(
+                "Subject {} is not in import mode: leave out the id, or set the mode to IMPORT",
+                draft.subject
+            )));
         }
+        self.check_new(call, config, &draft, &parsed)?;
 
-        self.assign_version(&mut draft, imports)?;
+        self.assign_next_version(&mut draft)?;
         draft.id = self.id_for(&draft)?;
-        answer(&draft, self.records_for(&draft))
+        self.registration(call, &draft, self.records_for(&draft))
+    }
+
+    /// Stores `draft` under the id that the request names. The schema is not normalised, inherits
+    /// nothing, and need not be compatible.
+    fn import(&self, call: &Call, mut draft: Version) -> Result<Decision> {
+        let parsed = self.canonicalize(&mut draft, false)?;
+        if let Some(known) = self.registered(&draft, &parsed) {
+            return self.registration(call, known, Vec::new());
+        }
+
+        if !draft.has_id() {
+            return Err(Code::NotPermitted.with(format!(
+                "Subject {} is not in read-write mode: in IMPORT mode a schema needs an id",
+                draft.subject
+            )));
+        }
+
+        if draft.has_version_number() {
+            self.check_imported_version(&draft)?;
+        } else {
+            draft.version = self.next_version(&draft.subject)?;
+        }
+        self.check_imported_id(&draft)?;
+
+        self.registration(call, &draft, self.records_for(&draft))
+    }
+
+    /// The decision to store `records`, and to answer with `version`.
+    fn registration(
+        &self,
+        call: &Call,
+        version: &Version,
+        records: Vec<Entry>,
+    ) -> Result<Decision> {
+        let mut view = self.formatted(call, View::of(version))?;
+        view.subject = None;
+        store(records, &view)
     }
 
     fn check_new(
@@ -154,7 +203,7 @@ impl Schemas {
             return Ok(());
         }
 
-        let earlier: Vec<&Stored> = self.versions(&draft.subject, false).collect();
+        let earlier: Vec<&Stored> = self.live_versions(&draft.subject).collect();
         let conflicts = self.conflicts(config, draft, parsed, &earlier)?;
         if conflicts.is_empty() {
             return Ok(());
@@ -169,36 +218,30 @@ impl Schemas {
         )))
     }
 
-    fn assign_version(&self, draft: &mut Version, imports: bool) -> Result<()> {
+    /// The number after all versions of `subject`, also the soft-deleted ones.
+    fn next_version(&self, subject: &str) -> Result<i32> {
         let last = self
-            .versions(&draft.subject, true)
+            .all_versions(subject)
             .next_back()
             .map_or(0, |last| last.version);
-        let subject = &draft.subject;
+        last.checked_add(1)
+            .ok_or_else(|| Code::NotPermitted.with("No version number is left"))
+    }
 
-        let requested = draft.version;
-        if imports && requested > 0 {
-            if let Some(old) = self.version(subject, requested, true)
-                && old.id != draft.id
-            {
-                return Err(Code::NotPermitted.with(format!(
-                    "Version {requested} of subject {subject} exists with id {}",
-                    old.id
-                )));
-            }
-            return Ok(());
-        }
-
-        let next = last
-            .checked_add(1)
-            .ok_or_else(|| Code::NotPermitted.with("No version number is left"))?;
-        if requested > 0 && requested != next {
+    fn assign_next_version(&self, draft: &mut Version) -> Result<()> {
+        let next = self.next_version(&draft.subject)?;
+        if draft.has_version_number() && draft.version != next {
             return Err(invalid(format!(
-                "the next version of subject {subject} is {next}, not {requested}"
+                "the next version of subject {} is {next}, not {}",
+                draft.subject, draft.version
             )));
         }
 
-        if !imports && (requested != 0 || draft.property(VERSION_PROPERTY).is_some()) {
+        // The property makes the content differ, so that the same schema can become a new version.
+        // A draft that has it already may have inherited the number of the version before.
+        let asks_for_version = draft.version != ANY_VERSION;
+        let has_version_property = draft.property(VERSION_PROPERTY).is_some();
+        if asks_for_version || has_version_property {
             let metadata = draft.metadata.get_or_insert_default();
             metadata
                 .properties
@@ -209,21 +252,35 @@ impl Schemas {
         Ok(())
     }
 
+    /// An import may replace a version only with one that has the same id.
+    fn check_imported_version(&self, draft: &Version) -> Result<()> {
+        if let Some(old) = self.any_version(&draft.subject, draft.version)
+            && old.id != draft.id
+        {
+            return Err(Code::NotPermitted.with(format!(
+                "Version {} of subject {} exists with id {}",
+                draft.version, draft.subject, old.id
+            )));
+        }
+        Ok(())
+    }
+
+    /// An import may use an id again only for the same content.
+    fn check_imported_id(&self, draft: &Version) -> Result<()> {
+        if let Some(old) = self.with_id(draft.context(), draft.id).next()
+            && !old.has_content_of(draft)
+        {
+            return Err(Code::NotPermitted.with(format!(
+                "Id {} already names another schema, in subject {}",
+                draft.id, old.subject
+            )));
+        }
+        Ok(())
+    }
+
+    /// The id that the same content has in the context of `draft`, or else the next one.
     fn id_for(&self, draft: &Version) -> Result<i32> {
         let context = draft.context();
-        let id = draft.id;
-        if id >= 0 {
-            if let Some(old) = self.with_id(context, id).next()
-                && !old.has_content_of(draft)
-            {
-                return Err(Code::NotPermitted.with(format!(
-                    "Id {id} already names another schema, in subject {}",
-                    old.subject
-                )));
-            }
-            return Ok(id);
-        }
-
         let same = self
             .with_guid(draft.guid())
             .find(|old| old.context() == context && old.has_content_of(draft));
@@ -245,7 +302,7 @@ impl Schemas {
                 && old.version < new.version
                 && self.referrers(old).next().is_none()
         };
-        let twins: Vec<&Stored> = self.versions(&new.subject, true).filter(is_twin).collect();
+        let twins: Vec<&Stored> = self.all_versions(&new.subject).filter(is_twin).collect();
         let mut records = self.erase(&twins);
 
         if !self.contexts().any(|known| known == context) {
@@ -258,16 +315,18 @@ impl Schemas {
         records
     }
 
-    /// The version that already is what a registration of `draft` asks for.
+    /// The existing version that a registration of `draft` asks for, if there is one.
     fn registered(&self, draft: &Version, parsed: &Schema) -> Option<&Stored> {
         let mut among: Vec<&Stored> = match draft.version {
-            0 => self.versions(&draft.subject, false).collect(),
+            ANY_VERSION => self.live_versions(&draft.subject).collect(),
             number => self
-                .version(&draft.subject, number, false)
+                .live_version(&draft.subject, number)
                 .into_iter()
                 .collect(),
         };
-        among.retain(|old| draft.id < 0 || draft.id == old.id);
+        if draft.has_id() {
+            among.retain(|old| old.id == draft.id);
+        }
         self.find(&among, draft, parsed)
     }
 
@@ -295,6 +354,7 @@ impl Schemas {
         })
     }
 
+    /// Finds the version of `subject` that has the schema of the request.
     pub(super) fn look_up(&self, call: &Call, subject: &str) -> Result<Decision> {
         let requested = call.body::<Submission>()?.draft(subject)?;
         let deleted = call.flag("deleted");
@@ -311,13 +371,16 @@ impl Schemas {
             };
             let config = self.config(&name)?;
             let parsed = match self.canonicalize(&mut draft, config.normalizes(call)) {
+                // The schema need not be valid in another context, where its references may be
+                // missing.
                 Err(_) if name != subject => continue,
                 parsed => parsed?,
             };
 
+            // As in a registration, look for it as it was sent, and then as it would be stored.
             let mut found = self.find(&among, &draft, &parsed);
             if found.is_none() {
-                inherit(&mut draft, self.version(&name, LATEST, false), &config);
+                inherit(&mut draft, self.latest_version(&name), &config);
                 found = self.find(&among, &draft, &parsed);
             }
             if let Some(found) = found {
@@ -331,7 +394,7 @@ impl Schemas {
     /// Registers the schema of a version again, with other metadata or rules.
     pub(super) fn revise(&self, call: &Call, subject: &str, number: i32) -> Result<Decision> {
         let old = self
-            .version(subject, number, false)
+            .live_version(subject, number)
             .ok_or_else(|| self.missing(subject, false, no_version(number)))?;
         let mut new = Submission {
             schema: old.schema.clone(),
@@ -347,7 +410,7 @@ impl Schemas {
             }
 
             let rules = self
-                .version(subject, LATEST, false)
+                .latest_version(subject)
                 .and_then(|latest| latest.rule_set.clone());
             let merged = rules
                 .unwrap_or_default()
@@ -358,7 +421,7 @@ impl Schemas {
         if new.metadata.is_none() {
             new.metadata = old.metadata.clone();
         }
-        if new.version == 0 {
+        if new.version == ANY_VERSION {
             new.version = LATEST;
         }
 
@@ -386,7 +449,7 @@ fn inherit(draft: &mut Version, latest: Option<&Stored>, config: &Config) {
     draft.rule_set = layers.into_iter().flatten().reduce(RuleSet::merge);
 }
 
-/// [`VERSION_PROPERTY`] counts only if the request has it.
+/// Whether `old` has the metadata of `draft`. [`VERSION_PROPERTY`] counts only if `draft` has it.
 fn has_metadata_of(old: &Version, draft: &Version) -> bool {
     if let Some(requested) = draft.property(VERSION_PROPERTY)
         && requested.parse() != Ok(old.version)

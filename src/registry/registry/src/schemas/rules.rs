@@ -100,7 +100,8 @@ impl Schemas {
         Rule::Any(needs, text)
     }
 
-    /// A reference would make its target readable.
+    /// The rule for a request that carries a schema. A reference would make its target readable, so
+    /// it needs the permission to read that.
     fn of_submission(&self, call: &Call, usage: SubjectUse, name: &str) -> Rule {
         let subject = self.resolve_alias(call.subject(name));
         let body = call.body::<Submission>().unwrap_or_default();
@@ -108,7 +109,7 @@ impl Schemas {
 
         // A schema may keep the references that its subject has already.
         let kept = self
-            .versions(&subject, true)
+            .all_versions(&subject)
             .flat_map(|stored| &stored.references);
         let kept: BTreeSet<_> = kept
             .map(|reference| (&reference.subject, reference.version))

@@ -77,7 +77,8 @@ impl Schemas {
         }
     }
 
-    /// Clients expect a level in every config.
+    /// The config of `scope` itself, but with the level in effect: clients expect one in every
+    /// config.
     fn own_config(&self, scope: &str) -> Result<Option<Config>> {
         let compatibility_level = self.config(scope)?.compatibility_level;
         let own = match self.configs.get(scope) {
@@ -92,8 +93,12 @@ impl Schemas {
     }
 
     pub(super) fn get_config(&self, call: &Call, scope: &str) -> Result<Decision> {
-        match self.own_config(scope)? {
-            _ if call.flag("defaultToGlobal") => reply(&self.config(scope)?),
+        let own_config = self.own_config(scope)?;
+        if call.flag("defaultToGlobal") {
+            return reply(&self.config(scope)?);
+        }
+
+        match own_config {
             Some(own) => reply(&own),
             None => Err(Code::NoConfig.with(format!(
                 "Subject '{scope}' has no compatibility level of its own"
@@ -186,8 +191,10 @@ impl Schemas {
             return Err(invalid());
         }
 
+        // An import starts from nothing, unless it is forced: soft-deleted versions are erased.
         let mut records = Vec::new();
-        if mode == Mode::Import && self.mode(scope) != Mode::Import && !call.flag("force") {
+        let starts_import = mode == Mode::Import && self.mode(scope) != Mode::Import;
+        if starts_import && !call.flag("force") {
             let existing = self.in_scope(scope);
             if let Some(live) = existing.iter().find(|stored| !stored.deleted) {
                 let message = format!(
@@ -249,6 +256,7 @@ fn word(value: &Value) -> Option<String> {
     }
 }
 
+/// The record that sets the config or mode of `scope`.
 fn scoped(keytype: KeyType, scope: &str, mut value: Map<String, Value>) -> Entry {
     if !scope.is_empty() {
         value.insert("subject".to_owned(), scope.into());

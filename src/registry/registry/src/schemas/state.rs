@@ -43,9 +43,9 @@ pub(crate) struct Schemas {
     by_id: Index<(String, i32)>,
     by_guid: Index<u128>,
     by_reference: Index<Place>,
-    /// Without the default context.
+    /// The contexts other than the default one.
     contexts: BTreeSet<String>,
-    /// By context. They never fall.
+    /// The highest id that each context has used. It never falls.
     max_ids: BTreeMap<String, i32>,
     /// For a key, its other spellings in the topic, such as those of old registries.
     spellings: BTreeMap<Bytes, BTreeSet<Bytes>>,
@@ -82,8 +82,10 @@ impl Schemas {
 
     pub(super) fn replay(&mut self, entry: &Entry, time: Timestamp) -> Result<(), String> {
         let mut key: Key = from_json(&entry.key)?;
-        key.magic = i32::from(key.keytype == KeyType::Schema);
 
+        // Remember the key's spelling if it differs from the one that this registry writes, in
+        // which only the keys of schemas have the magic number 1.
+        key.magic = if key.keytype == KeyType::Schema { 1 } else { 0 };
         let usual = to_json(&key);
         if usual != entry.key && entry.value.is_some() {
             let spellings = self.spellings.entry(usual).or_default();
@@ -213,11 +215,10 @@ impl Schemas {
     /// The full names under which a read looks for `subject`: a name without a context may be in
     /// any.
     pub(super) fn candidates(&self, subject: &str) -> impl Iterator<Item = String> {
-        let count = if subject::context(subject) == DEFAULT_CONTEXT {
-            usize::MAX
-        } else {
-            1
-        };
+        let names_context = subject::context(subject) != DEFAULT_CONTEXT;
+        let count = if names_context { 1 } else { usize::MAX };
+
+        // `within` leaves a name that has a context as it is, so that one is yielded once.
         self.contexts()
             .take(count)
             .map(move |context| subject::within(context, subject))
@@ -234,7 +235,7 @@ impl Schemas {
                 .all()
                 .filter(|stored| scope.is_empty() || subject::is_in(&stored.subject, scope))
                 .collect(),
-            _ => self.versions(scope, true).collect(),
+            _ => self.all_versions(scope).collect(),
         }
     }
 
@@ -251,6 +252,36 @@ impl Schemas {
             .filter(move |stored| with_deleted || !stored.deleted)
     }
 
+    /// The versions of `subject` that are not deleted, oldest first.
+    pub(super) fn live_versions<'a>(
+        &'a self,
+        subject: &str,
+    ) -> impl DoubleEndedIterator<Item = &'a Stored> + use<'a> {
+        self.versions(subject, false)
+    }
+
+    /// The versions of `subject`, also the soft-deleted ones, oldest first.
+    pub(super) fn all_versions<'a>(
+        &'a self,
+        subject: &str,
+    ) -> impl DoubleEndedIterator<Item = &'a Stored> + use<'a> {
+        self.versions(subject, true)
+    }
+
+    /// The last version of `subject` that is not deleted.
+    pub(super) fn latest_version(&self, subject: &str) -> Option<&Stored> {
+        self.live_versions(subject).next_back()
+    }
+
+    pub(super) fn live_version(&self, subject: &str, number: i32) -> Option<&Stored> {
+        self.version(subject, number, false)
+    }
+
+    /// The version with this number, even if it is soft-deleted.
+    pub(super) fn any_version(&self, subject: &str, number: i32) -> Option<&Stored> {
+        self.version(subject, number, true)
+    }
+
     /// [`LATEST`] is never a deleted version.
     pub(super) fn version(
         &self,
@@ -259,7 +290,7 @@ impl Schemas {
         with_deleted: bool,
     ) -> Option<&Stored> {
         if number == LATEST {
-            return self.versions(subject, false).next_back();
+            return self.latest_version(subject);
         }
         let stored = self.versions.get(&(subject.to_owned(), number))?;
         (with_deleted || !stored.deleted).then_some(&**stored)

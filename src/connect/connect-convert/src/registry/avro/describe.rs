@@ -87,11 +87,13 @@ impl<'a> Describer<'a> {
             return parts.join(".");
         }
 
-        let known = self.unnamed.iter().position(|kind| **kind == schema.kind);
-        let index = known.unwrap_or(self.unnamed.len());
-        if known.is_none() {
-            self.unnamed.push(&schema.kind);
-        }
+        let index = match self.unnamed.iter().position(|kind| **kind == schema.kind) {
+            Some(index) => index,
+            None => {
+                self.unnamed.push(&schema.kind);
+                self.unnamed.len() - 1
+            }
+        };
 
         if index == 0 {
             UNNAMED.to_owned()
@@ -100,7 +102,8 @@ impl<'a> Describer<'a> {
         }
     }
 
-    /// Whether the name is new. Avro defines it at its first use.
+    /// Records the type of `name`, and returns whether the name is new. Avro defines a name at its
+    /// first use, and refers to it afterwards.
     fn define(&mut self, name: &str, kind: &'a Type) -> Result<bool> {
         match self.defined.insert(name.to_owned(), kind) {
             Some(earlier) if earlier != kind => {
@@ -123,8 +126,10 @@ impl<'a> Describer<'a> {
         };
 
         if schema.optional {
-            // A default has the type of the first branch.
-            branches.insert(if has_own_default(schema) { 1 } else { 0 }, "null".into());
+            // A default must have the type of the first branch, so null comes second if there is
+            // one.
+            let null_position = if has_own_default(schema) { 1 } else { 0 };
+            branches.insert(null_position, "null".into());
         }
 
         Ok(Json::Array(branches))
@@ -242,7 +247,8 @@ impl<'a> Describer<'a> {
             .with_some("default", default))
     }
 
-    /// A reference to a name stays as it is.
+    /// Adds the properties that let a reader restore `schema`. If `json` is only a reference to a
+    /// name, it stays as it is.
     fn with_properties(&self, mut json: Text, schema: &Schema) -> Result<Text> {
         let logical = Logical::of(schema);
         if let Some(Logical::Decimal(scale)) = logical {
@@ -255,6 +261,7 @@ impl<'a> Describer<'a> {
         }
 
         if self.has_metadata {
+            // A default that belongs to the field is not repeated in its type.
             let mut parameters = schema.parameters.clone();
             parameters.retain(|(name, _)| name != FIELD_DEFAULT);
             let default = match &schema.default {
@@ -263,6 +270,7 @@ impl<'a> Describer<'a> {
                 }
                 _ => None,
             };
+            // Avro has no integer type below 32 bits.
             let narrow = matches!(schema.kind, Type::Int8 | Type::Int16)
                 .then(|| crate::model::type_name(&schema.kind));
 
@@ -330,6 +338,7 @@ impl<'a> Describer<'a> {
                     members.push((name.into(), value));
                 }
 
+                // The default of a union is that of its first branch.
                 match schema.name.as_deref() {
                     Some(UNION) => members
                         .into_iter()
@@ -343,7 +352,8 @@ impl<'a> Describer<'a> {
     }
 }
 
-/// An optional struct starts with null even if it has a default.
+/// Whether the schema's default becomes that of its Avro field. The union of an optional struct
+/// starts with null even if the struct has a default.
 fn has_own_default(schema: &Schema) -> bool {
     schema.default.is_some() && !(schema.optional && matches!(schema.kind, Type::Struct(_)))
 }

@@ -45,9 +45,10 @@ struct Interpreter<'a> {
 }
 
 impl Interpreter<'_> {
-    /// `default` is that of the field.
-    fn schema(&mut self, id: TypeId, default: Option<&Json>) -> Result<Schema> {
+    /// The schema of the type `id`. `field_default` is the default of the field that has this type.
+    fn schema(&mut self, id: TypeId, field_default: Option<&Json>) -> Result<Schema> {
         let node = &self.types.avro[id];
+        // A union of one type, with or without null, is that type.
         if let Kind::Union(branches) = &node.kind
             && let Some(only) = self.types.avro.only_branch(branches)
         {
@@ -57,17 +58,19 @@ impl Interpreter<'_> {
             });
         }
 
-        self.unfolding.enter(&node.name)?;
+        self.unfolding.enter_named(&node.name)?;
         let mut schema = self.plain(id)?;
         self.add_properties(node, &mut schema);
-        let own_default = node.property("connect.default");
-        if self.has_metadata && default.is_some() && own_default.is_none() {
+
+        let type_default = node.property("connect.default");
+        if self.has_metadata && field_default.is_some() && type_default.is_none() {
             schema = schema.with_parameter(FIELD_DEFAULT, "true");
         }
 
-        // Confluent's converter also ignores a default that does not fit.
+        // The default is JSON. It becomes a value by way of Avro's binary encoding. One that does
+        // not fit is ignored, as in Confluent's converter.
         let mut bytes = Vec::new();
-        if let Some(default) = default.or(own_default.as_ref())
+        if let Some(default) = field_default.or(type_default.as_ref())
             && write_default(self.types, id, default, 0, &mut bytes).is_ok()
         {
             schema.default = decode(self.types, id, &bytes)
@@ -76,7 +79,7 @@ impl Interpreter<'_> {
         }
 
         self.unfolding
-            .leave(&node.name, own_weight(&schema) + bytes.len())?;
+            .leave_named(&node.name, own_weight(&schema) + bytes.len())?;
         Ok(schema)
     }
 
@@ -184,11 +187,11 @@ impl Interpreter<'_> {
             schema.doc = properties.text("connect.doc").map(str::to_owned);
         }
 
-        let own = properties
+        let avro_properties = properties
             .members()
             .iter()
             .filter(|(name, _)| name.starts_with("avro"));
-        set_parameters(schema, parameters.iter().chain(own));
+        set_parameters(schema, parameters.iter().chain(avro_properties));
         schema.version = properties.int("connect.version").or(schema.version);
 
         let name = properties.text("connect.name").unwrap_or(&node.name);

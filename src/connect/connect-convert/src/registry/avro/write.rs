@@ -117,8 +117,8 @@ impl AvroWriter {
         out: &mut Vec<u8>,
     ) -> Result<()> {
         // A struct that stands for a union is written as its one field that is set.
-        let mut wanted = schema.and_then(|schema| schema.name.as_deref());
-        if wanted == Some(UNION)
+        let mut wanted_name = schema.and_then(|schema| schema.name.as_deref());
+        if wanted_name == Some(UNION)
             && let Some(union) = schema
             && let Value::Struct(values) = value
         {
@@ -127,12 +127,13 @@ impl AvroWriter {
                 .iter()
                 .zip(values)
                 .find(|(_, value)| !matches!(value, Value::Null));
-            wanted = chosen.map(|(field, _)| &*field.name);
+            wanted_name = chosen.map(|(field, _)| &*field.name);
             schema = chosen.map(|(field, _)| &*field.schema);
             value = chosen.map_or(&Value::Null, |(_, value)| value);
         }
 
-        // The branch with the wanted name wins, then the one that fits best, then the first.
+        // The branch with the wanted name wins, then the one that fits best, then the first. Names
+        // count only among three or more branches. The lowest `order` is the best.
         let mut best = None;
         for (index, branch) in branches.iter().enumerate() {
             let node = &self.types.avro[*branch];
@@ -141,7 +142,7 @@ impl AvroWriter {
             };
 
             let has_other_name = branches.len() > 2
-                && wanted.is_none_or(|name| simple_name(name) != node.simple_label());
+                && wanted_name.is_none_or(|name| simple_name(name) != node.simple_label());
             let order = (has_other_name, rank);
             if best.is_none_or(|(best_order, _)| order < best_order) {
                 best = Some((order, index));
@@ -274,7 +275,7 @@ fn fit(node: &avro::Type, value: &Value) -> Option<u8> {
     })
 }
 
-/// A value that is no container. Numbers are promoted as Avro promotes them.
+/// Writes a value that is no container. Numbers are promoted as Avro promotes them.
 fn single(types: &Types, id: TypeId, value: &Value, out: &mut Vec<u8>) -> Result<()> {
     let node = &types.avro[id];
     let mapping = types.mapping(id);
@@ -293,6 +294,7 @@ fn single(types: &Types, id: TypeId, value: &Value, out: &mut Vec<u8>) -> Result
             let Some(primitive) = &mapping.primitive else {
                 return Err(unfit(node, value));
             };
+            // The result is not needed: this only checks the range of the type.
             integer_as(primitive, number)?;
             put_long(number, out);
         }
@@ -336,7 +338,8 @@ pub fn write_default(
         |id, json: &Json, out: &mut Vec<u8>| write_default(types, id, json, depth + 1, out);
     match (&node.kind, json) {
         (Kind::Union(branches), _) if !branches.is_empty() => {
-            out.push(0);
+            // The default of a union belongs to its first branch.
+            put_long(0, out);
             nested(branches[0], json, out)
         }
         (Kind::Array(of), Json::Array(items)) => {
@@ -355,7 +358,8 @@ pub fn write_default(
                 let value = given.or(default.as_ref()).unwrap_or(&Json::Null);
                 nested(field.of, value, out)?;
 
-                // Only fields that take bytes may be missing, which limits the time too.
+                // Defaults within defaults could take any time without reaching the limit of bytes.
+                // So a field may be missing only if it takes bytes.
                 if given.is_none() && out.len() == before {
                     refuse!("the default lacks the field `{}`", field.name);
                 }

@@ -11,6 +11,9 @@ use crate::json::{self, Json, ONE_OF, Reader, Style};
 use crate::model::{in_field, refuse, required};
 use crate::registry::{Unfolding, set_parameters};
 
+/// The address of the schema itself, among those that it refers to.
+const OWN_ADDRESS: &str = "";
+
 pub fn interpret(
     text: &str,
     referenced: &BTreeMap<String, String>,
@@ -21,7 +24,7 @@ pub fn interpret(
     for (address, text) in referenced {
         documents.insert(address.as_str(), json::parse(text)?);
     }
-    documents.insert("", json::parse(text)?);
+    documents.insert(OWN_ADDRESS, json::parse(text)?);
 
     let mut interpreter = Interpreter {
         documents: &documents,
@@ -29,7 +32,7 @@ pub fn interpret(
         is_optional_by_default: config.flag("use.optional.for.nonrequired"),
         unfolding: Unfolding::default(),
     };
-    interpreter.follow("", "#")
+    interpreter.follow(OWN_ADDRESS, "#")
 }
 
 struct Interpreter<'a> {
@@ -84,7 +87,8 @@ fn enumeration(json: &Json) -> Option<Schema> {
 }
 
 impl<'a> Interpreter<'a> {
-    /// `base` is the address of the document that has the reference.
+    /// The schema that `reference` points to. `base` is the address of the document that has the
+    /// reference.
     fn follow(&mut self, base: &str, reference: &str) -> Result<Schema> {
         let (address, pointer) = reference.split_once('#').unwrap_or((reference, ""));
         let address = if address.is_empty() { base } else { address };
@@ -108,9 +112,9 @@ impl<'a> Interpreter<'a> {
         let target = pointed_to(document, pointer).ok_or_else(unknown)?;
 
         let name = format!("{address}#{pointer}");
-        self.unfolding.enter(&name)?;
+        self.unfolding.enter_named(&name)?;
         let schema = self.schema(address, target)?;
-        self.unfolding.leave(&name, 0)?;
+        self.unfolding.leave_named(&name, 0)?;
         Ok(schema)
     }
 
@@ -119,7 +123,7 @@ impl<'a> Interpreter<'a> {
             return self.follow(base, reference);
         }
 
-        self.unfolding.enter("")?;
+        self.unfolding.enter()?;
         let mut schema = self.shape(base, json)?;
         schema.name = schema.name.or(json.text("title").map(str::to_owned));
         schema.doc = json.text("description").map(str::to_owned).or(schema.doc);
@@ -132,7 +136,7 @@ impl<'a> Interpreter<'a> {
             schema.default = default.ok().filter(|default| *default != Value::Null);
         }
 
-        self.unfolding.leave("", own_weight(&schema))?;
+        self.unfolding.leave(own_weight(&schema))?;
         Ok(schema)
     }
 
@@ -144,6 +148,8 @@ impl<'a> Interpreter<'a> {
         };
         let has_parts = json.get("properties").is_some() || json.get("allOf").is_some();
         let allows_object = json.get("type").is_none_or(|name| *name == "object".into());
+
+        // Beside properties or another type, the branches are ignored.
         if !branches.is_empty() && !has_parts && allows_object {
             let mut present = Vec::new();
             for branch in branches {
@@ -164,7 +170,9 @@ impl<'a> Interpreter<'a> {
             None => &[],
         };
         if names.is_empty() {
-            return self.typed(base, if has_parts { "object" } else { "" }, json);
+            // Without a type, only an object can be recognised. `typed` refuses any other schema.
+            let name = if has_parts { "object" } else { "" };
+            return self.typed(base, name, json);
         }
 
         let mut present = Vec::new();
@@ -222,10 +230,13 @@ impl<'a> Interpreter<'a> {
                 .schema(base, property)
                 .map_err(|error| in_field(name, error))?;
 
-            // A converter lists no required properties, but marks its own with an index.
+            // A converter lists no required properties, but marks its own with an index. In other
+            // schemas, a property that is not required may be missing.
             let is_foreign = property.get("connect.index").is_none();
-            schema.optional |=
-                (is_foreign || self.is_optional_by_default) && !required.contains(&**name);
+            let follows_required = is_foreign || self.is_optional_by_default;
+            if follows_required && !required.contains(&**name) {
+                schema.optional = true;
+            }
             fields.push(Field::new(&**name, schema));
         }
 
@@ -235,6 +246,8 @@ impl<'a> Interpreter<'a> {
                 .any(|key| part.get(key).is_some())
         };
 
+        // The structs in `allOf` add their fields. Another type counts only while there are no
+        // fields.
         for part in list(json, "allOf").iter().filter(is_typed) {
             let part = self.schema(base, part)?;
             match part.kind {
@@ -244,6 +257,7 @@ impl<'a> Interpreter<'a> {
             }
         }
 
+        // Of several fields with one name, the first stays.
         let mut names = BTreeSet::new();
         fields.retain(|field| names.insert(field.name.clone()));
 
@@ -261,9 +275,10 @@ impl<'a> Interpreter<'a> {
     }
 }
 
-/// `count` includes the branch for null.
-fn union(mut branches: Vec<Schema>, count: usize) -> Schema {
-    let optional = branches.len() < count;
+/// The one branch, or a struct with a field for each. `branches` lacks the branch for null, if
+/// there is one.
+fn union(mut branches: Vec<Schema>, count_with_null: usize) -> Schema {
+    let optional = branches.len() < count_with_null;
     if branches.len() == 1
         && let Some(only) = branches.pop()
     {

@@ -123,7 +123,8 @@ struct Nested<'a> {
 }
 
 impl<'a> Nested<'a> {
-    fn is_new(&mut self, name: &str, kind: &'a Type) -> Result<bool> {
+    /// Records the type of `name`, and returns whether the name is new.
+    fn define(&mut self, name: &str, kind: &'a Type) -> Result<bool> {
         match self.names.insert(name.to_owned(), kind) {
             Some(earlier) if earlier != kind => {
                 refuse!("two different types have the name `{name}`")
@@ -161,6 +162,7 @@ impl File {
         }
     }
 
+    /// Notes that `file` must be imported, and returns `name`, which is a type in it.
     fn import(&mut self, file: &'static str, name: &str) -> String {
         if !self.imports.contains(&file) {
             self.imports.push(file);
@@ -193,7 +195,14 @@ impl File {
 
         for (name, schema) in fields {
             let number = tag(schema);
-            let Some(union) = union_name(schema) else {
+            if let Some(union) = union_name(schema) {
+                body += &format!("oneof {} {{\n", self.simple_name(Some(union))?);
+                for field in schema.fields() {
+                    let number = tag(&field.schema);
+                    body += &self.field(&field.name, &field.schema, number, false, &mut nested)?;
+                }
+                body += "}\n";
+            } else {
                 let label = match schema.kind {
                     Type::Array(_) | Type::Map(..) => "repeated ",
                     _ if self.marks_optional && schema.optional && is_struct => "optional ",
@@ -201,16 +210,7 @@ impl File {
                 };
                 body += label;
                 body += &self.field(name, schema, number, self.wraps_optional, &mut nested)?;
-                continue;
-            };
-
-            body += &format!("oneof {} {{\n", self.simple_name(Some(union))?);
-            for field in schema.fields() {
-                let number = tag(&field.schema);
-                body += &self.field(&field.name, &field.schema, number, false, &mut nested)?;
             }
-
-            body += "}\n";
         }
 
         Ok(format!("message {name} {{\n{body}{}}}\n", nested.text))
@@ -285,6 +285,8 @@ impl File {
         nested: &mut Nested<'a>,
     ) -> Result<String> {
         let mut name = self.simple_name(schema.parameter(ENUM).or(schema.name.as_deref()))?;
+
+        // The entry of a map ends in `Entry`. A message must not have the name of its field.
         match &schema.kind {
             Type::Array(_) => refuse!("Protobuf has no type for the array of arrays `{field}`"),
             Type::Map(..) => {
@@ -296,7 +298,7 @@ impl File {
             _ => {}
         }
 
-        if !nested.is_new(&name, &schema.kind)? {
+        if !nested.define(&name, &schema.kind)? {
             return Ok(name);
         }
 

@@ -8,7 +8,9 @@ use milena_schema::protobuf::field_parameter;
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor};
 
 use super::recursion::Outline;
-use super::{DATE, DECIMAL, ENUM, PRECISION, TAG, TIME, TIMESTAMP, TYPE, UNION, is_wrapper};
+use super::{
+    DATE, DECIMAL, ENUM, PRECISION, TAG, TIME, TIMESTAMP, TYPE, UNION, WRAPPER_VALUE, is_wrapper,
+};
 use crate::cache::own_weight;
 use crate::model::{Logical, structure};
 use crate::registry::Unfolding;
@@ -54,17 +56,17 @@ pub fn plain_fields(message: &MessageDescriptor) -> Vec<FieldDescriptor> {
     fields
 }
 
-/// The `endless` types are written out only where `outline` has a message. Elsewhere they are
-/// structs without fields.
+/// The schema of `message`. The `recursive` types are written out only where `outline` has a
+/// message. Elsewhere they are structs without fields.
 pub fn interpret(
     message: &MessageDescriptor,
     options: Options,
-    endless: &BTreeSet<String>,
+    recursive: &BTreeSet<String>,
     outline: &Outline,
 ) -> Result<Schema> {
     let mut interpreter = Interpreter {
         options,
-        endless,
+        recursive,
         unfolding: Unfolding::default(),
     };
     interpreter.message(message, Some(outline))
@@ -72,7 +74,7 @@ pub fn interpret(
 
 struct Interpreter<'e> {
     options: Options,
-    endless: &'e BTreeSet<String>,
+    recursive: &'e BTreeSet<String>,
     unfolding: Unfolding,
 }
 
@@ -85,24 +87,33 @@ impl Interpreter<'_> {
         }
     }
 
+    /// Whether `message` is a recursive type that is not written out here, because the record has
+    /// no message in this place.
+    fn is_cut_off(&self, message: &MessageDescriptor, outline: Option<&Outline>) -> bool {
+        outline.is_none() && self.recursive.contains(message.full_name())
+    }
+
     fn message(
         &mut self,
         message: &MessageDescriptor,
         outline: Option<&Outline>,
     ) -> Result<Schema> {
+        // A wrapper such as `google.protobuf.Int32Value` stands for its only field.
         let unwraps = self.options.unwraps_records || self.options.wraps_optional;
-        if let Some(kind) = message.get_field(1).and_then(|value| scalar(&value.kind()))
-            && unwraps
+        if unwraps
             && is_wrapper(message.full_name())
+            && let Some(value) = message.get_field(WRAPPER_VALUE)
+            && let Some(kind) = scalar(&value.kind())
         {
             return Ok(Schema::new(kind));
         }
 
-        if outline.is_none() && self.endless.contains(message.full_name()) {
-            return Ok(Schema::new(Type::Struct(Vec::new())).named(self.name(message.full_name())));
+        if self.is_cut_off(message, outline) {
+            let without_fields = Schema::new(Type::Struct(Vec::new()));
+            return Ok(without_fields.named(self.name(message.full_name())));
         }
 
-        self.unfolding.enter("")?;
+        self.unfolding.enter()?;
         let mut fields = Vec::new();
         for (index, oneof) in unions(message).enumerate() {
             let mut members = Vec::new();
@@ -126,23 +137,28 @@ impl Interpreter<'_> {
         }
 
         let schema = Schema::new(structure(fields)?).named(self.name(message.full_name()));
-        self.unfolding.leave("", own_weight(&schema))?;
+        self.unfolding.leave(own_weight(&schema))?;
         Ok(schema)
     }
 
-    /// `parent` is the outline of the message that has the field.
+    /// The schema of `field`. `parent` is the outline of the message that has the field.
     fn field(&mut self, field: &FieldDescriptor, parent: Option<&Outline>) -> Result<Schema> {
-        self.unfolding.enter("")?;
+        self.unfolding.enter()?;
         let outline = parent.and_then(|parent| parent.field(field.number()));
         let mut schema = self.single(field, outline)?;
-        let bytes = own_weight(&schema);
+        self.unfolding.leave(own_weight(&schema))?;
+
+        // A list of entries has already become a map.
         if field.is_list() && !matches!(schema.kind, Type::Map(..)) {
             schema = Schema::new(Type::Array(Arc::new(schema.or_null()))).or_null();
         }
 
+        // Unless the converter keeps null apart from a zero, every field is optional.
         let keeps_null = self.options.marks_optional || self.options.wraps_optional;
-        schema.optional |= field.supports_presence() || !keeps_null;
-        self.unfolding.leave("", bytes)?;
+        if field.supports_presence() || !keeps_null {
+            schema.optional = true;
+        }
+
         Ok(schema.with_parameter(TAG, field.number().to_string()))
     }
 
@@ -195,27 +211,57 @@ impl Interpreter<'_> {
             _ => {}
         }
 
-        let is_repeated = |field: &FieldDescriptor| field.is_list() || field.is_map();
-        let parts: Vec<_> = message.fields().take(3).collect();
-        if is_repeated(field)
-            && let Some(name) = message.full_name().strip_suffix("Entry")
-            && let [key, value] = &parts[..]
-            && key.name() == "key"
-            && value.name() == "value"
-        {
-            // An entry whose value is a list of the same entries would never end.
-            let is_endless = outline.is_none() && self.endless.contains(message.full_name());
-            if is_endless && (is_repeated(key) || is_repeated(value)) {
-                return self.message(message, None);
-            }
+        let Some(entry) = MapEntry::of(field, message) else {
+            return self.message(message, outline);
+        };
 
-            let keys = Arc::new(self.field(key, outline)?);
-            let values = Arc::new(self.field(value, outline)?);
-            return Ok(Schema::new(Type::Map(keys, values)).named(snake_case(self.name(name))));
+        // A map is written out even where the record has no entry. That would never end for an
+        // entry whose key or value is a list of the same entries.
+        let contains_list = is_repeated(&entry.key) || is_repeated(&entry.value);
+        if contains_list && self.is_cut_off(message, outline) {
+            return self.message(message, None);
         }
 
-        self.message(message, outline)
+        let keys = Arc::new(self.field(&entry.key, outline)?);
+        let values = Arc::new(self.field(&entry.value, outline)?);
+        Ok(Schema::new(Type::Map(keys, values)).named(snake_case(self.name(entry.map_name))))
     }
+}
+
+/// A repeated message that stands for a map: its name ends in `Entry`, and its only fields are
+/// `key` and `value`.
+struct MapEntry<'a> {
+    /// The full name of the message without `Entry`.
+    map_name: &'a str,
+    key: FieldDescriptor,
+    value: FieldDescriptor,
+}
+
+impl<'a> MapEntry<'a> {
+    /// `message` is the type of `field`.
+    fn of(field: &FieldDescriptor, message: &'a MessageDescriptor) -> Option<MapEntry<'a>> {
+        let map_name = message.full_name().strip_suffix("Entry")?;
+        let mut fields = message.fields();
+        if !is_repeated(field) || fields.len() != 2 {
+            return None;
+        }
+
+        let key = fields.next()?;
+        let value = fields.next()?;
+        if key.name() != "key" || value.name() != "value" {
+            return None;
+        }
+
+        Some(MapEntry {
+            map_name,
+            key,
+            value,
+        })
+    }
+}
+
+fn is_repeated(field: &FieldDescriptor) -> bool {
+    field.is_list() || field.is_map()
 }
 
 fn decimal(field: &FieldDescriptor) -> Schema {

@@ -39,6 +39,9 @@ const WRAPPERS: [(&str, &str); 9] = [
     ("BytesValue", "bytes"),
 ];
 
+/// The number of the only field of a wrapper.
+const WRAPPER_VALUE: u32 = 1;
+
 fn is_wrapper(full_name: &str) -> bool {
     full_name
         .strip_prefix("google.protobuf.")

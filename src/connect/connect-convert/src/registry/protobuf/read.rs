@@ -7,8 +7,9 @@ use milena_connect_api::{Config, Data, Error, Field, Result, Schema, Type, Value
 use milena_text::date::Calendar;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, ReflectMessage, Value as Proto};
 
+use super::WRAPPER_VALUE;
 use super::interpret::{Options, interpret, plain_fields, unions};
-use super::recursion::{Outline, endless_types};
+use super::recursion::{Outline, recursive_types};
 use crate::cache::weight;
 use crate::java::Decimal;
 use crate::model::{Budget, Logical, in_field, integer_as, refuse};
@@ -27,8 +28,8 @@ pub struct ProtobufReader {
 /// The schema of the last record of one message type.
 struct Known {
     schema: Arc<Schema>,
-    endless: Arc<BTreeSet<String>>,
-    /// Empty unless there are endless types: all other records of a type have the same schema.
+    recursive: Arc<BTreeSet<String>>,
+    /// Empty unless there are recursive types: all other records of a type have the same schema.
     outline: Outline,
 }
 
@@ -50,11 +51,11 @@ impl ProtobufReader {
     fn schema(&mut self, record: &DynamicMessage) -> Result<Arc<Schema>> {
         let descriptor = record.descriptor();
         let known = self.schemas.get(descriptor.full_name());
-        let endless = match known {
-            Some(known) => known.endless.clone(),
-            None => Arc::new(endless_types(&descriptor)?),
+        let recursive = match known {
+            Some(known) => known.recursive.clone(),
+            None => Arc::new(recursive_types(&descriptor)?),
         };
-        let outline = if endless.is_empty() {
+        let outline = if recursive.is_empty() {
             Outline::default()
         } else {
             Outline::of(record)
@@ -65,7 +66,7 @@ impl ProtobufReader {
             return Ok(known.schema.clone());
         }
 
-        let schema = interpret(&descriptor, self.options, &endless, &outline)?;
+        let schema = interpret(&descriptor, self.options, &recursive, &outline)?;
         let schema = Arc::new(Schema {
             version: self.version,
             ..schema
@@ -76,7 +77,7 @@ impl ProtobufReader {
         }
         let known = Known {
             schema: schema.clone(),
-            endless,
+            recursive,
             outline,
         };
         self.schemas
@@ -115,7 +116,7 @@ fn message(schema: &Schema, message: &DynamicMessage, budget: &mut Budget) -> Re
     let descriptor = message.descriptor();
     let Type::Struct(fields) = &schema.kind else {
         // The message is a wrapper, and stands for its only field.
-        return match descriptor.get_field(1) {
+        return match descriptor.get_field(WRAPPER_VALUE) {
             Some(inner) => field(schema, message, &inner, budget),
             None => Ok(Value::Null),
         };
@@ -126,6 +127,7 @@ fn message(schema: &Schema, message: &DynamicMessage, budget: &mut Budget) -> Re
             .map_err(|error| in_field(&target.name, error))
     };
 
+    // The struct has first one field for each oneof, and then the other fields of the message.
     let mut values = Vec::with_capacity(fields.len());
     let mut targets = fields.iter();
     for (oneof, union) in unions(&descriptor).zip(&mut targets) {
@@ -220,6 +222,8 @@ fn value(schema: &Schema, kind: &Kind, proto: &Proto, budget: &mut Budget) -> Re
     })
 }
 
+/// The value of a message that stands for a logical type. Its fields are read by their numbers,
+/// and a missing one is zero.
 fn logical_value(logical: Logical, message: &DynamicMessage) -> Result<Value> {
     let int32 = |number| {
         message
@@ -227,16 +231,17 @@ fn logical_value(logical: Logical, message: &DynamicMessage) -> Result<Value> {
             .and_then(|value| value.as_i32())
             .unwrap_or(0)
     };
-    let first = message.get_field_by_number(1);
     let part = |number| i64::from(int32(number));
 
     match logical {
         Logical::Decimal(scale) => {
-            let unscaled = first
-                .as_ref()
-                .and_then(|value| value.as_bytes())
-                .filter(|bytes| !bytes.is_empty());
-            let decimal = Decimal::from_bytes(unscaled.map_or(&[0], |bytes| bytes), int32(3))?;
+            let first = message.get_field_by_number(1);
+            let unscaled = match first.as_deref().and_then(Proto::as_bytes) {
+                Some(bytes) if !bytes.is_empty() => &bytes[..],
+                _ => &[0],
+            };
+            let own_scale = int32(3);
+            let decimal = Decimal::from_bytes(unscaled, own_scale)?;
             Ok(Value::Bytes(decimal.rescaled(scale)?.to_bytes()))
         }
         Logical::Date => {
@@ -253,6 +258,7 @@ fn logical_value(logical: Logical, message: &DynamicMessage) -> Result<Value> {
             integer_as(&Type::Int32, millis)
         }
         Logical::Timestamp => {
+            let first = message.get_field_by_number(1);
             let seconds = first.and_then(|value| value.as_i64()).unwrap_or(0);
             let nanos = part(2);
             let millis = seconds.checked_mul(1000);

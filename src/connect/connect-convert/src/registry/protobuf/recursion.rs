@@ -16,22 +16,22 @@ const MAP_VALUE: u32 = 2;
 
 /// The full names of the types in `message` that would never end if they were written out: those
 /// that contain themselves, and those that contain such a type.
-pub fn endless_types(message: &MessageDescriptor) -> Result<BTreeSet<String>> {
-    let mut is_endless = BTreeMap::new();
-    visit(message, &mut is_endless, 0)?;
+pub fn recursive_types(message: &MessageDescriptor) -> Result<BTreeSet<String>> {
+    let mut is_recursive = BTreeMap::new();
+    visit(message, &mut is_recursive, 0)?;
 
-    is_endless.retain(|_, is_endless| *is_endless);
-    Ok(is_endless.into_keys().collect())
+    is_recursive.retain(|_, is_recursive| *is_recursive);
+    Ok(is_recursive.into_keys().collect())
 }
 
-/// Returns whether `message` is endless, and notes that in `known` for each type that it meets.
+/// Returns whether `message` is recursive, and notes that in `known` for each type that it meets.
 fn visit(
     message: &MessageDescriptor,
     known: &mut BTreeMap<String, bool>,
     depth: usize,
 ) -> Result<bool> {
-    if let Some(is_endless) = known.get(message.full_name()) {
-        return Ok(*is_endless);
+    if let Some(is_recursive) = known.get(message.full_name()) {
+        return Ok(*is_recursive);
     }
     if depth > MAX_DEPTH {
         refuse!("the schema is nested deeper than {MAX_DEPTH} levels");
@@ -39,14 +39,14 @@ fn visit(
 
     // A field that leads back here while this type is open has closed a cycle.
     known.insert(message.full_name().to_owned(), true);
-    let mut is_endless = false;
+    let mut is_recursive = false;
     for field in message.fields() {
         if let Kind::Message(inner) = field.kind() {
-            is_endless |= visit(&inner, known, depth + 1)?;
+            is_recursive |= visit(&inner, known, depth + 1)?;
         }
     }
-    known.insert(message.full_name().to_owned(), is_endless);
-    Ok(is_endless)
+    known.insert(message.full_name().to_owned(), is_recursive);
+    Ok(is_recursive)
 }
 
 /// Where a record has messages, as a tree of field numbers. The items of a list or a map share one

@@ -20,7 +20,7 @@ use crate::registry::keys::{IGNORE_DEFAULT, SCRUB};
 
 pub struct ProtobufWriter {
     message: MessageDescriptor,
-    /// The message indexes.
+    /// The message indexes, which tell a reader which message of the file follows.
     prefix: Vec<u8>,
     fills_defaults: bool,
     scrubs: bool,
@@ -301,7 +301,8 @@ impl ProtobufWriter {
     }
 }
 
-/// The fields of the message that stands for a logical type; none for other messages.
+/// The values of the fields, if `message` stands for the logical type. The result is empty for any
+/// other message.
 fn logical_parts(message: &str, logical: Option<Logical>, value: &Value) -> Result<Vec<Value>> {
     let numbers = match (message, logical, value) {
         (DECIMAL, Some(Logical::Decimal(scale)), Value::Bytes(bytes)) => {

@@ -10,8 +10,9 @@ use crate::model::{Budget, optional, refuse};
 
 #[derive(Clone, Copy)]
 pub struct Expansion {
-    /// Otherwise such fields are left out, since their type is unknown.
+    /// Whether a field that is null is kept. Otherwise it is left out, since its type is unknown.
     pub keeps_nulls: bool,
+    /// The same for a field that is an empty array.
     pub keeps_empty_arrays: bool,
 }
 
@@ -105,12 +106,15 @@ impl Expansion {
 
             are_equal = false;
             for field in other.fields() {
-                let position = *positions.entry(field.name.clone()).or_insert(fields.len());
-                match fields.get_mut(position) {
-                    // Bytes stand for null, whose type a later object may tell.
-                    Some(known) if known.schema.kind == Type::Bytes => *known = field.clone(),
-                    Some(_) => {}
-                    None => fields.push(field.clone()),
+                let Some(position) = positions.get(&field.name) else {
+                    positions.insert(field.name.clone(), fields.len());
+                    fields.push(field.clone());
+                    continue;
+                };
+
+                // Bytes stand for null, whose type a later object may tell.
+                if fields[*position].schema.kind == Type::Bytes {
+                    fields[*position] = field.clone();
                 }
             }
         }

@@ -193,13 +193,15 @@ impl Outbox {
         column(row, self.config.get(key).unwrap_or(""))
     }
 
-    fn is(&self, key: &str, value: &str) -> bool {
+    fn is_set_to(&self, key: &str, value: &str) -> bool {
         self.config
             .get(key)
             .is_some_and(|given| given.eq_ignore_ascii_case(value))
     }
 
+    /// Returns whether the record is kept.
     fn apply(&mut self, record: &mut Record) -> Result<bool> {
+        // Other records than change events pass unchanged, except for tombstones.
         let Some(schema) = envelope(&record.value).cloned() else {
             return Ok(record.value.value != Value::Null);
         };
@@ -207,13 +209,14 @@ impl Outbox {
         let event = take(&mut record.value.value);
         let event = (&*schema, &event);
         if matches!(field(event, "op"), Some((_, Value::String(op))) if op == "u") {
-            if self.is("table.op.invalid.behavior", "fatal") {
+            if self.is_set_to("table.op.invalid.behavior", "fatal") {
                 refuse!("a row of the outbox table was updated");
             }
             tracing::warn!("skipped an update of the outbox table of {}", record.topic);
             return Ok(false);
         }
 
+        // The deletion of a row has no `after`, and is dropped.
         let Some((schema, row @ Value::Struct(_))) = field(event, "after") else {
             return Ok(false);
         };
@@ -236,7 +239,7 @@ impl Outbox {
         for addition in &self.additions {
             let value = match column(row, &addition.column) {
                 Ok(value) => value,
-                Err(_) if self.is("table.field.additional.missing", "ignore") => continue,
+                Err(_) if self.is_set_to("table.field.additional.missing", "ignore") => continue,
                 Err(error) => return Err(error),
             };
 

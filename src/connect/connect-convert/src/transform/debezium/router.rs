@@ -63,7 +63,8 @@ pub const TO_LOGICAL_TOPIC_ROUTER: Definition = Definition {
     build: Build::Record(build),
 };
 
-/// The schemas that were derived, each with the topic in its name.
+/// For each old schema, the last topic that it was routed to and the schema that was derived for
+/// that topic.
 #[derive(Default)]
 struct Renamed(SchemaCache<Option<(Arc<str>, Arc<Schema>)>>);
 

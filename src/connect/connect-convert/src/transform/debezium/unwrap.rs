@@ -71,6 +71,7 @@ pub const EXTRACT_NEW_RECORD_STATE: Definition = Definition {
     build: Build::Record(build),
 };
 
+/// What becomes of the event of a deleted row.
 #[derive(Clone, Copy, PartialEq)]
 enum Delete {
     Drop,
@@ -160,7 +161,7 @@ fn follow(event: &Value, path: &[usize]) -> Value {
 struct Row {
     position: usize,
     schema: Arc<Schema>,
-    /// With the added fields.
+    /// The schema with the added fields.
     extended: Arc<Schema>,
 }
 
@@ -169,7 +170,8 @@ struct Plan {
     before: Row,
     after: Row,
     /// The path in the event of each field that is added.
-    fields: Vec<Vec<usize>>,
+    field_paths: Vec<Vec<usize>>,
+    /// Each header that is added, with the path of its value.
     headers: Vec<(Field, Vec<usize>)>,
 }
 
@@ -244,11 +246,14 @@ fn build(config: &Config) -> Built {
 
 impl Unwrap {
     fn plan(&self, event: &Schema) -> Result<Plan> {
-        let (added, fields): (Vec<_>, _) = self
-            .fields
-            .iter()
-            .filter_map(|addition| addition.locate(event))
-            .unzip();
+        let mut added = Vec::new();
+        let mut field_paths = Vec::new();
+        for addition in &self.fields {
+            if let Some((field, path)) = addition.locate(event) {
+                added.push(field);
+                field_paths.push(path);
+            }
+        }
 
         let row = |name| -> Result<Row> {
             let position = position(event, name)?;
@@ -272,20 +277,20 @@ impl Unwrap {
         Ok(Plan {
             before: row("before")?,
             after: row("after")?,
-            fields,
+            field_paths,
             headers,
         })
     }
 
+    /// Returns whether the record is kept.
     fn apply(&self, plan: &Plan, record: &mut Record) -> Result<bool> {
         let mut event = take(&mut record.value.value);
         let is_delete = *field_at(&event, plan.after.position) == Value::Null;
         let row = if is_delete { &plan.before } else { &plan.after };
 
         // A truncation has neither row.
-        if is_delete
-            && (self.delete == Delete::Drop || *field_at(&event, row.position) == Value::Null)
-        {
+        let is_truncation = is_delete && *field_at(&event, plan.before.position) == Value::Null;
+        if is_truncation || (is_delete && self.delete == Delete::Drop) {
             return Ok(false);
         }
 
@@ -312,7 +317,7 @@ impl Unwrap {
         }
 
         let added: Vec<_> = plan
-            .fields
+            .field_paths
             .iter()
             .map(|path| follow(&event, path))
             .collect();
@@ -330,6 +335,7 @@ impl Unwrap {
                     if self.fills_defaults {
                         fill_defaults(&row.schema, &mut values);
                     }
+                    // This is the field `__deleted`.
                     values.push(Value::String(is_delete.to_string()));
                 }
 
@@ -343,6 +349,7 @@ impl Unwrap {
         Ok(true)
     }
 
+    /// Removes the fields that the header `drop_header` lists.
     fn drop_fields(&self, record: &mut Record) -> Result<()> {
         if self.drop_header.is_empty() {
             return Ok(());
