@@ -49,8 +49,11 @@ impl Assignment {
         order.sort_by_cached_key(|(_, member)| {
             std::cmp::Reverse(member.held.intersection(wanted).count())
         });
-        let count = order.len().max(1);
-        let quota = |rank: usize| wanted.len() / count + usize::from(rank < wanted.len() % count);
+        let member_count = order.len().max(1);
+        let quota = |rank: usize| {
+            let takes_remainder = rank < wanted.len() % member_count;
+            wanted.len() / member_count + usize::from(takes_remainder)
+        };
 
         // Each member keeps what it holds, up to its quota.
         let mut free = wanted.clone();
@@ -67,6 +70,7 @@ impl Assignment {
             kept.push(tasks);
         }
 
+        // A task that is held but no longer wanted must be stopped.
         let held: BTreeSet<&TaskId> = members.values().flat_map(|member| &member.held).collect();
         let mut withheld: BTreeSet<TaskId> = held
             .iter()

@@ -15,7 +15,7 @@ use crate::store::Entry;
 use crate::store::configs::{self, Configs};
 
 /// No attempt begins after this time.
-const PATIENCE: Duration = Duration::from_secs(15);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// What to do, in this order.
 #[derive(Default)]
@@ -67,14 +67,17 @@ impl Inner {
         format!("{}-{task}", self.config.group)
     }
 
-    /// Carries out what `decide` returns for the newest configurations. It may be asked several
+    /// Carries out what `decide` returns for the newest configurations. It may be called several
     /// times.
     pub async fn change<T, E: From<Error>>(
         &self,
         decide: impl Fn(&Configs) -> std::result::Result<(Change, T), E>,
     ) -> std::result::Result<T, E> {
-        let deadline = self.runtime.clock.now().after(PATIENCE);
-        let turn = self.runtime.timeout(PATIENCE, self.changing.lock()).await;
+        let deadline = self.runtime.clock.now().after(CHANGE_TIMEOUT);
+        let turn = self
+            .runtime
+            .timeout(CHANGE_TIMEOUT, self.changing.lock())
+            .await;
         let _turn = turn.map_err(|_| unavailable("earlier changes are waiting for the brokers"))?;
 
         loop {
@@ -114,8 +117,8 @@ impl Inner {
         }
     }
 
-    /// `None` without exactly-once support, since the brokers may have no transactions. The last
-    /// change wins then.
+    /// Takes the lock. Without exactly-once support there is none, since the brokers may have no
+    /// transactions. The last change wins then.
     async fn lock(&self) -> Result<Option<TransactionalProducer>> {
         if !self.config.exactly_once {
             return Ok(None);
@@ -129,6 +132,7 @@ impl Inner {
             .map_err(Failure::into_error)
     }
 
+    /// Writes `records`, in a transaction if there is a `lock`, and reads back the configurations.
     async fn commit(
         &self,
         lock: Option<TransactionalProducer>,

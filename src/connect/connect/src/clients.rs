@@ -212,7 +212,10 @@ impl ClientSettings {
             producer.acks = Acks::All;
         }
 
-        producer.idempotent &= producer.acks == Acks::All;
+        if producer.acks != Acks::All {
+            producer.idempotent = false;
+        }
+
         let in_flight_max = if producer.idempotent {
             IDEMPOTENT_IN_FLIGHT_MAX
         } else {

@@ -101,7 +101,8 @@ impl Group {
                         _ => error.to_string(),
                     };
 
-                    if message != last_warning && !code.is_some_and(ErrorCode::is_retriable) {
+                    let is_retriable = code.is_some_and(ErrorCode::is_retriable);
+                    if !is_retriable && message != last_warning {
                         tracing::warn!(
                             "Connect waits for its group {:?}: {message}",
                             &*self.group_id
@@ -193,7 +194,10 @@ impl Group {
             ..Default::default()
         };
         let joined = connection.call(&request).await?;
-        if joined.error_code == 0 || joined.error_code == ErrorCode::MemberIdRequired.code() {
+        // The error MEMBER_ID_REQUIRED brings the id for the next attempt.
+        if joined.error_code == ErrorCode::None.code()
+            || joined.error_code == ErrorCode::MemberIdRequired.code()
+        {
             self.member_id = joined.member_id.clone();
         }
         check("joining", joined.error_code)?;
@@ -240,7 +244,8 @@ impl Group {
         Ok(())
     }
 
-    /// A leader whose configurations are behind joins again when it has read the rest.
+    /// The leader's assignment for `members`. A leader whose configurations are behind joins again
+    /// when it has read the rest.
     fn assign(&self, members: &[JoinGroupResponseMember]) -> Vec<SyncGroupRequestAssignment> {
         let worker = &self.worker;
         let mut parsed: BTreeMap<String, Member> = BTreeMap::new();
@@ -269,7 +274,7 @@ impl Group {
             .collect()
     }
 
-    /// Waits for the next heartbeat, or until a rebalance is due.
+    /// Sends the next heartbeat when its time comes, unless a rebalance is due first.
     async fn heartbeat(&mut self) -> Result<(), ClientError> {
         let worker = self.worker.clone();
         let membership = worker

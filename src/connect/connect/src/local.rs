@@ -79,8 +79,8 @@ pub(crate) struct Reports {
     tasks: BTreeMap<TaskId, Status>,
     /// The tasks whose log does not yet continue that of their last owner.
     new: BTreeSet<TaskId>,
-    /// Topics that a connector uses and the status topic does not list, each with a task that found
-    /// it.
+    /// The pairs of connector and topic that the status topic does not list yet, each with the
+    /// number of a task that uses the topic.
     pub topics: BTreeMap<(String, String), usize>,
     /// Whether the reporter should write at once.
     pub is_urgent: bool,

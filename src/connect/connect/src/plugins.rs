@@ -95,7 +95,8 @@ impl Plugins {
     }
 }
 
-/// By its full name, the part after the last dot, or that part without `Connector`.
+/// Whether `name` is the plugin's full class name, the part after the last dot, or that part
+/// without `Connector`.
 fn is_named(plugin: &Plugin, name: &str) -> bool {
     let simple = plugin.class.rsplit('.').next().unwrap_or_default();
     plugin.class == name || simple == name || simple.strip_suffix("Connector") == Some(name)

@@ -33,7 +33,7 @@ struct Limits {
 struct Confined<'a> {
     sources: &'a dyn ConfigSources,
     rules: PathRules,
-    /// The paths that it was asked for.
+    /// The paths that were read through it.
     paths: RefCell<Vec<String>>,
 }
 
@@ -206,7 +206,7 @@ impl Providers {
 
         secrets.retain(|(value, _)| !value.is_empty());
         // The longest come first, so that a value that contains another is hidden as a whole.
-        secrets.sort_by(|a, b| b.0.len().cmp(&a.0.len()).then(a.cmp(b)));
+        secrets.sort_by(|left, right| right.0.len().cmp(&left.0.len()).then(left.cmp(right)));
         secrets.dedup();
         Resolved {
             config,
@@ -216,8 +216,8 @@ impl Providers {
         }
     }
 
-    /// `None` if `variable` names no provider, as in `${topic}`. Adds the file that has the value
-    /// to `files`.
+    /// The value of `variable`, or `None` if it names no provider, as in `${topic}`. Adds the file
+    /// that has the value to `files`.
     fn value(
         &self,
         variable: &str,
@@ -239,6 +239,8 @@ impl Providers {
             None => &*self.sources,
         };
 
+        // `resolve_providers` works on settings, so the variable is passed as a last one without a
+        // key.
         let mut settings = self.settings.clone();
         settings.push(Setting {
             key: String::new(),

@@ -99,7 +99,7 @@ pub struct StartError(pub(crate) String);
 pub(crate) struct StorageTopic {
     pub name: TopicName,
     pub partitions: i32,
-    /// `None`: that of the brokers' offsets topic.
+    /// With `None`, the topic gets the replication factor of the brokers' offsets topic.
     pub replication_factor: Option<i16>,
     pub configs: Config,
 }
@@ -363,7 +363,7 @@ fn storage(values: &Config, what: &str) -> Result<StorageTopic, Error> {
     })
 }
 
-/// Ignoring this key would drop authentication.
+/// Refuses `rest.extension.classes`, since ignoring this key would drop authentication.
 fn unsupported_extensions(values: &Config) -> Option<Problem> {
     const KEY: &str = "rest.extension.classes";
 
@@ -377,7 +377,8 @@ fn unsupported_extensions(values: &Config) -> Option<Problem> {
     Some(Problem::invalid(KEY, value, reason))
 }
 
-/// Ignoring a key that was meant as the list would leave every path open.
+/// Refuses a key that may be meant as [`ALLOWED_PATHS`], since ignoring it would leave every path
+/// open.
 fn misspelt_allowed_paths(values: &Config) -> Option<Problem> {
     let is_misspelt = |key: &&String| {
         let folded = key.to_ascii_lowercase();

@@ -18,7 +18,8 @@ pub(crate) async fn run(worker: Arc<Inner>) {
     worker.changed.until(|| step(&worker)).await;
 }
 
-/// Returns whether the worker stops.
+/// Stops the tasks that must change or end, and starts those that are missing. Returns whether the
+/// worker stops.
 fn step(worker: &Arc<Inner>) -> bool {
     let membership = worker.membership();
     let (wanted, restarts) = worker.configs.with(|configs| {

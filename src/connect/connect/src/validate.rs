@@ -13,7 +13,7 @@ use crate::secrets::Resolved;
 use crate::settings::{WorkerConfig, is};
 use crate::topic_creation::{TopicCreation, whole_match};
 
-/// Less than clients wait for an answer.
+/// This is less than clients wait for an answer.
 const TRY_TIMEOUT: Duration = Duration::from_secs(20);
 const NAME_BYTES_MAX: usize = 255;
 

@@ -42,7 +42,7 @@ impl Entry {
 #[derive(Debug)]
 pub(crate) struct Decision {
     pub records: Vec<Entry>,
-    /// `None`: 204, no content.
+    /// Without a body, the status is 204.
     pub reply: Option<Bytes>,
 }
 
@@ -74,7 +74,7 @@ pub(crate) fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> std::result::Resul
     serde_json::from_slice(&to_json(&value)).map_err(|error| error.to_string())
 }
 
-/// The parser limits the depth to 128.
+/// The recursion is safe, since the parser limits the depth to 128.
 fn remove_nulls(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(remove_nulls),
@@ -201,6 +201,7 @@ impl Call {
 
     /// Replies with the items that `offset` and `limit` select.
     pub fn page<T: Serialize>(&self, items: impl IntoIterator<Item = T>) -> Result<Decision> {
+        // A number below 1 counts as a missing parameter.
         let positive = |name| match self.target.value(name).unwrap_or("0").parse::<i64>() {
             Ok(number) => Ok(usize::try_from(number).ok().filter(|number| *number > 0)),
             Err(_) => Err(Code::BadRequest.with(format!("The parameter '{name}' is not a number"))),

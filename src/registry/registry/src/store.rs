@@ -119,28 +119,23 @@ impl<C: Core> Store<C> {
     }
 
     async fn answer(&self, call: &Call) -> Result<Decision, ApiError> {
-        let mut health = self.state.lock().await.health;
-        if health == Health::Current {
-            let caught_up = self.runtime.timeout(READ_TIMEOUT, self.catch_up()).await;
-            if !matches!(caught_up, Ok(Ok(()))) {
-                reachable!("registry: a request cannot read the topic to its end");
-                health = Health::Behind;
-                self.state.lock().await.health = health;
-            }
-        }
+        let health = self.try_catch_up().await;
 
+        // Answer from memory if nothing must be written.
         let mut decided = None;
         if health != Health::Loading {
             let state = self.state.lock().await;
             match state.core.decide_if_allowed(call) {
                 Ok(decision) if decision.records.is_empty() => return Ok(decision),
-                decision if health == Health::Current => {
-                    decided = Some((state.position, decision?))
+                Ok(decision) if health == Health::Current => {
+                    decided = Some((state.position, decision))
                 }
+                Err(error) if health == Health::Current => return Err(error),
                 // Serialisers probe paths that are not served, and must not stall on that in an
                 // outage.
                 Err(error) if error.code == Code::NotFound => return Err(error),
-                // Clients take "not found" as final, so old state never refuses a request.
+                // The state may be old, and clients take "not found" as final. So the request is
+                // decided again at the end of the topic.
                 _ => {}
             }
         }
@@ -156,6 +151,24 @@ impl<C: Core> Store<C> {
                 self.topic.name()
             ))),
         }
+    }
+
+    /// Catches up for a request, and returns the health after that. It does not wait for brokers
+    /// that were already unavailable.
+    async fn try_catch_up(&self) -> Health {
+        let health = self.state.lock().await.health;
+        if health != Health::Current {
+            return health;
+        }
+
+        let in_time = self.runtime.timeout(READ_TIMEOUT, self.catch_up()).await;
+        if in_time.is_ok_and(|caught_up| caught_up.is_ok()) {
+            return Health::Current;
+        }
+
+        reachable!("registry: a request cannot read the topic to its end");
+        self.state.lock().await.health = Health::Behind;
+        Health::Behind
     }
 
     /// Decides again until a decision is stored. `decided` was made when the topic ended at that
@@ -178,14 +191,20 @@ impl<C: Core> Store<C> {
                     _ => (state.position, state.core.decide_if_allowed(call)?),
                 }
             };
-            if decision.records.is_empty() || self.append(end, &decision.records, call).await? {
+            if decision.records.is_empty() {
+                return Ok(decision);
+            }
+
+            let is_stored = self.append(end, &decision.records, call).await?;
+            if is_stored {
                 return Ok(decision);
             }
             reachable!("registry: another writer has taken the offset");
         }
     }
 
-    /// Whether `records` are committed at `end`. If not, another writer's are.
+    /// Appends `records`, and returns whether they are committed at `end`. If not, another writer's
+    /// are.
     async fn append(
         &self,
         end: Offset,

@@ -68,13 +68,15 @@ impl DirectorySink {
                 let owner = [&*self.context.connector, &*origin.topic];
                 Output::new(&self.disk, owner, &record.topic, origin.partition)
             });
-            output.check().await?;
+            output.take_over_if_needed().await?;
 
+            // A task appends only to a file that it has created.
             let wider = self.renderer.wider_columns(&output.columns, &value);
-            let is_old = output
+            let is_old_or_foreign = output
                 .created
                 .is_none_or(|created| created.after(self.roll_time) <= now);
-            if wider.is_some() || is_old || output.length() >= self.roll_bytes {
+            let is_full = output.length() >= self.roll_bytes;
+            if wider.is_some() || is_old_or_foreign || is_full {
                 output.roll(extension, now).await?;
                 if let Some(wider) = wider {
                     output.columns = wider;

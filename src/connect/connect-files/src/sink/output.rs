@@ -50,8 +50,9 @@ pub struct Output {
     marker_name: String,
     /// What the marker said when this task last read or wrote it.
     marker: Option<Marker>,
-    /// When this task created the marker's file.
+    /// When this task created the marker's file. `None` if the file is not its own.
     pub created: Option<Instant>,
+    /// The bytes in that file, without `pending`.
     written: u64,
     /// Whether the marker was compared since the last flush, after which the partition may have
     /// moved.
@@ -127,7 +128,7 @@ impl Output {
     }
 
     /// Takes the partition over if another task had it, or if its file was moved away or changed.
-    pub async fn check(&mut self) -> Result<()> {
+    pub async fn take_over_if_needed(&mut self) -> Result<()> {
         if self.is_checked {
             return Ok(());
         }
@@ -146,6 +147,7 @@ impl Output {
                 self.disk.sync(&file).await?;
             }
 
+            // Nothing of this file was ever flushed.
             if stored.length == 0 && length.is_some() {
                 self.disk.remove(&name).await?;
             }
@@ -189,7 +191,8 @@ impl Output {
         self.write_marker(marker).await
     }
 
-    /// Another series may have the same stem, and its older files may have been moved away.
+    /// The highest number among the files with this stem. The marker alone does not tell, since
+    /// another series may have the same stem. Nor do the files, which may have been moved away.
     async fn highest_number(&self) -> Result<u64> {
         let mut highest = 0;
         for entry in self.disk.list("").await? {
@@ -205,8 +208,8 @@ impl Output {
         Ok(highest.into())
     }
 
-    /// Fails if the file is not as this task left it. The task then starts again from the last
-    /// flush.
+    /// Opens the current file. Fails if it is not as this task left it, and the task then starts
+    /// again from the last flush.
     async fn own_file(&self) -> Result<Arc<dyn File>> {
         let name = self
             .marker

@@ -13,7 +13,7 @@ use crate::keys::{self, COLUMNS_MAX, Format};
 /// A value that is known to be writable.
 pub enum Rendered<'a> {
     Line(Vec<u8>),
-    /// Names and cells.
+    /// The cells of a CSV row, each after the name of its column.
     Row(Vec<(Cow<'a, str>, String)>),
 }
 
@@ -148,6 +148,7 @@ impl Renderer {
             return None;
         }
 
+        // If the old columns leave no room for the new ones, they are given up.
         let names = if current.names.len() + added.len() <= COLUMNS_MAX {
             current.names.iter().cloned().chain(added).collect()
         } else {

@@ -23,6 +23,7 @@ pub async fn open(context: Context) -> Result<Box<dyn Sink>> {
 async fn open_at_new_line(disk: &dyn Disk, name: &str) -> io::Result<Arc<dyn File>> {
     let file = disk.open(name, Open::Write).await?;
     let length = file.len().await?;
+    // The read leaves this as it is if the file is empty.
     let mut last = *b"\n";
     file.read_up_to_at(length.saturating_sub(1), &mut last)
         .await?;
@@ -43,7 +44,7 @@ impl Sink for StreamSink {
                 text.push('\n');
             }
 
-            // The length is asked each time, since log rotation may have truncated the file.
+            // The length is read each time, since log rotation may have truncated the file.
             let length = self.file.len().await.map_err(task_error)?;
             self.file
                 .write_at(length, &[text.into()])

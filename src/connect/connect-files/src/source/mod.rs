@@ -60,7 +60,7 @@ struct FileSource {
     files: BTreeMap<String, Tracked>,
     /// The rest of this pass.
     queue: VecDeque<String>,
-    /// Where the turn of the first file in the queue ends.
+    /// The length that the first file in the queue had when its turn began.
     turn_end: Option<u64>,
     next_pass: Instant,
 }
@@ -221,7 +221,8 @@ impl FileSource {
             }
             Err(error) if self.options.skips_bad_lines && ForbiddenPath::of(&error).is_some() => {
                 let tracked = self.files.entry(name.to_owned()).or_default();
-                if !std::mem::replace(&mut tracked.was_forbidden, true) {
+                if !tracked.was_forbidden {
+                    tracked.was_forbidden = true;
                     tracing::warn!("skipped a file: {error}");
                 }
                 return Ok((Batch::default(), false));
@@ -251,7 +252,9 @@ impl FileSource {
 
         let values = match reader.read(&mut tracked.progress).await {
             Err(Error::Data(reason)) if self.options.skips_bad_lines => {
-                if tracked.reported.replace(length) != Some(length) {
+                // A file is reported again only when its length has changed.
+                if tracked.reported != Some(length) {
+                    tracked.reported = Some(length);
                     tracing::warn!("skipped the rest of {reason}");
                 }
                 Vec::new()

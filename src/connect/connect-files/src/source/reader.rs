@@ -24,7 +24,8 @@ const BATCH_FIELDS_MAX: usize = 1 << 20;
 
 pub struct Options {
     pub format: Format,
-    /// As Kafka's connector: always UTF-8, and only the position is stored.
+    /// Whether to behave as Kafka's connector: the text is always UTF-8, and an offset has only the
+    /// position.
     pub is_stream: bool,
     pub encoding: Option<&'static Encoding>,
     pub batch_size: usize,
@@ -118,16 +119,18 @@ impl Reader<'_> {
     /// The next values; `progress` moves past them. `Error::Data` means that the file cannot be
     /// read further.
     pub async fn read(&self, progress: &mut Progress) -> Result<Vec<Data>> {
+        // The fingerprint is made of `head` and `before`. Whatever moves the position below also
+        // keeps `before` at the bytes in front of it.
         let head = self.bytes(0, FINGERPRINT_BYTES).await?;
         let position = progress.position;
         let before_start = position.saturating_sub(FINGERPRINT_BYTES);
         let mut before = self.bytes(before_start, position - before_start).await?;
-        let is_same = progress
+
+        let has_same_fingerprint = progress
             .fingerprint
             .as_ref()
             .is_none_or(|stored| *stored == fingerprint(&head, &before));
-
-        if position > self.length || !is_same {
+        if position > self.length || !has_same_fingerprint {
             tracing::info!(
                 "{} was replaced or truncated, and is read from its start",
                 self.path
@@ -140,7 +143,7 @@ impl Reader<'_> {
             return Ok(Vec::new());
         }
 
-        let (charset, mark) = if self.options.is_stream {
+        let (charset, bom_length) = if self.options.is_stream {
             (Charset::Lossy, 0)
         } else {
             Charset::of(&head, self.options.encoding).map_err(|reason| self.refusal(1, &reason))?
@@ -148,24 +151,28 @@ impl Reader<'_> {
 
         // Skip the byte order mark.
         let mut next = progress.clone();
-        if next.position <= mark as u64 {
+        if next.position <= bom_length as u64 {
             next = Progress {
-                position: mark as u64,
+                position: bom_length as u64,
                 lines: Some(0),
                 ..Progress::default()
             };
-            before = head[..mark].to_vec();
+            before = head[..bom_length].to_vec();
         }
 
         let mut table = None;
         if self.options.format == Format::Csv {
-            let Some(found) = self.table(charset, mark, &mut next, &mut before).await? else {
+            let Some(found) = self
+                .table(charset, bom_length, &mut next, &mut before)
+                .await?
+            else {
                 return Ok(Vec::new());
             };
             table = Some(found);
         }
 
-        let previous = if next.position > mark as u64 {
+        // The bytes of text in front of the position, of which the byte order mark is no part.
+        let previous = if next.position > bom_length as u64 {
             &before[..]
         } else {
             &[]
@@ -186,11 +193,12 @@ impl Reader<'_> {
         Ok(values)
     }
 
-    /// Reads the header, and moves `next` past it. `None` if the file is still too short.
+    /// Reads the header, and moves `next` and `before` past it unless they are there already.
+    /// Returns `None` if the file is still too short.
     async fn table(
         &self,
         charset: Charset,
-        mark: usize,
+        bom_length: usize,
         next: &mut Progress,
         before: &mut Vec<u8>,
     ) -> Result<Option<Table>> {
@@ -202,7 +210,10 @@ impl Reader<'_> {
         loop {
             let bytes = self.bytes(0, size).await?;
             let mut cursor = self.cursor(&bytes, 0, charset);
-            cursor.at = mark.min(bytes.len());
+            cursor.at = bom_length.min(bytes.len());
+
+            // No more bytes will come if the limit is reached, or the whole file is read and
+            // settled.
             let is_all = if size < self.length {
                 size >= limit
             } else {
@@ -215,6 +226,7 @@ impl Reader<'_> {
             };
 
             if let Some(layout) = layout {
+                // Skip the lines above the header.
                 while cursor.at < layout.start && cursor.raw_line().is_ok() {}
                 let line = cursor.lines + 1;
 
@@ -248,7 +260,8 @@ impl Reader<'_> {
         }
     }
 
-    /// The values at `next`, and the bytes that they took.
+    /// The values at `next`, and the bytes that they took. Moves `next` past them. `before` has the
+    /// bytes in front of `next`.
     async fn values(
         &self,
         charset: Charset,
@@ -268,17 +281,21 @@ impl Reader<'_> {
         loop {
             let mut bytes = self.bytes(next.position, size as u64).await?;
             let mut cursor = self.cursor(&bytes, next.position, charset);
+
+            // The previous read may have ended without a line break, or inside one.
             let mut after_break = cursor;
             if !self.options.is_stream && after_break.finish_line(before).is_ok() {
                 cursor = after_break;
             }
 
             let values = self.parse(&mut cursor, table, next)?;
-            if cursor.at == 0 && bytes.len() >= limit {
+            let has_taken_nothing = cursor.at == 0;
+            if has_taken_nothing && bytes.len() >= limit {
                 return Err(self.bad_line(next, &cursor, &self.too_long()));
             }
 
-            if cursor.at > 0 || bytes.len() < size {
+            let is_end_of_file = bytes.len() < size;
+            if !has_taken_nothing || is_end_of_file {
                 next.position += cursor.at as u64;
                 next.lines = next.lines.map(|lines| lines.saturating_add(cursor.lines));
                 bytes.truncate(cursor.at);
@@ -289,7 +306,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Stops before a bad line, so that the lines before it are delivered first.
+    /// The values from `cursor` on, which moves past them. A bad line is an error only if it is the
+    /// first. Otherwise this stops in front of it, so that the lines before it are delivered.
     fn parse(
         &self,
         cursor: &mut Cursor,
@@ -302,6 +320,7 @@ impl Reader<'_> {
         let mut values = Vec::new();
         while values.len() < values_max {
             let mut after = *cursor;
+            // A line that is too long is never skipped.
             let value = match self.value(&mut after, table, from) {
                 Err(Stop::Incomplete) => break,
                 _ if after.at - cursor.at > self.options.line_bytes_max => Err(self.too_long()),
@@ -325,6 +344,8 @@ impl Reader<'_> {
         Ok(values)
     }
 
+    /// The value of the next line or row. `None` for one that holds no record, such as an empty
+    /// row.
     fn value(
         &self,
         cursor: &mut Cursor,

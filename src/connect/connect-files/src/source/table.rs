@@ -34,7 +34,7 @@ pub struct Layout {
 
 /// Why no layout was found.
 pub struct LayoutError {
-    /// From 1.
+    /// The number of the line, from 1.
     pub line: u64,
     pub reason: String,
 }
@@ -62,7 +62,7 @@ impl Row<'_> {
     }
 }
 
-/// Without the empty fields at the end.
+/// The number of fields without the empty ones at the end.
 fn width(fields: &[String]) -> usize {
     fields
         .iter()
@@ -97,8 +97,15 @@ fn sample(mut cursor: Cursor, separator: u8) -> Vec<Row> {
     rows
 }
 
-/// How many rows have the most frequent number of fields above one, and that number.
-fn agreement(rows: &[Row]) -> (usize, usize) {
+/// The most frequent number of fields above one, and how many rows have it. A greater value is a
+/// better sign that the separator is right.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+struct Agreement {
+    rows: usize,
+    fields: usize,
+}
+
+fn agreement(rows: &[Row]) -> Agreement {
     let mut counts = BTreeMap::new();
     for row in rows.iter().filter(|row| row.fields().len() > 1) {
         *counts.entry(row.fields().len()).or_insert(0) += 1;
@@ -106,7 +113,7 @@ fn agreement(rows: &[Row]) -> (usize, usize) {
 
     counts
         .into_iter()
-        .map(|(fields, rows)| (rows, fields))
+        .map(|(fields, rows)| Agreement { rows, fields })
         .max()
         .unwrap_or_default()
 }
@@ -149,7 +156,7 @@ fn is_number(field: &str) -> bool {
 /// The index of the header: the first row that is not a title. A title is narrower than the table,
 /// and is one field, a comment, or above an empty row.
 fn find_header(rows: &[Row]) -> Result<usize, LayoutError> {
-    let (_, usual_fields) = agreement(rows);
+    let usual_fields = agreement(rows).fields;
     let full_width = rows
         .iter()
         .filter(|row| row.fields().len() == usual_fields)
@@ -161,6 +168,7 @@ fn find_header(rows: &[Row]) -> Result<usize, LayoutError> {
         .position(|row| row.width() >= full_width)
         .unwrap_or(0);
 
+    // All rows up to the last empty row above the first full one are titles.
     let after_gap = (1..=first_full)
         .rfind(|index| rows[*index].follows_empty_row)
         .unwrap_or(0);
@@ -170,7 +178,8 @@ fn find_header(rows: &[Row]) -> Result<usize, LayoutError> {
         .unwrap_or(first_full);
     let header = &rows[index];
 
-    // After a title, one number is enough for doubt.
+    // The choice is refused in three doubtful cases. First, the row may be data: all its names are
+    // numbers, or after a title just one.
     let mut names = header.fields().iter().filter(|name| !name.is_empty());
     let is_data = if index > 0 {
         names.any(|name| is_number(name))
@@ -178,11 +187,11 @@ fn find_header(rows: &[Row]) -> Result<usize, LayoutError> {
         names.all(|name| is_number(name))
     };
 
-    // In a table of one column, a few values may contain the separator.
+    // Second, in a table of one column, the row may be the one value that contains the separator.
     let split_rows = rows[index..].iter().filter(|row| row.fields().len() > 1);
     let is_outlier = index > 0 && split_rows.count() <= 1;
 
-    // Merged cells above the names leave gaps.
+    // Third, the row may be merged cells above the real names, which leave gaps.
     let has_gaps = header
         .fields()
         .iter()
@@ -216,7 +225,8 @@ fn separator_hint(line: &str) -> Option<u8> {
     is_hint.then_some(*hinted)
 }
 
-/// `None` if more bytes are needed. `is_all` says that none will come.
+/// Finds the separator and the header. Returns `None` if more bytes are needed. `is_all` says that
+/// none will come.
 pub fn find_layout(
     mut cursor: Cursor,
     options: &Options,
@@ -231,6 +241,7 @@ pub fn find_layout(
         separator = separator.or(Some(hinted));
     }
 
+    // Skip to the configured line of the header.
     while cursor.lines + 1 < options.header_line.unwrap_or(0) {
         if cursor.raw_line().is_err() {
             return Ok(None);
@@ -278,7 +289,7 @@ pub fn find_layout(
 
 pub struct Table {
     schema: Arc<Schema>,
-    /// As it is written; empty if there is none.
+    /// The names as the file has them. Empty if it has no header.
     header: Vec<String>,
 }
 
@@ -335,7 +346,8 @@ impl Table {
         self.schema.fields().len()
     }
 
-    /// `None` for an empty row, and for the header where files were joined.
+    /// The row as a struct. Returns `None` for an empty row, and for a repeated header where files
+    /// were joined.
     pub fn fit(&self, mut fields: Vec<String>) -> Result<Option<Data>, String> {
         let width = width(&fields);
         let columns = self.columns();

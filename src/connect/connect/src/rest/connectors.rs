@@ -67,13 +67,14 @@ async fn accept(
     mut config: Config,
     nulls: &[String],
 ) -> Result<Config, Refusal> {
-    let own = config
+    let configured_name = config
         .0
         .entry("name".to_owned())
         .or_insert_with(|| name.to_owned());
-    if own != name {
+    if configured_name != name {
         let message = format!(
-            "Connector name configuration ({own}) doesn't match connector name in the URL ({name})"
+            "Connector name configuration ({configured_name}) doesn't match connector name in the \
+             URL ({name})"
         );
         return Err(bad_request(message));
     }
@@ -107,7 +108,8 @@ pub(super) async fn with_warnings(worker: &Inner, config: &Config, answer: Answe
     Ok((status, body))
 }
 
-/// Stores `config`, unless the connector has it already.
+/// The change that stores `config`, unless the connector has it already, and the answer. A new
+/// connector starts in the state `initial`.
 fn store(
     worker: &Inner,
     all: &Configs,
@@ -268,6 +270,7 @@ pub(super) async fn restart(worker: &Inner, name: &str, query: &Query) -> Answer
         only_failed,
     };
 
+    // The answer is the current status, with the tasks that will restart marked so.
     let mut plan = status::states(worker, name, &connector);
     let task_states = plan["tasks"].as_array_mut().into_iter().flatten();
     for (task, state) in task_states.enumerate() {

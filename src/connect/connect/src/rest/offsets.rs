@@ -148,7 +148,7 @@ fn check_stopped(configs: &Configs, name: &str) -> Result<(), Refusal> {
     )))
 }
 
-/// `None` removes all offsets.
+/// Stores `offsets` for a stopped connector. With `None`, all its offsets are removed.
 async fn modify(worker: &Inner, name: &str, offsets: Option<Offsets>) -> Result<(), Refusal> {
     worker.configs.synchronize().await?;
     worker

@@ -161,16 +161,16 @@ fn form_keys(plugin: &Plugin, config: &Config) -> Vec<FormKey> {
     keys
 }
 
-/// The value of an unknown key may be a password, so it is left out.
+/// The entry `value` for one key. The value of a key without a definition may be a password, so it
+/// is left out.
 fn value(config: &Config, name: &str, key: Option<&Key>, problems: Vec<Problem>) -> Json {
-    let shown = key.and_then(|key| {
-        let value = config.get(name).or(key.default)?;
-        Some(if key.kind == KeyType::Password {
-            "[hidden]"
-        } else {
-            value
-        })
-    });
+    let mut shown = None;
+    if let Some(key) = key {
+        shown = config.get(name).or(key.default);
+        if shown.is_some() && key.kind == KeyType::Password {
+            shown = Some("[hidden]");
+        }
+    }
 
     let errors: Vec<String> = problems
         .into_iter()

@@ -12,7 +12,8 @@ use serde_json::{Value as Json, json};
 
 use super::{Entry, State};
 
-/// Requests to restart that wait for the supervisor. There are more only while a topic is loaded.
+/// The most requests to restart that wait for the supervisor. There are more only while a topic is
+/// loaded.
 const RESTARTS_MAX: usize = 10_000;
 
 /// The state that a user has asked for.
@@ -26,7 +27,7 @@ pub(crate) enum Target {
 
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Connector {
-    /// With the variables of config providers, not their values.
+    /// It has the variables of config providers, not their values.
     pub config: Config,
     /// The offset of its record.
     pub version: i64,
@@ -37,7 +38,7 @@ pub(crate) struct Connector {
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Restart {
     pub connector: String,
-    /// `None`: all.
+    /// With `None`, all tasks restart.
     pub task: Option<usize>,
     pub only_failed: bool,
 }
@@ -57,7 +58,8 @@ pub(crate) struct Configs {
     pub connectors: BTreeMap<String, Connector>,
     /// Targets that precede their connector, as after compaction.
     early_targets: BTreeMap<String, Target>,
-    /// It outlives its connector, whose tasks may still run when another one gets the name.
+    /// The last fencing of each connector. It outlives its connector, whose tasks may still run
+    /// when another one gets the name.
     pub fencing: BTreeMap<String, Fencing>,
     pub restarts: Vec<Restart>,
 }
@@ -75,6 +77,7 @@ impl State for Configs {
         };
 
         if let Some(name) = key.strip_prefix("connector-") {
+            // A new configuration keeps the target of its connector. A tombstone removes both.
             let old_target = self.connectors.remove(name).map(|old| old.target);
             let early_target = self.early_targets.remove(name);
             let target = old_target.or(early_target).unwrap_or_default();
@@ -150,6 +153,7 @@ pub(crate) fn no_tasks(name: &str) -> Entry {
 }
 
 pub(crate) fn target(name: &str, target: Target) -> Entry {
+    // The older field has no `STOPPED`.
     let (state, v2) = match target {
         Target::Started => ("STARTED", "STARTED"),
         Target::Paused => ("PAUSED", "PAUSED"),

@@ -11,12 +11,13 @@ use super::{Entry, State};
 
 #[derive(Default)]
 pub(crate) struct SourceOffsets {
-    /// By connector, and by partition with sorted fields.
+    /// The offsets by connector, and by the JSON text of the partition with sorted fields.
     connectors: BTreeMap<String, BTreeMap<String, Stored>>,
 }
 
 struct Stored {
-    /// As it was written. Java orders the fields differently, and other bytes would be another key.
+    /// The key as it was written. Java orders the fields differently, and other bytes would be
+    /// another key.
     key: Bytes,
     position: SourceOffset,
 }

@@ -138,7 +138,8 @@ pub(crate) fn task(id: &TaskId, status: Option<&Status>, generation: i32) -> Ent
     )
 }
 
-/// `used`: the task that found the topic and the time; `None` removes the topic.
+/// The record that says that `connector` uses `topic`. `used` has the task that found the topic and
+/// the time. With `None`, the record removes the topic.
 pub(crate) fn topic(connector: &str, topic: &str, used: Option<(usize, i64)>) -> Entry {
     let value = used.map(|(task, time)| {
         json!({

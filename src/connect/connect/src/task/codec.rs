@@ -38,6 +38,13 @@ pub(super) struct Encoded {
     pub headers: Vec<milena_client::Header>,
 }
 
+/// The parts of a record that have a converter of their own.
+#[derive(Clone, Copy)]
+enum Part {
+    Key,
+    Value,
+}
+
 pub(super) struct Codec<'t> {
     task: &'t Task,
     key: Converter,
@@ -46,7 +53,7 @@ pub(super) struct Codec<'t> {
     /// The last headers with their bytes. Many sources give all records the same ones.
     last_headers: (Headers, Vec<milena_client::Header>),
     transforms: Transforms,
-    /// `errors.retry.timeout`; `None`: without limit.
+    /// `errors.retry.timeout`. With `None` there is no limit.
     retry_timeout: Option<Duration>,
     /// `errors.tolerance=all`.
     tolerates: bool,
@@ -125,9 +132,11 @@ impl<'t> Codec<'t> {
         }
 
         let headers = self.last_headers.1.clone();
-        let key = self.encode_part(true, &record.topic, &record.key).await?;
+        let key = self
+            .encode_part(Part::Key, &record.topic, &record.key)
+            .await?;
         let value = self
-            .encode_part(false, &record.topic, &record.value)
+            .encode_part(Part::Value, &record.topic, &record.value)
             .await?;
         Ok(Encoded {
             key,
@@ -153,52 +162,43 @@ impl<'t> Codec<'t> {
             topic: origin.topic.clone(),
             partition: Some(origin.partition),
             timestamp: Some(raw.timestamp.get()).filter(|timestamp| *timestamp >= 0),
-            key: self.decode_part(true, &origin.topic, &raw.key).await?,
-            value: self.decode_part(false, &origin.topic, &raw.value).await?,
+            key: self.decode_part(Part::Key, &origin.topic, &raw.key).await?,
+            value: self
+                .decode_part(Part::Value, &origin.topic, &raw.value)
+                .await?,
             headers: headers.into(),
         })
     }
 
-    fn converter(&mut self, is_key: bool) -> &mut Converter {
-        if is_key {
-            &mut self.key
-        } else {
-            &mut self.value
+    fn converter(&mut self, part: Part) -> &mut Converter {
+        match part {
+            Part::Key => &mut self.key,
+            Part::Value => &mut self.value,
         }
     }
 
-    async fn encode_part(&mut self, is_key: bool, topic: &str, data: &Data) -> Step<Option<Bytes>> {
+    async fn encode_part(&mut self, part: Part, topic: &str, data: &Data) -> Step<Option<Bytes>> {
         let mut attempts = Attempts::default();
         loop {
-            match self.converter(is_key).encode(topic, data).await {
+            match self.converter(part).encode(topic, data).await {
                 Ok(bytes) => return Ok(bytes),
-                Err(error) => self.wait_after(is_key, error, &mut attempts).await?,
+                Err(error) => self.wait_after(part, error, &mut attempts).await?,
             }
         }
     }
 
-    async fn decode_part(
-        &mut self,
-        is_key: bool,
-        topic: &str,
-        bytes: &Option<Bytes>,
-    ) -> Step<Data> {
+    async fn decode_part(&mut self, part: Part, topic: &str, bytes: &Option<Bytes>) -> Step<Data> {
         let mut attempts = Attempts::default();
         loop {
-            match self.converter(is_key).decode(topic, bytes.clone()).await {
+            match self.converter(part).decode(topic, bytes.clone()).await {
                 Ok(data) => return Ok(data),
-                Err(error) => self.wait_after(is_key, error, &mut attempts).await?,
+                Err(error) => self.wait_after(part, error, &mut attempts).await?,
             }
         }
     }
 
-    /// Waits for the next attempt of a converter, if there is one.
-    async fn wait_after(
-        &mut self,
-        is_key: bool,
-        error: Error,
-        attempts: &mut Attempts,
-    ) -> Step<()> {
+    /// Waits for the next attempt of a converter after `error`. Fails if there will be none.
+    async fn wait_after(&mut self, part: Part, error: Error, attempts: &mut Attempts) -> Step<()> {
         let runtime = self.task.runtime();
         let now = runtime.clock.now();
         let first_failure = *attempts.first.get_or_insert(runtime.clock.now());
@@ -206,12 +206,11 @@ impl<'t> Codec<'t> {
 
         let has_timed_out = self.retry_timeout.is_some_and(|timeout| waited >= timeout);
         if !matches!(error, Error::Retriable(_)) || has_timed_out {
-            let stage = if is_key {
-                "KEY_CONVERTER"
-            } else {
-                "VALUE_CONVERTER"
+            let stage = match part {
+                Part::Key => "KEY_CONVERTER",
+                Part::Value => "VALUE_CONVERTER",
             };
-            return Err(Rejection::new(stage, self.converter(is_key).class(), error));
+            return Err(Rejection::new(stage, self.converter(part).class(), error));
         }
 
         attempts.count = attempts.count.saturating_add(1);

@@ -171,7 +171,7 @@ pub(super) struct Writer<'t> {
     pub stores: Vec<Arc<Store<SourceOffsets>>>,
     /// The least time that a transaction stays open.
     pub interval: Duration,
-    /// Gets the offsets after each commit.
+    /// The offsets that are committed, until the reading half passes them to the source.
     pub committed: Shared<Offsets>,
 }
 
@@ -199,6 +199,7 @@ impl Writer<'_> {
             };
             let deadline = earliest_commit.max(runtime.clock.now().after(self.interval));
 
+            // Send what the queue has until the deadline, all in this commit.
             let mut next = Some(first);
             let mut offsets = Offsets::new();
             while let Some(batch) = next {
@@ -224,6 +225,7 @@ impl Writer<'_> {
                 };
             }
 
+            // Commit, with the last offset of each partition for each offsets topic.
             let offsets = latest(offsets);
             let mut records = Vec::new();
             for store in &self.stores {

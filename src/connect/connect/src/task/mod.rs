@@ -77,7 +77,7 @@ impl Task {
     async fn keep_open(&self) {
         if self.connector.target == Target::Paused {
             self.log("paused");
-            return self.set(Phase::Paused, None);
+            return self.set_state(Phase::Paused, None);
         }
 
         // All tasks of a connector have the same keys.
@@ -98,12 +98,13 @@ impl Task {
                 Err(Error::Retriable(reason)) => reason,
                 Err(error) => {
                     self.warn(&format!("failed: {error}"));
-                    return self.set(Phase::Failed, Some(&error.to_string()));
+                    return self.set_state(Phase::Failed, Some(&error.to_string()));
                 }
             };
 
             let was_stable = self.runtime().clock.now().since(started) > STABLE;
-            if self.has_progressed.with_now(std::mem::take) || was_stable {
+            let has_progressed = self.has_progressed.with_now(std::mem::take);
+            if has_progressed || was_stable {
                 failures = 0;
             }
 
@@ -115,7 +116,7 @@ impl Task {
                 delay.as_millis()
             );
             self.warn(&message);
-            self.set(Phase::Restarting, Some(&message));
+            self.set_state(Phase::Restarting, Some(&message));
 
             let slept = self.stop.unless(self.runtime().sleep(delay)).await;
             if slept.is_none() {
@@ -124,8 +125,8 @@ impl Task {
         }
     }
 
-    /// Doubles with each failure up to `errors.retry.delay.max.ms`, less up to a quarter, so that
-    /// tasks spread.
+    /// The delay before the next attempt. It doubles with each failure up to
+    /// `errors.retry.delay.max.ms`. Up to a quarter is taken off at random, so that tasks spread.
     fn delay(&self, failures: u32) -> Duration {
         always!(failures > 0);
 
@@ -205,7 +206,7 @@ impl Task {
         shorten(self.secrets.with_now(|secrets| secrets.hide(text)))
     }
 
-    fn set(&self, state: Phase, trace: Option<&str>) {
+    fn set_state(&self, state: Phase, trace: Option<&str>) {
         let trace = trace.map(|trace| self.presentable(trace));
         self.worker
             .update(|local| local.reports.set(&self.id, state, trace));
@@ -213,7 +214,7 @@ impl Task {
 
     fn started(&self, how: &str) {
         self.log(&format!("started, {how}"));
-        self.set(Phase::Running, None);
+        self.set_state(Phase::Running, None);
     }
 
     fn progressed(&self) {
@@ -228,7 +229,7 @@ impl Task {
             .with_now(|local| local.reports.log(&self.id, time, message));
     }
 
-    /// Also writes to the log of the process.
+    /// Writes `message` to the log of the task, and to that of the process.
     fn warn(&self, message: &str) {
         tracing::warn!(
             "task {}: {}",

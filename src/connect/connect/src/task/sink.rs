@@ -125,6 +125,7 @@ impl<'t> Running<'t> {
                 }
             };
 
+            // The consumer has been idle if there is no event.
             let event = select! {
                 () = task.stop.requested() => return Ok(()),
                 error = undecided.failure() => return Err(error),
@@ -212,7 +213,8 @@ impl<'t> Running<'t> {
         self.hand_over(records, sources, &owned).await
     }
 
-    /// `sources` are the same records as they were read.
+    /// Passes `records` to the sink. If it refuses one, that one is found and rejected, and the
+    /// others are passed again. `sources` are the same records as they were read.
     async fn hand_over(
         &mut self,
         records: Vec<SinkRecord>,
@@ -230,6 +232,7 @@ impl<'t> Running<'t> {
             .chunks(PART_RECORDS)
             .zip(sources.chunks(PART_RECORDS))
         {
+            // A part that is the whole batch has just been refused.
             if part.len() < records.len() && self.offer(part, owned).await? {
                 continue;
             }
@@ -247,7 +250,8 @@ impl<'t> Running<'t> {
         Ok(())
     }
 
-    /// Returns false if the sink has refused one of the records, and so taken none.
+    /// Passes `records` in one call. Returns false if the sink has refused one of them, and so
+    /// taken none.
     async fn offer(&mut self, records: &[SinkRecord], owned: &OwnedPartition) -> Result<bool> {
         match self.sink.put_owned(records, owned).await {
             Ok(()) => Ok(true),

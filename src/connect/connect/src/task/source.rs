@@ -31,9 +31,9 @@ use crate::store::ensure_topic;
 use crate::store::offsets::latest;
 use crate::topic_creation::TopicCreation;
 
-/// The converted batches that wait for the next transaction. One counts as at most half of the
-/// bytes.
+/// The most converted batches that wait for the next transaction.
 const QUEUED_BATCHES_MAX: usize = 128;
+/// The most bytes of these batches. One batch counts as at most half of this.
 const QUEUED_BYTES_MAX: usize = 4 << 20;
 const KNOWN_TOPICS_MAX: usize = 10_000;
 
@@ -65,7 +65,11 @@ pub(super) async fn run(
 
     // What was converted before is still committed.
     let written = writing.await;
-    read.unwrap_or(written)
+    match read {
+        Some(failure) => failure,
+        // The task was asked to stop.
+        None => written,
+    }
 }
 
 async fn prepare<'t>(
@@ -149,6 +153,7 @@ async fn take_over(
         Some(newest) if newest.version == version && newest.target == Target::Started => Ok(()),
         _ => Err(unavailable("the connector has changed")),
     };
+    // Whether the tasks of earlier configurations were fenced after this one was stored.
     let is_fenced = |configs: &Configs| {
         configs
             .fencing
@@ -198,7 +203,7 @@ struct Reader<'t> {
     record_bytes_max: usize,
     /// Whether the message about a skipped record shows its key and value.
     shows_records: bool,
-    /// The committed offsets that the source has not been told about.
+    /// The committed offsets that the source does not know of yet.
     committed: Shared<Offsets>,
 }
 
