@@ -125,7 +125,7 @@ impl<'t> Running<'t> {
                 }
             };
 
-            // The consumer has been idle if there is no event.
+            // Without an event, the consumer has been idle.
             let event = select! {
                 () = task.stop.requested() => return Ok(()),
                 error = undecided.failure() => return Err(error),
