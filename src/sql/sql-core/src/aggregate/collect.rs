@@ -32,6 +32,7 @@ pub(crate) enum Collect {
     },
 }
 
+/// The first field of a struct, or else the value itself.
 fn sort_key(value: &Value) -> &Value {
     fields(value).first().unwrap_or(value)
 }
@@ -148,7 +149,8 @@ impl Collect {
         }
     }
 
-    /// The entries in their order, each with its count.
+    /// The entries in their order, each with its count. For a set, that number is the entry's
+    /// place, which `insert` ignores.
     fn entries(self, state: &Value) -> Vec<(&Value, i64)> {
         match fields(state) {
             [_, Value::Array(entries)] => entries.iter().map(|entry| (entry, 1)).collect(),
@@ -156,7 +158,7 @@ impl Collect {
                 let mut entries = Vec::from_iter(
                     entries
                         .iter()
-                        .map(|(entry, n)| (entry, n.as_i64().unwrap_or(0))),
+                        .map(|(entry, number)| (entry, number.as_i64().unwrap_or(0))),
                 );
                 if matches!(self, Self::Set) {
                     entries.sort_by_key(|(_, place)| *place);

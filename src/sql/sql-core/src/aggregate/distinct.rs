@@ -33,10 +33,7 @@ pub(super) fn add(state: &mut Value, value: &Value) {
 
 fn add_hash(state: &mut Value, hash: u64) {
     let Value::Map(hashes) = state else {
-        // The first bits choose the register. The rank is the position of the first 1 in the rest.
-        let index = (hash >> (64 - INDEX_BITS)) as usize;
-        let rest = hash << INDEX_BITS | 1 << (INDEX_BITS - 1);
-        return raise(state, index, rest.leading_zeros() as u8 + 1);
+        return add_to_registers(state, hash);
     };
 
     Arc::make_mut(hashes).insert(Value::BigInt(hash as i64), Value::Null);
@@ -46,6 +43,15 @@ fn add_hash(state: &mut Value, hash: u64) {
     }
 }
 
+fn add_to_registers(state: &mut Value, hash: u64) {
+    // The first bits choose the register. The rank is the position of the first 1 in the rest; an
+    // appended 1 limits it.
+    let index = (hash >> (64 - INDEX_BITS)) as usize;
+    let rest = hash << INDEX_BITS | 1 << (INDEX_BITS - 1);
+    raise(state, index, rest.leading_zeros() as u8 + 1);
+}
+
+/// Sets a register to `rank`, unless it is higher already.
 fn raise(state: &mut Value, index: usize, rank: u8) {
     if let Value::Bytes(registers) = state
         && registers

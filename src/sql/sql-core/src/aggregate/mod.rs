@@ -136,6 +136,7 @@ impl Aggregate {
             Fold::Count => *state = Value::BigInt(state.as_i64().unwrap_or(0).wrapping_add(weight)),
             Fold::CountDistinct => distinct::add(state, value),
             Fold::Sum => *state = self.sum(state, value, weight)?,
+            // NULL sorts last, so the first value is less than the initial state.
             Fold::Min if order_of(&self.ty)(value, state).is_lt() => *state = value.clone(),
             Fold::Max if state.is_null() || order_of(&self.ty)(value, state).is_gt() => {
                 *state = value.clone()
@@ -145,6 +146,7 @@ impl Aggregate {
                 add_to_average(state, value.as_f64().unwrap_or(0.0) * weight as f64, weight)
             }
             Fold::Variance | Fold::Deviation | Fold::Correlation => {
+                // A variance has one argument, which stands for both sides of the pair.
                 let (x, y) = if let [x, y] = fields(value) {
                     (x, y)
                 } else {
@@ -162,6 +164,7 @@ impl Aggregate {
         Ok(())
     }
 
+    /// Adds or subtracts, by the sign of `weight`, a number or all numbers of an array.
     fn sum(&self, sum: &Value, value: &Value, weight: i64) -> Result<Value, EvalError> {
         let op = if weight > 0 {
             Arithmetic::Add
@@ -173,9 +176,9 @@ impl Aggregate {
 
         match (&self.ty, value) {
             (_, Value::Null) => Ok(sum.clone()),
-            (_, Value::Array(all)) => all
+            (_, Value::Array(elements)) => elements
                 .iter()
-                .try_fold(sum.clone(), |sum, each| self.sum(&sum, each, weight)),
+                .try_fold(sum.clone(), |sum, element| self.sum(&sum, element, weight)),
             (SqlType::Int, _) => Ok(Value::Int(integers()? as i32)),
             (SqlType::BigInt, _) => integers().map(Value::BigInt),
             (SqlType::Decimal { precision, scale }, _) => {

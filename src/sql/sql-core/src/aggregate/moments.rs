@@ -79,8 +79,8 @@ impl Moments {
         }
     }
 
-    /// Of a sample; 0 for fewer than two values. Taking values out can leave a rounding error below
-    /// zero.
+    /// The variance of a sample; 0 for fewer than two values. Taking values out can leave a
+    /// rounding error below zero, which counts as 0 too.
     pub fn variance(self) -> f64 {
         if self.count < 2.0 || self.xx < 0.0 {
             0.0

@@ -51,6 +51,7 @@ fn with(properties: &[Property]) -> impl Display {
     enclosed(" WITH (", properties, ")")
 }
 
+/// Prints a duration in the largest unit that divides it.
 fn duration(millis: i64) -> String {
     let unit = TimeUnit::ALL
         .into_iter()
@@ -383,8 +384,8 @@ fn query_id(id: Option<&Name>) -> String {
 /// Without the `;`. The settings of a connector are included, and may hold secrets.
 impl Display for Statement {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let if_there = |on: &bool| when(*on, "IF EXISTS ");
-        let if_new = |on: &bool| when(*on, "IF NOT EXISTS ");
+        let if_exists_clause = |is_set: &bool| when(*is_set, "IF EXISTS ");
+        let if_not_exists_clause = |is_set: &bool| when(*is_set, "IF NOT EXISTS ");
         let absent = |exists: &bool| when(!exists, "NOT EXISTS ");
         let quote = quote_string;
 
@@ -409,7 +410,7 @@ impl Display for Statement {
                 write!(
                     f,
                     "DROP {kind} {}{name}{}",
-                    if_there(if_exists),
+                    if_exists_clause(if_exists),
                     when(*delete_topic, " DELETE TOPIC")
                 )
             }
@@ -433,22 +434,23 @@ impl Display for Statement {
                 write!(
                     f,
                     "CREATE {kind} CONNECTOR {}{name}{}",
-                    if_new(if_not_exists),
+                    if_not_exists_clause(if_not_exists),
                     with(properties)
                 )
             }
             Self::DropConnector { name, if_exists } => {
-                write!(f, "DROP CONNECTOR {}{name}", if_there(if_exists))
+                write!(f, "DROP CONNECTOR {}{name}", if_exists_clause(if_exists))
             }
             Self::CreateType {
                 name,
                 ty,
-                if_not_exists: on,
+                if_not_exists,
             } => {
-                write!(f, "CREATE TYPE {}{name} AS {ty:#}", if_new(on))
+                let condition = if_not_exists_clause(if_not_exists);
+                write!(f, "CREATE TYPE {condition}{name} AS {ty:#}")
             }
             Self::DropType { name, if_exists } => {
-                write!(f, "DROP TYPE {}{name}", if_there(if_exists))
+                write!(f, "DROP TYPE {}{name}", if_exists_clause(if_exists))
             }
             Self::Show(show) => write!(f, "SHOW {show}"),
             Self::Describe { name, extended } => {

@@ -4,7 +4,7 @@ use super::signature::{Match, choose};
 use super::{Binder, Result, Typed, common_type};
 use crate::aggregate::Fold;
 use crate::ast::{Expr, ExprKind};
-use crate::eval::{Invocation, Node, kernel};
+use crate::eval::{Invocation, Node, Nulls, kernel};
 use crate::function::Body;
 use crate::function::call::Call;
 use crate::{FunctionInfo, FunctionKind, Position, SqlError, SqlType, function, functions};
@@ -35,6 +35,7 @@ pub fn check_function_names(expr: &Expr) -> Result<()> {
     let is_unknown =
         |part: &Expr| matches!(&part.kind, ExprKind::Call { name, .. } if function(name).is_none());
     match expr.find(&is_unknown).first() {
+        // `resolve` fails on the name, whatever kind is asked for.
         Some(call) => resolve(call, FunctionKind::Aggregate).map(drop),
         None => Ok(()),
     }
@@ -122,7 +123,11 @@ fn with_time_literals(info: &FunctionInfo, arguments: &[Typed]) -> Option<Match>
     Some(found)
 }
 
+/// The pattern of a parameter that takes any type of number.
+const NUMBER_PATTERN: &str = "N";
+
 impl Binder<'_> {
+    /// Binds the arguments, chooses the signature that fits them, and converts them to its types.
     fn arguments(&mut self, info: &FunctionInfo, exprs: &[Expr], at: Position) -> Result<Call> {
         let bound = self.all(exprs)?;
         let types = Vec::from_iter(bound.iter().map(|argument| &argument.ty));
@@ -135,7 +140,7 @@ impl Binder<'_> {
 
         // As a DOUBLE, a number without a schema would lose digits before the point.
         if matches!(info.name, "ROUND" | "TRUNC") && bound[0].ty == SqlType::Any {
-            found.parameters[0] = ("N", SqlType::Any);
+            found.parameters[0] = (NUMBER_PATTERN, SqlType::Any);
             found.result = SqlType::Any;
         }
 
@@ -147,7 +152,7 @@ impl Binder<'_> {
             if matches!(expr.kind, ExprKind::Call { .. }) {
                 argument = argument.or_null();
             }
-            if pattern == "N" {
+            if pattern == NUMBER_PATTERN {
                 argument = self.number(argument);
             }
             arguments.push(self.coerce(argument, &ty)?);
@@ -168,11 +173,11 @@ impl Binder<'_> {
         }
 
         let mut call = self.arguments(info, exprs, expr.at)?;
-        let (kernel, is_strict) = match info.body {
-            Body::Strict(body) | Body::Table(body) => (kernel(body), true),
-            Body::Nullable(body) => (kernel(body), false),
-            Body::Prepare(prepare) => (prepare(&mut call)?, true),
-            Body::PrepareNullable(prepare) => (prepare(&mut call)?, false),
+        let (kernel, nulls) = match info.body {
+            Body::Strict(body) | Body::Table(body) => (kernel(body), Nulls::Propagate),
+            Body::Nullable(body) => (kernel(body), Nulls::Accept),
+            Body::Prepare(prepare) => (prepare(&mut call)?, Nulls::Propagate),
+            Body::PrepareNullable(prepare) => (prepare(&mut call)?, Nulls::Accept),
             Body::Volatile(body) => {
                 let arguments = call
                     .arguments
@@ -185,7 +190,7 @@ impl Binder<'_> {
                 let node = Node::Call {
                     kernel: kernel(body),
                     arguments,
-                    is_strict: true,
+                    nulls: Nulls::Propagate,
                 };
                 return Ok(Typed::new(node, call.result, call.at));
             }
@@ -193,7 +198,7 @@ impl Binder<'_> {
                 return Err(mismatch(info, "these arguments", call.at));
             }
         };
-        Ok(self.apply(kernel, call.arguments, is_strict, call.result, call.at))
+        Ok(self.apply(kernel, call.arguments, nulls, call.result, call.at))
     }
 
     /// How an aggregate folds, its input, and the type of its result. Several arguments form one
@@ -207,10 +212,12 @@ impl Binder<'_> {
         let mut call = self.arguments(info, exprs, expr.at)?;
         let fold = prepare(&mut call)?;
 
+        let takes_one_number = info.signatures[0].starts_with("(N)");
         let input = match call.arguments.len() {
+            // `COUNT(*)` counts a value that is never NULL.
             0 => Typed::literal(true.into(), call.at),
             // A value that is no number is left out of a sum. The caller must hear of that.
-            1 if info.signatures[0].starts_with("(N)") && *call.ty(0) == SqlType::Any => {
+            1 if takes_one_number && *call.ty(0) == SqlType::Any => {
                 call.arguments.remove(0).failing()
             }
             1 => call.arguments.remove(0),
@@ -219,6 +226,7 @@ impl Binder<'_> {
         Ok((fold, input, call.result))
     }
 
+    /// Binds the body of a lambda whose parameters have these types.
     fn lambda(&mut self, lambda: &Expr, types: &[&SqlType]) -> Result<Typed> {
         let (parameters, body) = match &lambda.kind {
             ExprKind::Lambda { parameters, body } if parameters.len() == types.len() => {
@@ -241,10 +249,11 @@ impl Binder<'_> {
         body
     }
 
+    /// Binds a call of `FILTER`, `REDUCE` or `TRANSFORM`.
     fn invocation(
         &mut self,
         info: &FunctionInfo,
-        which: Invocation,
+        invocation: Invocation,
         exprs: &[Expr],
         at: Position,
     ) -> Result<Typed> {
@@ -256,7 +265,11 @@ impl Binder<'_> {
         let mut collection = self.bind(collection)?.or_null();
         if collection.ty == SqlType::Any {
             // Without a schema, only the lambda tells a map from an array: it also takes a key.
-            let array_parameters = if which == Invocation::Reduce { 2 } else { 1 };
+            let array_parameters = if invocation == Invocation::Reduce {
+                2
+            } else {
+                1
+            };
             let is_map = match &last.kind {
                 ExprKind::Lambda { parameters, .. } => parameters.len() > array_parameters,
                 _ => false,
@@ -276,26 +289,27 @@ impl Binder<'_> {
             _ => return Err(wrong()),
         };
 
-        let (parts, ty) = match (which, rest, types.len()) {
-            (Invocation::Filter, [], _) => {
+        let is_map = matches!(collection_type, SqlType::Map(..));
+        let (parts, ty) = match (invocation, rest) {
+            (Invocation::Filter, []) => {
                 let body = self.lambda(last, &types)?;
                 (
                     vec![self.check(body, &SqlType::Boolean)?],
                     collection_type.clone(),
                 )
             }
-            (Invocation::Transform, [], 1) => {
+            (Invocation::Transform, []) if !is_map => {
                 let body = self.lambda(last, &types)?;
                 let ty = SqlType::array(body.ty.clone());
                 (vec![body], ty)
             }
-            (Invocation::Transform, [first], 2) => {
-                let key = self.lambda(first, &types)?;
+            (Invocation::Transform, [key_lambda]) if is_map => {
+                let key = self.lambda(key_lambda, &types)?;
                 let value = self.lambda(last, &types)?;
                 let ty = SqlType::map(key.ty.clone(), value.ty.clone());
                 (vec![key, value], ty)
             }
-            (Invocation::Reduce, [first], _) => self.reduction(first, last, &types)?,
+            (Invocation::Reduce, [first_state]) => self.reduction(first_state, last, &types)?,
             _ => return Err(wrong()),
         };
 
@@ -303,7 +317,7 @@ impl Binder<'_> {
             .chain(parts)
             .map(|part| part.node)
             .collect();
-        Ok(Typed::new(Node::Invoke(which, parts), ty, at))
+        Ok(Typed::new(Node::Invoke(invocation, parts), ty, at))
     }
 
     /// The first state and the body of `REDUCE`, and the type of the state.
@@ -319,7 +333,8 @@ impl Binder<'_> {
         }
 
         let ty = first.ty.clone();
-        let body = self.lambda(lambda, &[&[&ty], types].concat())?;
+        let parameter_types = [&[&ty], types].concat();
+        let body = self.lambda(lambda, &parameter_types)?;
 
         // A sum of decimals has one more digit than its state; each value must still fit.
         let is_decimal = |ty: &SqlType| matches!(ty, SqlType::Decimal { .. });

@@ -35,16 +35,6 @@ pub(super) fn common_with_literal(
 ) -> Option<SqlType> {
     use SqlType::{Any, Array, BigInt, Double, Int, Map, Null, String, Struct};
 
-    let with_all = |left: &SqlType, right: &SqlType, parts: Vec<&Value>| {
-        if parts.is_empty() {
-            common_type(left, right)
-        } else {
-            parts.into_iter().try_fold(left.clone(), |left, part| {
-                common_with_literal(&left, right, Some(part))
-            })
-        }
-    };
-
     Some(match (left, right, literal) {
         _ if left == right => left.clone(),
         (Any, ..) | (_, Any, _) => Any,
@@ -58,7 +48,11 @@ pub(super) fn common_with_literal(
         }
         (Array(left), Array(right), _) => {
             let elements = literal.and_then(Value::as_array).unwrap_or_default();
-            SqlType::array(with_all(left, right, elements.iter().collect())?)
+            SqlType::array(common_with_literals(
+                left,
+                right,
+                elements.iter().collect(),
+            )?)
         }
         (Map(left_key, left), Map(right_key, right), _) => {
             let (keys, values) = match literal {
@@ -66,8 +60,8 @@ pub(super) fn common_with_literal(
                 _ => (Vec::new(), Vec::new()),
             };
             SqlType::map(
-                with_all(left_key, right_key, keys)?,
-                with_all(left, right, values)?,
+                common_with_literals(left_key, right_key, keys)?,
+                common_with_literals(left, right, values)?,
             )
         }
         (Struct(left), Struct(right), _) => {
@@ -92,12 +86,27 @@ pub(super) fn common_with_literal(
         (_, Array(_) | Map(..) | Struct(_), _) | (Array(_) | Map(..) | Struct(_), ..) => {
             return None;
         }
+        // A string literal beside a number has the type of the number that it spells.
         (_, String, Some(Value::String(text))) if left.is_number() => {
             common_type(left, &number_type(text.trim())?)?
         }
+        // Any other literal can be read as a string, and a string literal as any other type.
         (String, _, Some(_)) | (_, String, Some(_)) => left.clone(),
         _ => return None,
     })
+}
+
+/// As [`common_with_literal`], for all the elements, keys or values of a literal collection.
+fn common_with_literals(left: &SqlType, right: &SqlType, literals: Vec<&Value>) -> Option<SqlType> {
+    if literals.is_empty() {
+        return common_type(left, right);
+    }
+
+    let mut common = left.clone();
+    for literal in literals {
+        common = common_with_literal(&common, right, Some(literal))?;
+    }
+    Some(common)
 }
 
 fn number_type(text: &str) -> Option<SqlType> {

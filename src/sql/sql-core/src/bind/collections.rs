@@ -4,7 +4,7 @@ use super::scope::unknown;
 use super::{Binder, Result, Typed};
 use crate::ast::{Expr, Name};
 use crate::eval::cast::member;
-use crate::eval::kernel;
+use crate::eval::{Nulls, kernel};
 use crate::{Position, SqlError, SqlType, Value};
 
 /// Arrays count from 1, and from their end if the index is negative.
@@ -39,7 +39,7 @@ impl Binder<'_> {
     pub(super) fn array(&mut self, elements: &[Expr], at: Position) -> Result<Typed> {
         let (elements, ty) = self.parts(elements)?;
         let build = kernel(|args| Ok(Value::array(args.starting_at(0).cloned())));
-        Ok(self.apply(build, elements, false, SqlType::array(ty), at))
+        Ok(self.apply(build, elements, Nulls::Accept, SqlType::array(ty), at))
     }
 
     pub(super) fn map(&mut self, entries: &[(Expr, Expr)], at: Position) -> Result<Typed> {
@@ -53,7 +53,7 @@ impl Binder<'_> {
             let values = args.starting_at(args.len() / 2).cloned();
             Ok(Value::map(keys.zip(values)))
         });
-        Ok(self.apply(build, parts, false, SqlType::map(key, value), at))
+        Ok(self.apply(build, parts, Nulls::Accept, SqlType::map(key, value), at))
     }
 
     pub(super) fn structure(&mut self, fields: &[(Name, Expr)], at: Position) -> Result<Typed> {
@@ -70,7 +70,7 @@ impl Binder<'_> {
     /// The values as a struct of type `ty`.
     pub(super) fn tuple(&mut self, values: Vec<Typed>, ty: SqlType, at: Position) -> Typed {
         let build = kernel(|args| Ok(Value::structure(args.starting_at(0).cloned())));
-        self.apply(build, values, false, ty, at)
+        self.apply(build, values, Nulls::Accept, ty, at)
     }
 
     pub(super) fn subscript(&mut self, base: &Expr, index: &Expr, at: Position) -> Result<Typed> {
@@ -91,7 +91,7 @@ impl Binder<'_> {
         };
 
         let read = kernel(|args| Ok(element(args.get(0), args.get(1))));
-        Ok(self.apply(read, vec![base, index], true, ty, at))
+        Ok(self.apply(read, vec![base, index], Nulls::Propagate, ty, at))
     }
 
     pub(super) fn field(&mut self, base: &Expr, field: &Name, at: Position) -> Result<Typed> {
@@ -130,6 +130,6 @@ impl Binder<'_> {
                 ));
             }
         };
-        Ok(self.apply(read, vec![base], true, ty, at))
+        Ok(self.apply(read, vec![base], Nulls::Propagate, ty, at))
     }
 }

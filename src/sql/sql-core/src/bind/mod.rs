@@ -20,7 +20,7 @@ pub use scope::{Column, Scope, TableFunction, constant};
 
 use crate::ast::{Comparison, Expr, ExprKind};
 use crate::eval::cast::{can_cast, convert};
-use crate::eval::{BoundExpr, Frame, Kernel, Node, kernel};
+use crate::eval::{BoundExpr, Frame, Kernel, Node, Nulls, kernel};
 use crate::function::call::Typed;
 use crate::{Env, FunctionKind, Position, SqlError, SqlType, Value};
 
@@ -33,6 +33,9 @@ const TIME_COLUMNS: [&str; 3] = ["ROWTIME", "WINDOWSTART", "WINDOWEND"];
 /// How many bytes of constants one expression may compute ahead; the rest is computed for each row.
 const MAX_FOLDED_BYTES: usize = 64 << 10;
 
+/// What a call that fails counts against [`MAX_FOLDED_BYTES`], so that only a few are tried.
+const FAILED_FOLD_BYTES: usize = MAX_FOLDED_BYTES / 16;
+
 /// The work that one call may do ahead. Planning has no time limit, so costly calls wait for the
 /// rows.
 const MAX_FOLDING_WORK: usize = 256 << 10;
@@ -41,6 +44,7 @@ struct Binder<'a> {
     scope: &'a Scope,
     /// The name and type of each [`Node::Local`]; only the parameters of lambdas have names.
     locals: Vec<(String, SqlType)>,
+    /// The places in the row that the expression reads.
     columns: BTreeSet<usize>,
     folded_bytes: usize,
 }
@@ -98,8 +102,8 @@ impl<'a> Binder<'a> {
             ExprKind::Negate(operand) => self.negate(operand, at),
             ExprKind::Arithmetic { op, left, right } => self.arithmetic(*op, left, right, at),
             ExprKind::Compare { op, left, right } => self.comparison(*op, left, right, at),
-            ExprKind::And(parts) => self.logic(false, parts, at),
-            ExprKind::Or(parts) => self.logic(true, parts, at),
+            ExprKind::And(parts) => Ok(boolean(Node::And(self.conditions(parts)?), at)),
+            ExprKind::Or(parts) => Ok(boolean(Node::Or(self.conditions(parts)?), at)),
             ExprKind::Not(operand) => {
                 let operand = self.condition(operand)?;
                 Ok(boolean(Node::Not(operand.node.into()), at))
@@ -176,12 +180,11 @@ impl<'a> Binder<'a> {
         self.expect(expr, &SqlType::Boolean)
     }
 
-    fn logic(&mut self, deciding: bool, parts: &[Expr], at: Position) -> Result<Typed> {
-        let parts = parts
+    fn conditions(&mut self, exprs: &[Expr]) -> Result<Vec<Node>> {
+        exprs
             .iter()
-            .map(|part| Ok(self.condition(part)?.node))
-            .collect::<Result<_>>()?;
-        Ok(boolean(Node::Logic { deciding, parts }, at))
+            .map(|expr| Ok(self.condition(expr)?.node))
+            .collect()
     }
 
     /// A call without effects; it is computed at once if its arguments are constants.
@@ -189,7 +192,7 @@ impl<'a> Binder<'a> {
         &mut self,
         kernel: Kernel,
         arguments: Vec<Typed>,
-        is_strict: bool,
+        nulls: Nulls,
         ty: SqlType,
         at: Position,
     ) -> Typed {
@@ -198,8 +201,11 @@ impl<'a> Binder<'a> {
             .all(|argument| argument.constant().is_some());
         let node = Node::Call {
             kernel,
-            arguments: arguments.into_iter().map(|each| each.node).collect(),
-            is_strict,
+            arguments: arguments
+                .into_iter()
+                .map(|argument| argument.node)
+                .collect(),
+            nulls,
         };
 
         if is_constant && self.folded_bytes < MAX_FOLDED_BYTES {
@@ -207,7 +213,7 @@ impl<'a> Binder<'a> {
             let value = node
                 .eval(&[], &mut Frame::limited(&env, MAX_FOLDING_WORK))
                 .map(Cow::into_owned);
-            self.folded_bytes += value.as_ref().map_or(MAX_FOLDED_BYTES / 16, Value::size);
+            self.folded_bytes += value.as_ref().map_or(FAILED_FOLD_BYTES, Value::size);
             if let Ok(value) = value
                 && self.folded_bytes < MAX_FOLDED_BYTES
             {
@@ -218,6 +224,7 @@ impl<'a> Binder<'a> {
         Typed::new(node, ty, at)
     }
 
+    /// Converts a value for each row; NULL where that fails. See [`convert`] for `is_exact`.
     fn conversion(&mut self, value: Typed, to: &SqlType, is_exact: bool, at: Position) -> Typed {
         if value.ty == *to || value.ty == SqlType::Null {
             return Typed {
@@ -229,7 +236,7 @@ impl<'a> Binder<'a> {
         let from = value.ty.clone();
         let target = to.clone();
         let kernel = kernel(move |args| convert(args.get(0), &from, &target, is_exact));
-        self.apply(kernel, vec![value], true, to.clone(), at)
+        self.apply(kernel, vec![value], Nulls::Propagate, to.clone(), at)
             .or_null()
     }
 
@@ -314,35 +321,46 @@ impl<'a> Binder<'a> {
         otherwise: Option<&Expr>,
         at: Position,
     ) -> Result<Typed> {
-        let body = |binder: &mut Self, operand: Option<&Typed>| {
-            let mut conditions = Vec::new();
-            for (when, _) in branches {
-                conditions.push(match operand {
-                    Some(operand) => binder.compare_with(Comparison::Equal, operand, when)?,
-                    None => binder.condition(when)?.node,
-                });
-            }
-
-            let results = binder.all(branches.iter().map(|(_, then)| then).chain(otherwise))?;
-            let (results, ty) = binder.unify(results, false)?;
-            let mut results = results.into_iter().map(|result| result.node);
-            let branches = conditions.into_iter().zip(results.by_ref()).collect();
-            let otherwise = results.next().unwrap_or(Node::Constant(Value::Null)).into();
-            Ok(Typed::new(
-                Node::Case {
-                    branches,
-                    otherwise,
-                },
-                ty,
-                at,
-            ))
-        };
-
         let Some(operand) = operand else {
-            return body(self, None);
+            return self.case_branches(None, branches, otherwise, at);
         };
         let operand = self.bind(operand)?;
-        self.sharing(operand, |binder, operand| body(binder, Some(operand)))
+        self.sharing(operand, |binder, operand| {
+            binder.case_branches(Some(operand), branches, otherwise, at)
+        })
+    }
+
+    /// With an operand, each `WHEN` is a value to compare it with; without one, a condition.
+    fn case_branches(
+        &mut self,
+        operand: Option<&Typed>,
+        branches: &[(Expr, Expr)],
+        otherwise: Option<&Expr>,
+        at: Position,
+    ) -> Result<Typed> {
+        let mut conditions = Vec::new();
+        for (when, _) in branches {
+            conditions.push(match operand {
+                Some(operand) => self.compare_with(Comparison::Equal, operand, when)?,
+                None => self.condition(when)?.node,
+            });
+        }
+
+        // The result of `ELSE` comes last, and gets the same type as the others.
+        let results = self.all(branches.iter().map(|(_, then)| then).chain(otherwise))?;
+        let (results, ty) = self.unify(results, false)?;
+        let mut results = results.into_iter().map(|result| result.node);
+        let branches = conditions.into_iter().zip(results.by_ref()).collect();
+        let otherwise = results.next().unwrap_or(Node::Constant(Value::Null)).into();
+
+        Ok(Typed::new(
+            Node::Case {
+                branches,
+                otherwise,
+            },
+            ty,
+            at,
+        ))
     }
 }
 

@@ -9,8 +9,14 @@ const GENERATED: &str = "KSQL_COL";
 /// Makes the names for one query. They differ from the columns of its sources.
 #[derive(Clone, Debug)]
 pub struct ColumnNames {
-    /// For each stem, the numbers that the sources use, and the next one to try.
-    stems: BTreeMap<String, (BTreeSet<u64>, u64)>,
+    stems: BTreeMap<String, Numbers>,
+}
+
+/// The numbers of the names that share a stem.
+#[derive(Clone, Debug, Default)]
+struct Numbers {
+    used_by_sources: BTreeSet<u64>,
+    next_to_try: u64,
 }
 
 /// `A_2` has the stem `A` and the number 2; `A` has the number 0.
@@ -27,9 +33,10 @@ fn stem_and_number(name: &str) -> (&str, u64) {
 impl ColumnNames {
     /// Takes the names of the columns of all sources.
     pub fn new<'a>(sources: impl IntoIterator<Item = &'a str>) -> Self {
-        let mut stems = BTreeMap::<_, (BTreeSet<_>, _)>::new();
+        let mut stems = BTreeMap::<String, Numbers>::new();
         for (stem, number) in sources.into_iter().map(stem_and_number) {
-            stems.entry(stem.to_owned()).or_default().0.insert(number);
+            let numbers = stems.entry(stem.to_owned()).or_default();
+            numbers.used_by_sources.insert(number);
         }
         Self { stems }
     }
@@ -55,9 +62,11 @@ impl ColumnNames {
     }
 
     fn next(&mut self, stem: &str) -> String {
-        let (used, next) = self.stems.entry(stem.to_owned()).or_default();
-        let number = (*next..).find(|number| !used.contains(number)).unwrap_or(0);
-        *next = number + 1;
+        let numbers = self.stems.entry(stem.to_owned()).or_default();
+        let number = (numbers.next_to_try..)
+            .find(|number| !numbers.used_by_sources.contains(number))
+            .unwrap_or(0);
+        numbers.next_to_try = number + 1;
 
         if number == 0 && stem != GENERATED {
             stem.to_owned()

@@ -6,7 +6,7 @@ use crate::ast::{Arithmetic, Comparison, Expr, ExprKind, TimeUnit};
 use crate::eval::cast::to_number;
 use crate::eval::compare::holds_untyped;
 use crate::eval::like::Like;
-use crate::eval::{Kernel, Node, arithmetic, kernel};
+use crate::eval::{Kernel, Node, Nulls, arithmetic, kernel};
 use crate::function::call::Prepared;
 use crate::time::{DAY, Zone};
 use crate::{EvalError, MAX_PRECISION, Position, SqlError, SqlType, Value};
@@ -40,7 +40,7 @@ impl Binder<'_> {
 
         let at = value.at;
         let read = kernel(|args| to_number(args.get(0)));
-        self.apply(read, vec![value], true, SqlType::Any, at)
+        self.apply(read, vec![value], Nulls::Propagate, SqlType::Any, at)
             .or_null()
     }
 
@@ -57,11 +57,11 @@ impl Binder<'_> {
             let subtract = kernel(|args| {
                 arithmetic::dynamic(Arithmetic::Subtract, &Value::Int(0), args.get(0))
             });
-            return Ok(self.apply(subtract, vec![operand], true, ty, at));
+            return Ok(self.apply(subtract, vec![operand], Nulls::Propagate, ty, at));
         }
 
         let negate = kernel(|args| Ok(arithmetic::negate(args.get(0))));
-        Ok(self.apply(negate, vec![operand], true, ty, at))
+        Ok(self.apply(negate, vec![operand], Nulls::Propagate, ty, at))
     }
 
     pub(super) fn arithmetic(
@@ -106,7 +106,7 @@ impl Binder<'_> {
             let compute = arithmetic_kernel(op, &ty);
             let is_in_lambda = self.locals.iter().any(|(name, _)| !name.is_empty());
             if ty == SqlType::Any || !is_in_lambda {
-                return Ok(self.apply(compute, sides, true, ty, at));
+                return Ok(self.apply(compute, sides, Nulls::Propagate, ty, at));
             }
 
             // In ksqlDB, NULL makes the lambda fail, and so the whole collection NULL.
@@ -117,7 +117,7 @@ impl Binder<'_> {
                     compute(args)
                 }
             });
-            Ok(self.apply(checked, sides, false, ty, at))
+            Ok(self.apply(checked, sides, Nulls::Accept, ty, at))
         } else if op == Arithmetic::Add && both(|ty| *ty == SqlType::String) {
             let sides = sides
                 .into_iter()
@@ -129,7 +129,7 @@ impl Binder<'_> {
                 let texts = [0, 1].map(|index| args.get(index).as_str().unwrap_or("null"));
                 Ok(texts.concat().into())
             });
-            Ok(self.apply(join, sides, false, SqlType::String, at))
+            Ok(self.apply(join, sides, Nulls::Accept, SqlType::String, at))
         } else {
             Err(SqlError::new(
                 at,
@@ -138,6 +138,7 @@ impl Binder<'_> {
         }
     }
 
+    /// Binds `time + INTERVAL amount unit`.
     fn shift(&mut self, time: &Expr, amount: i64, unit: TimeUnit, at: Position) -> Result<Typed> {
         let time = self.bind(time)?;
         let millis = amount.saturating_mul(unit.millis());
@@ -171,7 +172,7 @@ impl Binder<'_> {
         });
         Ok(Typed {
             is_millis,
-            ..self.apply(kernel, vec![time], true, ty, at)
+            ..self.apply(kernel, vec![time], Nulls::Propagate, ty, at)
         })
     }
 
@@ -182,7 +183,7 @@ impl Binder<'_> {
             let utc = args.int(0);
             Ok(Value::Timestamp(utc.saturating_add(zone.offset_at(utc))))
         });
-        Ok(self.apply(local, vec![value], true, SqlType::Timestamp, at))
+        Ok(self.apply(local, vec![value], Nulls::Propagate, SqlType::Timestamp, at))
     }
 
     pub(super) fn comparison(
@@ -208,8 +209,8 @@ impl Binder<'_> {
     }
 
     fn compare(&mut self, op: Comparison, left: Typed, right: Typed, at: Position) -> Result<Node> {
-        let knows_null = matches!(op, Comparison::Distinct | Comparison::NotDistinct);
-        if !knows_null && (left.ty == SqlType::Null || right.ty == SqlType::Null) {
+        let accepts_null = matches!(op, Comparison::Distinct | Comparison::NotDistinct);
+        if !accepts_null && (left.ty == SqlType::Null || right.ty == SqlType::Null) {
             let error = SqlError::new(at, "A comparison with NULL is never true.");
             let meant = if op == Comparison::NotEqual {
                 "IS NOT NULL"
@@ -227,19 +228,21 @@ impl Binder<'_> {
         let right = self.adapt(right, &left)?;
         let left = self.adapt(left, &right)?;
 
-        let is_equality = knows_null || matches!(op, Comparison::Equal | Comparison::NotEqual);
+        let is_equality = accepts_null || matches!(op, Comparison::Equal | Comparison::NotEqual);
         let sides = match common_type(&left.ty, &right.ty) {
+            // These types have no order.
             Some(SqlType::Boolean | SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_))
                 if !is_equality =>
             {
                 None
             }
+            // Without a schema, both sides may turn out to be strings that hold numbers.
             Some(SqlType::Any) if !is_equality && !left.ty.is_number() && !right.ty.is_number() => {
                 let compare =
                     kernel(move |args| Ok(holds_untyped(op, args.get(0), args.get(1)).into()));
-                return Ok(self
-                    .apply(compare, vec![left, right], false, SqlType::Boolean, at)
-                    .node);
+                let sides = vec![left, right];
+                let call = self.apply(compare, sides, Nulls::Accept, SqlType::Boolean, at);
+                return Ok(call.node);
             }
             // Values of all number types compare with each other as they are.
             Some(ty) if ty.is_number() || ty == SqlType::Any => Some([left, right]),
@@ -267,7 +270,7 @@ impl Binder<'_> {
                 let at = side.at;
                 let time = self.coerce(side, &SqlType::Timestamp)?;
                 let millis = kernel(|args| Ok(args.int(0).into()));
-                Ok(self.apply(millis, vec![time], true, SqlType::BigInt, at))
+                Ok(self.apply(millis, vec![time], Nulls::Propagate, SqlType::BigInt, at))
             }
             (SqlType::String, ty) if ty.is_time() => self.coerce(side, ty),
             (SqlType::Date, SqlType::Timestamp) => self.coerce(side, &SqlType::Timestamp),
@@ -293,13 +296,7 @@ impl Binder<'_> {
         self.sharing(value, |binder, value| {
             let above = binder.compare_with(Comparison::GreaterOrEqual, value, low)?;
             let below = binder.compare_with(Comparison::LessOrEqual, value, high)?;
-            Ok(boolean(
-                Node::Logic {
-                    deciding: false,
-                    parts: vec![above, below],
-                },
-                at,
-            ))
+            Ok(boolean(Node::And(vec![above, below]), at))
         })
     }
 
@@ -318,6 +315,7 @@ impl Binder<'_> {
             let (mut items, ty) = binder.unify(items, true)?;
             let value = items.remove(0);
 
+            // A list of constants of one known type becomes a set; any other, a chain of `OR`.
             let constants: Option<Vec<_>> =
                 items.iter().map(|item| item.constant().cloned()).collect();
             if let Some(constants) = constants
@@ -335,11 +333,7 @@ impl Binder<'_> {
                 let sides = [value.node.clone(), item.node];
                 parts.push(Node::Compare(Comparison::Equal, sides.into()));
             }
-            let any_is_equal = Node::Logic {
-                deciding: true,
-                parts,
-            };
-            Ok(boolean(any_is_equal, at))
+            Ok(boolean(Node::Or(parts), at))
         })
     }
 
@@ -364,6 +358,6 @@ impl Binder<'_> {
                 compiled.matches(args.text(0), args.work).map(Value::from)
             })
         });
-        Ok(self.apply(matches, arguments, true, SqlType::Boolean, at))
+        Ok(self.apply(matches, arguments, Nulls::Propagate, SqlType::Boolean, at))
     }
 }

@@ -149,6 +149,7 @@ impl Scope {
         Vec::new()
     }
 
+    /// The indexes of all columns that the name may mean.
     fn candidates(&self, qualifier: Option<&Name>, name: &Name) -> Vec<usize> {
         if qualifier.is_none()
             && let Some(index) = self.aliases.get(&name.text)
@@ -255,7 +256,7 @@ impl Scope {
 
     /// The place in the row and the type of a qualified expression, if the row holds its value.
     pub(super) fn lookup(&self, expr: &Expr) -> Result<Option<(usize, &SqlType)>, SqlError> {
-        let first = if self.is_grouped {
+        let first_computed = if self.is_grouped {
             0
         } else {
             self.columns.len()
@@ -268,7 +269,7 @@ impl Scope {
 
         match (&expr.kind, computed) {
             (ExprKind::Literal(_), _) => Ok(None),
-            (_, Some(index)) => Ok(Some((first + index, &self.computed[index].1))),
+            (_, Some(index)) => Ok(Some((first_computed + index, &self.computed[index].1))),
             (ExprKind::Column { qualifier, name }, None) => {
                 let index = self.resolve(qualifier.as_ref(), name)?;
                 if self.is_grouped {

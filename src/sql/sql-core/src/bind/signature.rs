@@ -62,6 +62,7 @@ impl Matcher {
             }
         };
 
+        // Only variables get here. Each takes the common type of all its arguments.
         if !fits {
             return None;
         }
@@ -88,9 +89,10 @@ fn try_signature(signature: &'static str, types: &[&SqlType], converts: bool) ->
     let (parameters, result) = split_signature(signature);
     let required = parameters
         .iter()
-        .filter(|parameter| !parameter.ends_with(['?', '.']))
+        .filter(|parameter| !parameter.ends_with('?') && !parameter.ends_with("..."))
         .count();
 
+    // Each argument gets one pattern.
     let mut patterns = Vec::new();
     for parameter in &parameters {
         let repeats = if parameter.ends_with("...") {

@@ -70,6 +70,7 @@ pub(crate) fn dynamic(op: Arithmetic, left: &Value, right: &Value) -> Outcome {
         return Ok(doubles(op, left, right).into());
     }
 
+    // Strings count as numbers if both sides can be read so. Otherwise `+` joins two strings.
     match (
         to_number(left),
         to_number(right),

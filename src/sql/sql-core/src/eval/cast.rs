@@ -170,17 +170,14 @@ fn scalar(value: &Value, to: &SqlType) -> Option<Value> {
 }
 
 fn parse(text: &str, to: &SqlType, is_exact: bool) -> Option<Value> {
-    let starts = |words: [&str; 2]| {
-        !text.is_empty()
-            && words.iter().any(|word| {
-                word.get(..text.len())
-                    .is_some_and(|w| w.eq_ignore_ascii_case(text))
-            })
+    let abbreviates = |word: &str| {
+        let prefix = word.get(..text.len());
+        !text.is_empty() && prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case(text))
     };
 
     Some(match to {
-        SqlType::Boolean if starts(["true", "yes"]) => true.into(),
-        SqlType::Boolean if starts(["false", "no"]) || !is_exact => false.into(),
+        SqlType::Boolean if abbreviates("true") || abbreviates("yes") => true.into(),
+        SqlType::Boolean if abbreviates("false") || abbreviates("no") || !is_exact => false.into(),
         SqlType::Int => Value::Int(text.parse().ok()?),
         SqlType::BigInt => Value::BigInt(text.parse().ok()?),
         SqlType::Double => {
@@ -203,6 +200,7 @@ pub(crate) fn decode_base64(text: &str) -> Option<Vec<u8>> {
     LENIENT.decode(text.replace(['\r', '\n', ' '], "")).ok()
 }
 
+/// Converts an array, a map or a struct part by part; `None` if `to` has another shape.
 fn collection(
     value: &Value,
     from: &SqlType,

@@ -18,7 +18,7 @@ use milena_machine::{Rng, SplitMix64, mix_bits};
 
 pub use bound::BoundExpr;
 pub use cast::cast;
-pub(crate) use node::{Frame, Invocation, Node};
+pub(crate) use node::{Frame, Invocation, Node, Nulls};
 pub use work::Stop;
 pub(crate) use work::Work;
 

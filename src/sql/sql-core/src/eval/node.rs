@@ -23,11 +23,8 @@ pub(crate) enum Node {
     /// Evaluates the first node once, as the next local of the second.
     Let(Box<[Node; 2]>),
     Compare(Comparison, Box<[Node; 2]>),
-    /// `AND` if the deciding value is false, `OR` if it is true.
-    Logic {
-        deciding: bool,
-        parts: Vec<Node>,
-    },
+    And(Vec<Node>),
+    Or(Vec<Node>),
     Not(Box<Node>),
     IsNull(Box<Node>),
     In(Box<Node>, BTreeSet<Value>),
@@ -37,14 +34,22 @@ pub(crate) enum Node {
     },
     /// Turns a failure into NULL.
     OrNull(Box<Node>),
-    /// A strict call is NULL if an argument is.
     Call {
         kernel: Kernel,
         arguments: Vec<Node>,
-        is_strict: bool,
+        nulls: Nulls,
     },
     /// The collection, the first state of `REDUCE`, and the bodies of the lambdas.
     Invoke(Invocation, Vec<Node>),
+}
+
+/// What a call does with an argument that is NULL.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Nulls {
+    /// The result is NULL, and the kernel does not run.
+    Propagate,
+    /// The kernel has its own rule.
+    Accept,
 }
 
 /// A function that takes lambdas.
@@ -130,18 +135,8 @@ impl Node {
                 let right = sides[1].eval(row, frame)?;
                 holds(*op, &left, &right).into()
             }
-            Self::Logic { deciding, parts } => {
-                let mut result = Some(!deciding);
-                for part in parts {
-                    match part.truth(row, frame)? {
-                        Some(truth) if truth == *deciding => return Ok(truth.into()),
-                        Some(_) => {}
-                        None => result = None,
-                    }
-                }
-
-                result.into()
-            }
+            Self::And(parts) => first_deciding(false, parts, row, frame)?.into(),
+            Self::Or(parts) => first_deciding(true, parts, row, frame)?.into(),
             Self::Not(operand) => operand.truth(row, frame)?.map(|truth| !truth).into(),
             Self::IsNull(operand) => operand.eval(row, frame)?.is_null().into(),
             Self::In(value, set) => set.contains(&*value.eval(row, frame)?).into(),
@@ -167,22 +162,41 @@ impl Node {
             Self::Call {
                 kernel,
                 arguments,
-                is_strict,
-            } => call(kernel, arguments, *is_strict, row, frame)?,
+                nulls,
+            } => call(kernel, arguments, *nulls, row, frame)?,
             Self::Invoke(invocation, parts) => invoke(*invocation, parts, row, frame)?,
         })
     }
 }
 
+/// Evaluates conditions until one has the `deciding` value: false for `AND`, true for `OR`. If
+/// none has it, the result is NULL if any was NULL, and otherwise the opposite value.
+fn first_deciding(
+    deciding: bool,
+    parts: &[Node],
+    row: &[Value],
+    frame: &mut Frame<'_>,
+) -> Result<Option<bool>, EvalError> {
+    let mut result = Some(!deciding);
+    for part in parts {
+        match part.truth(row, frame)? {
+            Some(truth) if truth == deciding => return Ok(Some(deciding)),
+            Some(_) => {}
+            None => result = None,
+        }
+    }
+    Ok(result)
+}
+
 fn call(
     kernel: &Kernel,
     arguments: &[Node],
-    is_strict: bool,
+    nulls: Nulls,
     row: &[Value],
     frame: &mut Frame<'_>,
 ) -> Outcome {
     let apply = |values: &[Cow<'_, Value>], frame: &Frame<'_>| {
-        if is_strict && values.iter().any(|value| value.is_null()) {
+        if nulls == Nulls::Propagate && values.iter().any(|value| value.is_null()) {
             return Ok(Value::Null);
         }
 
@@ -209,7 +223,7 @@ fn call(
         _ => apply(
             &arguments
                 .iter()
-                .map(|each| each.eval(row, frame))
+                .map(|argument| argument.eval(row, frame))
                 .collect::<Result<Vec<_>, _>>()?,
             frame,
         ),
@@ -236,10 +250,10 @@ fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Fra
             let state = first.eval(row, frame)?.into_owned();
             match &*collection {
                 _ if state.is_null() => state,
-                Value::Array(all) => all
-                    .iter()
-                    .try_fold(state, |state, each| frame.with(&[&state, each], body, row))?,
-                Value::Map(all) => all.iter().try_fold(state, |state, (key, value)| {
+                Value::Array(elements) => elements.iter().try_fold(state, |state, element| {
+                    frame.with(&[&state, element], body, row)
+                })?,
+                Value::Map(entries) => entries.iter().try_fold(state, |state, (key, value)| {
                     frame.with(&[&state, key, value], body, row)
                 })?,
                 _ => state,
@@ -249,25 +263,32 @@ fn invoke(invocation: Invocation, parts: &[Node], row: &[Value], frame: &mut Fra
             let mut kept = Vec::new();
             for element in elements.iter() {
                 let value = frame.with(&[element], body, row)?;
-                match invocation {
-                    Invocation::Filter => kept.extend(is_true(value).then(|| element.clone())),
-                    _ => kept.push(value),
+                if invocation == Invocation::Transform {
+                    kept.push(value);
+                } else if is_true(value) {
+                    kept.push(element.clone());
                 }
             }
 
             Value::Array(kept.into())
         }
-        (_, Value::Map(entries), [first, second @ ..]) => {
+        (Invocation::Filter, Value::Map(entries), [condition]) => {
             let mut kept = BTreeMap::new();
             for (key, value) in entries.iter() {
-                let result = frame.with(&[key, value], first, row)?;
-                if let [second] = second {
-                    let new_value = frame.with(&[key, value], second, row)?;
-                    if kept.insert(result, new_value).is_some() {
-                        return Err(EvalError::new("TRANSFORM gives two entries the same key."));
-                    }
-                } else if is_true(result) {
+                if is_true(frame.with(&[key, value], condition, row)?) {
                     kept.insert(key.clone(), value.clone());
+                }
+            }
+
+            Value::Map(kept.into())
+        }
+        (Invocation::Transform, Value::Map(entries), [key_body, value_body]) => {
+            let mut kept = BTreeMap::new();
+            for (key, value) in entries.iter() {
+                let new_key = frame.with(&[key, value], key_body, row)?;
+                let new_value = frame.with(&[key, value], value_body, row)?;
+                if kept.insert(new_key, new_value).is_some() {
+                    return Err(EvalError::new("TRANSFORM gives two entries the same key."));
                 }
             }
 

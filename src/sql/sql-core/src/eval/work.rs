@@ -59,6 +59,7 @@ impl<'a> Work<'a> {
     pub fn check_room(&self, bytes: usize) -> Result<(), EvalError> {
         check_size(bytes)?;
         if bytes > self.left() {
+            // Spending more than is left gives the error.
             self.spend(bytes)
         } else {
             Ok(())

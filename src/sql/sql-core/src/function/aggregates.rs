@@ -78,7 +78,8 @@ catalogue! { "AGGREGATE":
         Aggregate(|call| top(call, true));
 }
 
-fn count(call: &mut Call) -> Result<usize, SqlError> {
+/// Takes the last argument as the number of values to keep.
+fn take_count(call: &mut Call) -> Result<usize, SqlError> {
     match call.take_constant()?.as_i64() {
         Some(count @ 1..=MAX_COUNT) => Ok(count as usize),
         _ => Err(SqlError::new(
@@ -89,11 +90,12 @@ fn count(call: &mut Call) -> Result<usize, SqlError> {
 }
 
 fn by_offset(call: &mut Call, is_latest: bool) -> Result<Fold, SqlError> {
+    // The optional arguments are taken from the end: first the flag for NULLs, then the count.
     let has_flag =
         call.arguments.len() > 1 && *call.ty(call.arguments.len() - 1) == SqlType::Boolean;
     let ignores_nulls = !has_flag || call.take_constant()? == Value::Boolean(true);
     let count = if call.arguments.len() > 1 {
-        Some(count(call)?)
+        Some(take_count(call)?)
     } else {
         None
     };
@@ -105,7 +107,7 @@ fn by_offset(call: &mut Call, is_latest: bool) -> Result<Fold, SqlError> {
 }
 
 fn top(call: &mut Call, is_distinct: bool) -> Result<Fold, SqlError> {
-    let count = count(call)?;
+    let count = take_count(call)?;
     if call.arguments.len() > 1 {
         let mut fields = vec![("sort_col".to_owned(), call.ty(0).clone())];
         for (index, argument) in call.arguments[1..].iter().enumerate() {

@@ -22,11 +22,11 @@ catalogue! { "ARRAY":
 
     ARRAY_EXCEPT ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"]
         "The different elements that only the first array has."
-        Strict(|args| Ok(select(args, false)));
+        Strict(except);
 
     ARRAY_INTERSECT ["(ARRAY<T>, ARRAY<T>) -> ARRAY<T>"]
         "The different elements that both arrays have."
-        Strict(|args| Ok(select(args, true)));
+        Strict(intersect);
 
     ARRAY_JOIN ["(ARRAY<C>, STRING?) -> STRING"]
         "The elements as text, with a delimiter or commas between them."
@@ -91,13 +91,22 @@ fn distinct<'a>(elements: impl IntoIterator<Item = &'a Value>) -> Value {
     )
 }
 
-fn select(args: &Args<'_>, is_in_second: bool) -> Value {
+fn except(args: &Args<'_>) -> Outcome {
     let second = BTreeSet::from_iter(args.array(1));
-    distinct(
-        args.array(0)
-            .iter()
-            .filter(|element| second.contains(element) == is_in_second),
-    )
+    let only_in_first = args
+        .array(0)
+        .iter()
+        .filter(|element| !second.contains(element));
+    Ok(distinct(only_in_first))
+}
+
+fn intersect(args: &Args<'_>) -> Outcome {
+    let second = BTreeSet::from_iter(args.array(1));
+    let in_both = args
+        .array(0)
+        .iter()
+        .filter(|element| second.contains(element));
+    Ok(distinct(in_both))
 }
 
 fn remove(args: &Args<'_>) -> Outcome {

@@ -42,7 +42,7 @@ enum Encoding {
     Base64,
 }
 
-/// In lower case.
+/// The bytes as hexadecimal digits in lower case.
 pub(super) fn hex(bytes: &[u8]) -> String {
     bytes
         .iter()
@@ -98,6 +98,7 @@ impl Encoding {
             Self::Base64 => decode_base64(text),
         };
 
+        // Only these two can fail.
         let name = if self == Self::Hex { "hex" } else { "base64" };
         bytes.ok_or_else(|| EvalError::new(format!("{} is not valid {name}.", excerpt(text))))
     }
@@ -153,6 +154,7 @@ fn encode(args: &Args<'_>) -> Outcome {
     Ok(to.encode(&from.decode(&text)?).into())
 }
 
+/// The `N` bytes of the first argument in big-endian order. The second argument names their order.
 fn big_endian<const N: usize>(args: &Args<'_>) -> Result<[u8; N], EvalError> {
     let wrong_size = |_| {
         EvalError::new(format!(

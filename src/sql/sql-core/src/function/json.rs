@@ -126,6 +126,7 @@ fn extract(call: &mut Call) -> Result<Kernel, SqlError> {
     }))
 }
 
+/// Applies `body` to the elements of the JSON array in the first argument; NULL for other JSON.
 fn elements(args: &Args<'_>, body: fn(&[Json<'_>]) -> Outcome) -> Outcome {
     if let Json::Array(elements) = parse(args.text(0))? {
         body(&elements)
@@ -171,8 +172,8 @@ fn concat(args: &Args<'_>) -> Outcome {
     let mut elements = Vec::new();
     for json in all {
         match json {
-            Json::Object(own) if are_objects => members.extend(own),
-            Json::Array(own) => elements.extend(own),
+            Json::Object(object) if are_objects => members.extend(object),
+            Json::Array(array) => elements.extend(array),
             other => elements.push(other),
         }
     }

@@ -99,7 +99,7 @@ catalogue! { "MATHEMATICAL":
 
     RANDOM ["() -> DOUBLE"]
         "A random number from 0 up to, but without, 1."
-        Volatile(|args| Ok(((args.env.random() >> 11) as f64 / (1u64 << 53) as f64).into()));
+        Volatile(random);
 
     ROUND [
         "(DOUBLE) -> BIGINT",
@@ -171,6 +171,12 @@ fn abs(args: &Args<'_>) -> Outcome {
     })
 }
 
+/// A double has 53 bits of precision, so that many random bits form the fraction.
+fn random(args: &Args<'_>) -> Outcome {
+    let bits = args.env.random() >> 11;
+    Ok((bits as f64 / (1u64 << 53) as f64).into())
+}
+
 /// Rounding can add a digit that the type has no room for.
 fn fitted(number: &Decimal, ty: &SqlType) -> Outcome {
     match ty {
@@ -179,10 +185,11 @@ fn fitted(number: &Decimal, ty: &SqlType) -> Outcome {
     }
 }
 
-fn whole(call: &Call, double: fn(f64) -> f64, rounding: Rounding) -> Kernel {
+/// `CEIL` or `FLOOR`. The result has the type of the argument, so a decimal keeps its scale.
+fn whole(call: &Call, round_double: fn(f64) -> f64, rounding: Rounding) -> Kernel {
     let ty = call.result.clone();
     kernel(move |args| match args.get(0) {
-        Value::Double(number) => Ok(double(*number).into()),
+        Value::Double(number) => Ok(round_double(*number).into()),
         Value::Decimal(number) => {
             let rounded = number.rescale(0, rounding);
             fitted(&rounded.rescale(number.scale(), rounding), &ty)
@@ -215,6 +222,7 @@ fn round_untyped(number: &Value, places: i64, rounding: Rounding) -> Outcome {
     })
 }
 
+/// `ROUND` or `TRUNC`, with or without a number of places.
 fn round(call: &mut Call, rounding: Rounding) -> Kernel {
     if call.result == SqlType::Any {
         return kernel(move |args| {
@@ -223,6 +231,7 @@ fn round(call: &mut Call, rounding: Rounding) -> Kernel {
         });
     }
 
+    // Without places, a decimal loses the digits after the point, also in its type.
     if call.arguments.len() == 1
         && let SqlType::Decimal { precision, scale } = &call.result
     {
@@ -241,6 +250,7 @@ fn round(call: &mut Call, rounding: Rounding) -> Kernel {
                 Value::BigInt(*number as i64)
             }
             (Value::Double(number), 1) => {
+                // A half goes upwards, while `f64::round` would take it away from zero.
                 let floor = number.floor();
                 let rounded = if number - floor >= 0.5 {
                     floor + 1.0

@@ -26,6 +26,7 @@ catalogue! { "REGULAR EXPRESSION":
         Prepare(|call| prepare(call, 1, split));
 }
 
+/// Compiles the argument at `index` as a pattern: once if it is a constant, or else for each row.
 fn prepare(
     call: &Call,
     index: usize,
@@ -112,6 +113,7 @@ fn split(pattern: &Pattern, args: &Args<'_>) -> Outcome {
 
     while let Some(delimiter) = search.find(false)? {
         let delimiter = delimiter.range();
+        // An empty match at the start gives no empty first part.
         if delimiter.end > 0 {
             parts.push(&text[start..delimiter.start]);
             check_size(parts.len() * size_of::<Value>())?;

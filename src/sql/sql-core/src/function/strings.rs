@@ -51,7 +51,7 @@ catalogue! { "STRING":
 
     LPAD ["(STRING, INT, STRING) -> STRING", "(BYTES, INT, BYTES) -> BYTES"]
         "Pads on the left, or cuts, to a length."
-        Strict(|args| pad(args, true));
+        Strict(|args| pad(args, Side::Left));
 
     MASK ["(STRING) -> STRING", "(STRING, STRING, STRING, STRING, STRING) -> STRING"]
         "Replaces capitals, small letters, digits and the rest by X, x, n and -, or by the given \
@@ -93,7 +93,7 @@ catalogue! { "STRING":
 
     RPAD ["(STRING, INT, STRING) -> STRING", "(BYTES, INT, BYTES) -> BYTES"]
         "Pads on the right, or cuts, to a length."
-        Strict(|args| pad(args, false));
+        Strict(|args| pad(args, Side::Right));
 
     SPLIT ["(STRING, STRING) -> ARRAY<STRING>", "(BYTES, BYTES) -> ARRAY<BYTES>"]
         "The parts between the delimiters; an empty delimiter gives each character."
@@ -225,12 +225,17 @@ fn initcap(args: &Args<'_>) -> Outcome {
 fn instr(args: &Args<'_>) -> Outcome {
     let start = if args.len() > 2 { args.int(2) } else { 1 };
     let occurrence = if args.len() > 3 { args.int(3) } else { 1 };
-    let all = length(args.get(0));
+    let text_length = length(args.get(0));
     let skipped = (start.unsigned_abs() as usize).saturating_sub(1);
-    if args.starting_at(0).any(Value::is_null) || start == 0 || occurrence < 1 || skipped >= all {
+    if args.starting_at(0).any(Value::is_null)
+        || start == 0
+        || occurrence < 1
+        || skipped >= text_length
+    {
         return Ok(0.into());
     }
 
+    // A search from the end is a search from the start in the reversed texts.
     let directed = |text: &str| {
         if start < 0 {
             text.chars().rev().collect()
@@ -252,30 +257,36 @@ fn instr(args: &Args<'_>) -> Outcome {
     };
     let before = prefix.chars().count();
     let position = if start < 0 {
-        all - before - length(args.get(1))
+        text_length - before - length(args.get(1))
     } else {
         before
     };
     Ok((position as i32 + 1).into())
 }
 
+/// Where padding goes.
+#[derive(Clone, Copy)]
+enum Side {
+    Left,
+    Right,
+}
+
 fn padded<T: Clone>(
     value: Vec<T>,
     padding: impl Iterator<Item = T> + Clone,
     length: usize,
-    is_left: bool,
+    side: Side,
 ) -> Vec<T> {
     let padding = Vec::from_iter(padding.cycle().take(length.saturating_sub(value.len())));
-    let mut joined = if is_left {
-        [padding, value].concat()
-    } else {
-        [value, padding].concat()
+    let mut joined = match side {
+        Side::Left => [padding, value].concat(),
+        Side::Right => [value, padding].concat(),
     };
     joined.truncate(length);
     joined
 }
 
-fn pad(args: &Args<'_>, is_left: bool) -> Outcome {
+fn pad(args: &Args<'_>, side: Side) -> Outcome {
     let Ok(length) = usize::try_from(args.int(1)) else {
         return Ok(Value::Null);
     };
@@ -285,19 +296,14 @@ fn pad(args: &Args<'_>, is_left: bool) -> Outcome {
     args.work.check_room(length)?;
 
     if let Value::Bytes(bytes) = args.get(0) {
-        let bytes = padded(
-            bytes.to_vec(),
-            args.bytes(2).iter().copied(),
-            length,
-            is_left,
-        );
+        let bytes = padded(bytes.to_vec(), args.bytes(2).iter().copied(), length, side);
         return Ok(Value::Bytes(bytes.into()));
     }
     let characters = padded(
         args.text(0).chars().collect(),
         args.text(2).chars(),
         length,
-        is_left,
+        side,
     );
     Ok(String::from_iter(characters).into())
 }
@@ -318,11 +324,11 @@ fn mask(args: &Args<'_>, first: usize, range: fn(usize, usize) -> Range<usize>) 
 
     let count = usize::try_from(args.int(1))
         .map_err(|_| EvalError::new("The number of characters is negative."))?;
-    let all = length(args.get(0));
-    let range = range(all, count.min(all));
+    let text_length = length(args.get(0));
+    let range = range(text_length, count.min(text_length));
 
     let [upper, lower, digit, other] = masks;
-    let mut masked = String::with_capacity(all);
+    let mut masked = String::with_capacity(text_length);
     for (index, character) in args.text(0).chars().enumerate() {
         let mask = if !range.contains(&index) {
             None
@@ -377,34 +383,34 @@ fn split(args: &Args<'_>) -> Outcome {
 }
 
 fn split_to_map(args: &Args<'_>) -> Outcome {
-    let between = args.text(1);
-    let inside = args.text(2);
-    if between.is_empty() || inside.is_empty() || between == inside {
+    let entry_delimiter = args.text(1);
+    let key_delimiter = args.text(2);
+    if entry_delimiter.is_empty() || key_delimiter.is_empty() || entry_delimiter == key_delimiter {
         return Ok(Value::Null);
     }
 
-    let entries = args.text(0).split(between).filter_map(|entry| {
-        let mut parts = entry.split(inside);
+    let entries = args.text(0).split(entry_delimiter).filter_map(|entry| {
+        let mut parts = entry.split(key_delimiter);
         Some((parts.next()?.into(), parts.next()?.into()))
     });
     Ok(Value::map(entries))
 }
 
 fn substring(args: &Args<'_>) -> Outcome {
-    let all = length(args.get(0)) as i64;
+    let total = length(args.get(0)) as i64;
     let position = args.int(1);
     let start = if position < 0 {
-        all + position
+        total + position
     } else {
         position - 1
     };
-    let start = start.clamp(0, all);
+    let start = start.clamp(0, total);
     let end = if args.len() == 3 {
         start + args.int(2)
     } else {
-        all
+        total
     };
-    let end = end.clamp(start, all) as usize;
+    let end = end.clamp(start, total) as usize;
     let start = start as usize;
 
     let text = args.text(0);

@@ -2,7 +2,7 @@
 
 use super::call::{Call, Prepared};
 use crate::eval::{Args, Kernel, Outcome, kernel};
-use crate::time::{DAY, Unit, Zone};
+use crate::time::{DAY, Leniency, Unit, Zone};
 use crate::{EvalError, SqlError, TimePattern, Value};
 
 catalogue! { "DATE / TIME":
@@ -108,6 +108,7 @@ fn unix_date(args: &Args<'_>) -> Outcome {
     Ok(Value::Int(days as i32))
 }
 
+/// For the arguments unit, amount and time. `direction` is 1 to add and -1 to subtract.
 fn shift(args: &Args<'_>, direction: i64) -> Outcome {
     let millis = args.int(0).saturating_mul(args.int(1) * direction);
     let time = args.int(2);
@@ -170,12 +171,14 @@ fn format_timestamp(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outc
 
 fn parse_timestamp(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
     pattern
-        .parse(args.text(0), zone, false)
+        .parse(args.text(0), zone, Leniency::Strict)
         .map(Value::Timestamp)
 }
 
 fn parse_millis(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
-    pattern.parse(args.text(0), zone, false).map(Value::BigInt)
+    pattern
+        .parse(args.text(0), zone, Leniency::Strict)
+        .map(Value::BigInt)
 }
 
 fn parse_days(pattern: &TimePattern, _: &Zone, args: &Args<'_>) -> Outcome {
@@ -184,7 +187,7 @@ fn parse_days(pattern: &TimePattern, _: &Zone, args: &Args<'_>) -> Outcome {
 }
 
 fn parse_date(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
-    let millis = pattern.parse(args.text(0), zone, true)?;
+    let millis = pattern.parse(args.text(0), zone, Leniency::Lenient)?;
     if millis % DAY == 0 {
         date(millis / DAY)
     } else {
@@ -199,6 +202,6 @@ fn parse_time(pattern: &TimePattern, zone: &Zone, args: &Args<'_>) -> Outcome {
         ));
     }
 
-    let millis = pattern.parse(args.text(0), zone, false)?;
+    let millis = pattern.parse(args.text(0), zone, Leniency::Strict)?;
     Ok(Value::Time(millis.rem_euclid(DAY) as i32))
 }

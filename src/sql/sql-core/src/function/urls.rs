@@ -146,6 +146,7 @@ fn parse(text: &str) -> Option<Url<'_>> {
 impl<'a> Url<'a> {
     /// The host and the port, if the authority has the form of a server's address.
     fn server(&self) -> Option<(&'a str, Option<i32>)> {
+        // A user name may stand before an `@`, and an IPv6 address stands in brackets.
         let address = self.authority?.splitn(2, '@').last()?;
         let end = if address.starts_with('[') {
             address.find(']')? + 1

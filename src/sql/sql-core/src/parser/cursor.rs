@@ -324,6 +324,7 @@ impl<'a> Parser<'a> {
         };
         let at = self.at();
 
+        // The name is the longest run of such tokens without a space between them.
         let mut span = self.peek().span.start..self.peek().span.start;
         let mut parts = 0;
         while is_part(self.ahead(parts)) && self.ahead(parts).span.start == span.end {

@@ -81,6 +81,7 @@ impl Parser<'_> {
         })
     }
 
+    /// Operands with `keyword` between them, as one node; a single operand as it is.
     fn chain(
         &mut self,
         keyword: &'static str,
@@ -100,13 +101,14 @@ impl Parser<'_> {
         self.node(join(parts), at)
     }
 
+    /// A predicate after any number of `NOT`. A loop reads those, so that they need no stack.
     fn negation(&mut self) -> Result<Tree> {
         let mut places = Vec::new();
         while self.peek().is("NOT") {
             places.push(self.advance().at);
         }
 
-        let value = self.value(1)?;
+        let value = self.operand()?;
         let mut expr = self.predicate(value)?;
         while let Some(at) = places.pop() {
             expr = self.node(ExprKind::Not(expr), at)?;
@@ -114,6 +116,7 @@ impl Parser<'_> {
         Ok(expr)
     }
 
+    /// An expression with operators of any strength, but without a predicate.
     fn operand(&mut self) -> Result<Tree> {
         self.value(1)
     }
@@ -150,11 +153,12 @@ impl Parser<'_> {
 
     /// The predicate, and whether it is negated.
     fn keyword_predicate(&mut self, value: Tree) -> Result<(ExprKind, bool)> {
-        let is = self.eat_quietly("IS");
+        let after_is = self.eat_quietly("IS");
         let negated = self.eat("NOT");
-        let kind = if is && self.eat("NULL") {
+        let kind = if after_is && self.eat("NULL") {
             ExprKind::IsNull(value)
-        } else if is && self.phrase("DISTINCT FROM")? {
+        } else if after_is && self.phrase("DISTINCT FROM")? {
+            // The operator holds the negation.
             let op = if negated {
                 Comparison::NotDistinct
             } else {
@@ -167,7 +171,7 @@ impl Parser<'_> {
                 right: self.operand()?,
             };
             return Ok((kind, false));
-        } else if !is && self.eat("BETWEEN") {
+        } else if !after_is && self.eat("BETWEEN") {
             let low = self.operand()?;
             self.expect("AND")?;
             ExprKind::Between {
@@ -175,12 +179,12 @@ impl Parser<'_> {
                 low,
                 high: self.operand()?,
             }
-        } else if !is && self.eat("IN") {
+        } else if !after_is && self.eat("IN") {
             self.expect("(")?;
             let list = self.list(Self::expression)?;
             self.expect(")")?;
             ExprKind::In { value, list }
-        } else if !is && self.eat("LIKE") {
+        } else if !after_is && self.eat("LIKE") {
             ExprKind::Like {
                 value,
                 pattern: self.operand()?,
@@ -216,6 +220,7 @@ impl Parser<'_> {
             .find(|(symbol, own_strength, _)| *own_strength >= strength && self.peek().is(symbol))
         {
             let at = self.advance().at;
+            // The right side takes only stronger operators, so equal ones group from the left.
             let right = self.value(own_strength + 1)?;
             let kind = match op {
                 Some(op) => ExprKind::Arithmetic {
@@ -254,6 +259,7 @@ impl Parser<'_> {
         Ok(expr)
     }
 
+    /// Any subscripts, fields and `AT TIME ZONE` after `base`. `->*` is left to the select list.
     fn suffixes(&mut self, mut base: Tree) -> Result<Tree> {
         loop {
             let at = self.at();
@@ -323,6 +329,7 @@ impl Parser<'_> {
             return self.interval();
         }
 
+        // A typed literal such as `DATE '2020-01-01'` is a cast of its string.
         if self.peek().kind == Kind::String
             && let Some(ty) = simple_type(&name.text)
         {

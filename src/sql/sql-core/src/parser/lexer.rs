@@ -78,21 +78,23 @@ fn length_while(text: &str, test: impl Fn(char) -> bool) -> usize {
         .unwrap_or(text.len())
 }
 
+/// The length of the number at the front of `text`; 0 for a point without digits after it.
 fn number_length(text: &str) -> usize {
-    let digits = |from: usize| from + length_while(&text[from..], |digit| digit.is_ascii_digit());
-    let mut end = digits(0);
+    let end_of_digits =
+        |from: usize| from + length_while(&text[from..], |digit| digit.is_ascii_digit());
+    let mut end = end_of_digits(0);
     if text[end..].starts_with('.') {
-        end = digits(end + 1);
+        end = end_of_digits(end + 1);
     }
 
     if text[end..].starts_with(['e', 'E']) {
         let exponent = end + 1 + usize::from(text[end + 1..].starts_with(['+', '-']));
-        if digits(exponent) > exponent {
-            end = digits(exponent);
+        if end_of_digits(exponent) > exponent {
+            end = end_of_digits(exponent);
         }
     }
 
-    let is_lone_point = text[..end].starts_with('.') && digits(1) == 1;
+    let is_lone_point = text[..end].starts_with('.') && end_of_digits(1) == 1;
     if is_lone_point { 0 } else { end }
 }
 
@@ -117,19 +119,22 @@ impl<'a> Lexer<'a> {
         let mut tokens = Vec::new();
         loop {
             let token = self.token()?;
-            let is_last = token.is(";");
-
             if token.kind == Kind::End {
                 return Ok(tokens);
-            } else if tokens.len() == MAX_TOKENS {
+            }
+            if tokens.len() == MAX_TOKENS {
                 let message =
                     format!("The statement has more than {MAX_TOKENS} words and symbols.");
                 return Err(SqlError::new(token.at, message));
-            } else if !(is_last && tokens.is_empty()) {
-                tokens.push(token);
-                if is_last {
-                    return Ok(tokens);
-                }
+            }
+
+            let is_semicolon = token.is(";");
+            if is_semicolon && tokens.is_empty() {
+                continue;
+            }
+            tokens.push(token);
+            if is_semicolon {
+                return Ok(tokens);
             }
         }
     }
@@ -178,6 +183,7 @@ impl<'a> Lexer<'a> {
     fn quoted(&self, quote: char) -> Result<(String, usize), SqlError> {
         let mut content = String::new();
         let mut rest = &self.rest()[1..];
+        // A doubled quote stands for one.
         while let Some((part, after)) = rest.split_once(quote) {
             content.push_str(part);
             match after.strip_prefix(quote) {
@@ -206,19 +212,23 @@ impl<'a> Lexer<'a> {
         self.skip_blanks()?;
         let rest = self.rest();
         let plain = |kind, length: usize| (kind, (rest[..length].to_ascii_uppercase(), length));
-        let word = length_while(rest, is_word_part);
-        let number = if rest.starts_with(|c: char| c.is_ascii_digit() || c == '.') {
-            number_length(rest)
-        } else {
-            0
-        };
+        let word_length = length_while(rest, is_word_part);
+        let number_length =
+            if rest.starts_with(|first: char| first.is_ascii_digit() || first == '.') {
+                number_length(rest)
+            } else {
+                0
+            };
 
         let (kind, (text, length)) = match rest.chars().next() {
             None => plain(Kind::End, 0),
             Some('\'') => (Kind::String, self.quoted('\'')?),
             Some(quote @ ('`' | '"')) => (Kind::Quoted, self.quoted(quote)?),
-            Some(_) if number > 0 && number >= word => plain(Kind::Number, number),
-            Some(first) if word > 0 && first != '@' => plain(Kind::Word, word),
+            // A word may start with digits, so the longer reading wins.
+            Some(_) if number_length > 0 && number_length >= word_length => {
+                plain(Kind::Number, number_length)
+            }
+            Some(first) if word_length > 0 && first != '@' => plain(Kind::Word, word_length),
             Some(first) => {
                 if let Some(name) = variable_name(rest) {
                     (Kind::Variable, (name.to_owned(), name.len() + "${}".len()))

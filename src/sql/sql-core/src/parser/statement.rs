@@ -122,19 +122,7 @@ impl<'a> Parser<'a> {
         if let Some(kind) = direction
             && (kind == ConnectorKind::Sink || (!or_replace && self.sees("CONNECTOR")))
         {
-            self.expect("CONNECTOR")?;
-            let if_not_exists = self.condition("IF NOT EXISTS")?;
-            let name = self.resource_name()?;
-            if !self.sees("WITH") {
-                return Err(self.unexpected());
-            }
-
-            return Ok(Statement::CreateConnector {
-                kind,
-                name,
-                if_not_exists,
-                properties: self.properties()?,
-            });
+            return self.create_connector(kind);
         }
 
         let kind = self.source_kind()?;
@@ -166,6 +154,22 @@ impl<'a> Parser<'a> {
             properties,
         };
         Ok(Statement::CreateSource(source))
+    }
+
+    fn create_connector(&mut self, kind: ConnectorKind) -> Result<Statement> {
+        self.expect("CONNECTOR")?;
+        let if_not_exists = self.condition("IF NOT EXISTS")?;
+        let name = self.resource_name()?;
+        if !self.sees("WITH") {
+            return Err(self.unexpected());
+        }
+
+        Ok(Statement::CreateConnector {
+            kind,
+            name,
+            if_not_exists,
+            properties: self.properties()?,
+        })
     }
 
     fn create_type(&mut self) -> Result<Statement> {
@@ -407,6 +411,7 @@ impl<'a> Parser<'a> {
     }
 
     fn describe(&mut self) -> Result<Statement> {
+        // Without a name after them, `FUNCTION`, `CONNECTOR` and `EXTENDED` are names themselves.
         let has_name = !self.is_at_end(1) && !self.ahead(1).is("EXTENDED");
         if let Some(kind) = self.choice(&SOURCE_LISTS) {
             Ok(Statement::DescribeAll {
@@ -419,17 +424,18 @@ impl<'a> Parser<'a> {
             self.resource_name().map(Statement::DescribeConnector)
         } else {
             // Older scripts have EXTENDED before the name.
-            let before = has_name && self.eat("EXTENDED");
+            let is_extended_first = has_name && self.eat("EXTENDED");
             let name = self.resource_name()?;
             Ok(Statement::Describe {
                 name,
-                extended: before || self.eat("EXTENDED"),
+                extended: is_extended_first || self.eat("EXTENDED"),
             })
         }
     }
 
     fn explain(&mut self) -> Result<Statement> {
-        if self.is_at_end(1) || self.is_name(0) && self.ahead(1).is("-") {
+        // The id of a query is a single token, or a name with a dash.
+        if self.is_at_end(1) || (self.is_name(0) && self.ahead(1).is("-")) {
             return self.resource_name().map(Statement::ExplainQuery);
         }
         if self.peek().is("EXPLAIN") {

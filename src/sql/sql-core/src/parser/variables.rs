@@ -34,6 +34,7 @@ impl Variables {
         };
     }
 
+    /// The value of a variable. Each use counts against the room that is left.
     fn get(&mut self, name: &str, at: Position) -> Result<Option<&str>, SqlError> {
         let Some(value) = self.values.get(&name.to_ascii_uppercase()) else {
             return Ok(None);
@@ -140,6 +141,7 @@ impl Variables {
             _ => false,
         };
 
+        // The tokens must cover the whole value, which rules out spaces and comments.
         let token_bytes: usize = parts.iter().map(|part| part.span.len()).sum();
         if !is_single || token_bytes != value.len() {
             let message =

@@ -31,6 +31,7 @@ pub(super) fn cut(word: &str, length: usize) -> &str {
     word.get(..length).unwrap_or(word)
 }
 
+/// Prints an offset from UTC as `count` repeats of the pattern letter ask for.
 fn offset(letter: char, count: usize, millis: i64) -> String {
     let full = format_offset(millis);
     let minutes = cut(&full, 6);
@@ -53,6 +54,7 @@ fn offset(letter: char, count: usize, millis: i64) -> String {
     }
 }
 
+/// Prints a field with at least `min` digits. A fraction is cut to that many.
 fn number(out: &mut String, letter: char, (min, max): (usize, usize), value: i64) {
     let is_year = matches!(letter, 'y' | 'u' | 'Y');
     let value = match letter {

@@ -10,4 +10,5 @@ mod zone;
 pub(crate) use milena_text::date::DAY_MS as DAY;
 pub use pattern::TimePattern;
 pub(crate) use pattern::Unit;
+pub(crate) use read::Leniency;
 pub(crate) use zone::Zone;

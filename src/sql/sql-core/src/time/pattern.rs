@@ -65,6 +65,8 @@ impl Item {
 
     fn of(letter: char, count: usize) -> Option<Self> {
         let number = |min, max| Self::Number { letter, min, max };
+        // Up to three letters give the short form of a word, four the full one, and five its
+        // initial.
         let words = |words| Self::Words {
             letter,
             words,
@@ -98,6 +100,7 @@ impl Item {
     }
 }
 
+/// Compiles the tokens up to the `]` of the current optional section, or up to the end.
 fn section(rest: &mut std::vec::IntoIter<Token>, depth: usize) -> Result<Vec<Item>, String> {
     let mut items = Vec::new();
     while let Some(token) = rest.next() {

@@ -24,6 +24,15 @@ const ABBREVIATIONS: [(&[&str], &str); 9] = [
     (&["AEST", "AEDT"], "Australia/Sydney"),
 ];
 
+/// Which of Java's rules a reading follows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Leniency {
+    /// Those of `DateTimeFormatter`.
+    Strict,
+    /// Those of the older `SimpleDateFormat`.
+    Lenient,
+}
+
 #[derive(Clone)]
 struct Reader<'a> {
     rest: &'a str,
@@ -90,6 +99,8 @@ impl Reader<'_> {
         Some(())
     }
 
+    /// Reads a field of `min` to `max` digits, and leaves `reserved` digits for the fields after
+    /// it.
     fn number(&mut self, letter: char, min: usize, max: usize, reserved: usize) -> Option<()> {
         let sign = if letter == 'u' && self.eat("-") {
             -1
@@ -131,11 +142,12 @@ impl Reader<'_> {
             return None;
         }
 
-        let knows_z = letter == 'X' || (letter, count) == ('Z', 5);
-        if (is_named && !self.rest.starts_with(['+', '-'])) || (knows_z && self.eat("Z")) {
+        let accepts_z = letter == 'X' || (letter, count) == ('Z', 5);
+        if (is_named && !self.rest.starts_with(['+', '-'])) || (accepts_z && self.eat("Z")) {
             return Some(0);
         }
 
+        // In a shape, `+` stands for the sign and `0` for a digit.
         let shapes: &[&str] = match (letter, count) {
             _ if is_named => &["+00:00", "+0:00", "+00", "+0"],
             (_, 5) => &["+00:00:00", "+00:00"],
@@ -163,6 +175,7 @@ impl Reader<'_> {
         }
     }
 
+    /// Reads the longest text that names a zone.
     fn zone(&mut self) -> Option<Zone> {
         let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"/_+-:".contains(byte);
         let longest = self.rest.bytes().take(40).take_while(is_part).count();
@@ -201,6 +214,7 @@ impl Reader<'_> {
 
     fn days(&self) -> Result<i64, ()> {
         let year = self.get("yuY", -999_999, 999_999)?.unwrap_or(1970);
+        // The era 1 is BC.
         let year = if self.get("G", 1, 2)? == Some(1) {
             1 - year
         } else {
@@ -227,15 +241,15 @@ impl Reader<'_> {
             return Ok(millis);
         }
 
-        let half = self.get("a", 1, 2)?.map_or(0, |half| (half - 1) * 12);
-        let of_half = self
+        let half_day_start = self.get("a", 1, 2)?.map_or(0, |half| (half - 1) * 12);
+        let hour_of_half_day = self
             .get("h", 0, 12)?
             .or(self.get("K", 0, 11)?)
             .map_or(0, |hour| hour % 12);
         let hour = self
             .get("H", 0, 24)?
             .or(self.get("k", 0, 24)?.map(|hour| hour % 24))
-            .unwrap_or(half + of_half);
+            .unwrap_or(half_day_start + hour_of_half_day);
         let minute = self.get("m", 0, 59)?.unwrap_or(0);
         let second = self.get("s", 0, 59)?.unwrap_or(0);
         let nanos = self.get("Sn", 0, 999_999_999)?.unwrap_or(0);
@@ -257,6 +271,8 @@ impl Reader<'_> {
     fn instant(&self, default: &Zone) -> Option<i64> {
         let days = self.days().ok()?;
         let time = self.time().ok()?;
+
+        // The name of a weekday must agree with a complete date.
         let is_whole_date = self.has("yu") && self.has("dD") && !self.is_lenient;
         let contradicts =
             |(letter, value): &(char, i64)| "Eec".contains(*letter) && weekday(days) + 1 != *value;
@@ -278,7 +294,7 @@ impl TimePattern {
     /// # Errors
     /// If the text does not fit the pattern, or a field is out of its range.
     pub fn parse_millis(&self, text: &str) -> Result<i64, EvalError> {
-        self.parse(text, &Zone::utc(), false)
+        self.parse(text, &Zone::utc(), Leniency::Strict)
     }
 
     /// Reads an instant in `zone`, unless the text has its own. A lenient reading also ignores text
@@ -287,8 +303,9 @@ impl TimePattern {
         &self,
         text: &str,
         zone: &Zone,
-        is_lenient: bool,
+        leniency: Leniency,
     ) -> Result<i64, EvalError> {
+        let is_lenient = leniency == Leniency::Lenient;
         let mut reader = Reader {
             rest: text,
             fields: Vec::new(),

@@ -83,6 +83,8 @@ impl Zone {
     /// The instant of a local time. Like Java, it takes the first of two, and moves a skipped time
     /// forward.
     pub(super) fn instant_of(&self, local: i64) -> i64 {
+        // Near a change of the offset there are two candidates. One is valid if the zone has that
+        // offset at the instant that it gives.
         let before = self.offset_at(local - DAY);
         let after = self.offset_at(local + DAY);
         let is_valid = |offset: i64| self.offset_at(local - offset) == offset;

@@ -22,6 +22,7 @@ const ARRAY: u8 = 12;
 const MAP: u8 = 13;
 const STRUCT: u8 = 14;
 
+/// Appends a zigzag varint.
 fn put_number(out: &mut Vec<u8>, number: i64) {
     let mut zigzag = ((number << 1) ^ (number >> 63)) as u64;
     while zigzag >= 0x80 {
@@ -77,6 +78,7 @@ impl Value {
                 put(out, BIGINT, *number as i64);
             }
             Self::Decimal(number) => {
+                // A decimal that equals an integer or a double gets the bytes of that.
                 let simpler = [
                     Self::BigInt(number.to_wrapped_i64()),
                     Self::Double(number.to_f64()),

@@ -24,6 +24,7 @@ fn compare_integer_with_double(left: i64, right: f64) -> Ordering {
 fn compare_decimal(left: &Decimal, right: &Value) -> Ordering {
     match (right, right.as_i64()) {
         (Value::Decimal(right), _) => left.cmp(right),
+        // NaN and the infinities have no decimal. They compare with any decimal as they do with 0.
         (Value::Double(right), _) => Decimal::exactly(*right)
             .map_or_else(|| compare_doubles(0.0, *right), |right| left.cmp(&right)),
         (_, Some(right)) => left.cmp(&Decimal::from_i64(right)),
