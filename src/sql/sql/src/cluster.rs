@@ -169,9 +169,12 @@ impl Services for Cluster {
 
     fn create_topic(&self, topic: NewTopic) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            let own = Need::topic(Operation::Create, &topic_name(&topic.name)?);
-            self.require_any(&[own.clone(), Need::cluster(Operation::Create)], own)
-                .await?;
+            let on_topic = Need::topic(Operation::Create, &topic_name(&topic.name)?);
+            self.require_any(
+                &[on_topic.clone(), Need::cluster(Operation::Create)],
+                on_topic,
+            )
+            .await?;
             Ok(ensure_topic(&self.client, topic).await?)
         })
     }
@@ -186,6 +189,7 @@ impl Services for Cluster {
             self.require_schema(registry, id).await?;
 
             match registry.schema(id).await {
+                // A refused login or a bad answer is no fault of the record either.
                 Err(
                     error @ (RegistryError::Refused {
                         status: 401 | 403, ..

@@ -65,7 +65,7 @@ pub fn listed(source: &Source, row: &ast::Row, env: &Env) -> Result<Vec<(usize, 
 
 /// The same for a JSON object, whose names may have any case.
 pub fn from_json(source: &Source, json: &[u8]) -> Result<Vec<(usize, Value)>> {
-    let mut parser = Parser::new(json, false);
+    let mut parser = Parser::new(json);
     let mut values = Vec::new();
     let parsed = parser.object(|parser, name| {
         let name = String::from_utf8_lossy(name);

@@ -43,7 +43,7 @@ struct Authors {
     /// The end of the log when it was first read.
     first_end: Option<i64>,
     /// The offsets of the latest entries that this server has appended.
-    own: BTreeSet<i64>,
+    appended_here: BTreeSet<i64>,
 }
 
 impl Log {
@@ -138,7 +138,8 @@ impl Log {
     /// moment, that can also seem so for an entry whose append has not returned yet.
     pub fn is_news_from_another_server(&self, offset: i64) -> bool {
         self.authors.with_now(|authors| {
-            authors.first_end.is_some_and(|end| offset >= end) && !authors.own.contains(&offset)
+            authors.first_end.is_some_and(|end| offset >= end)
+                && !authors.appended_here.contains(&offset)
         })
     }
 
@@ -184,9 +185,9 @@ impl Log {
         let offset = delivery.await?.offset.map_or(-1, Offset::get);
 
         self.authors.with_now(|authors| {
-            authors.own.insert(offset);
-            if authors.own.len() > OUTCOMES_MAX {
-                authors.own.pop_first();
+            authors.appended_here.insert(offset);
+            if authors.appended_here.len() > OUTCOMES_MAX {
+                authors.appended_here.pop_first();
             }
         });
         self.catch_up().await?;

@@ -13,7 +13,7 @@ use milena_streams::Topology;
 
 use crate::catalogue::{Applied, Catalogue, Command, Persistent, define};
 use crate::error::{Result, refuse};
-use crate::format::{Format, KnownSchemas, Part, Writer, infer};
+use crate::format::{Format, KnownSchemas, NameCase, Part, Writer, infer};
 use crate::plan::{KeyComparison, Plan, RowWriter, Surroundings, Target, topology};
 use crate::services::Services;
 use crate::settings::Properties;
@@ -65,12 +65,17 @@ async fn with_columns(
     let source = define::declared(create, "", properties)?;
     let mut create = create.clone();
     for part in [source.key_part(), source.value_part()] {
-        let keeps_case = part.encoding.schema_id.is_some();
+        let case = if part.encoding.schema_id.is_some() {
+            NameCase::AsInSchema
+        } else {
+            NameCase::Upper
+        };
         if part.encoding.format.in_registry().is_none() || !part.fields.is_empty() {
             continue;
         }
 
         let Some((_, schema)) = registered(services, &source, &part).await? else {
+            // A stream need not have a key.
             if part.is_key && create.kind == SourceKind::Stream {
                 continue;
             }
@@ -81,9 +86,10 @@ async fn with_columns(
             );
         };
 
-        let is_bare = part.encoding.format != Format::Protobuf
-            && !part.encoding.wraps.unwrap_or(!part.is_key);
-        let fields = match infer(&schema, part.encoding.schema_name.as_deref(), keeps_case)? {
+        // By default, a single key column is not wrapped in a record, and a value column is.
+        let is_wrapped = part.encoding.wraps.unwrap_or(!part.is_key);
+        let is_bare = part.encoding.format != Format::Protobuf && !is_wrapped;
+        let fields = match infer(&schema, part.encoding.schema_name.as_deref(), case)? {
             ty if is_bare => {
                 let name = if part.is_key { "ROWKEY" } else { "ROWVAL" };
                 vec![(name.to_owned(), ty)]
@@ -127,8 +133,11 @@ async fn with_columns(
 /// A column that the chosen schema lacks would be lost, and one of another type would make every
 /// record fail.
 fn check_fields(part: &Part, (id, schema): &(i32, Schema)) -> Result<()> {
-    let Ok(SqlType::Struct(fields)) = infer(schema, part.encoding.schema_name.as_deref(), true)
-    else {
+    let Ok(SqlType::Struct(fields)) = infer(
+        schema,
+        part.encoding.schema_name.as_deref(),
+        NameCase::AsInSchema,
+    ) else {
         return Ok(());
     };
 
@@ -154,8 +163,8 @@ fn check_fields(part: &Part, (id, schema): &(i32, Schema)) -> Result<()> {
 /// them.
 async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result<Writer> {
     let uses_registry = part.encoding.format.in_registry().is_some();
-    let own = match part.schema(&source.name)? {
-        Some(own) if uses_registry => own,
+    let derived = match part.schema(&source.name)? {
+        Some(derived) if uses_registry => derived,
         _ => return Writer::new(part, None),
     };
 
@@ -166,14 +175,18 @@ async fn writer(services: &dyn Services, source: &Source, part: &Part) -> Result
         }
 
         let (_, schema) = &found;
-        let registered_type = infer(schema, part.encoding.schema_name.as_deref(), false);
+        let registered_type = infer(
+            schema,
+            part.encoding.schema_name.as_deref(),
+            NameCase::Upper,
+        );
         if registered_type.is_ok_and(|ty| ty == part.ty()) {
             return Writer::new(part, Some(found));
         }
     }
 
-    let id = services.register(&subject(source, part), &own).await?;
-    Writer::new(part, Some((id, own)))
+    let id = services.register(&subject(source, part), &derived).await?;
+    Writer::new(part, Some((id, derived)))
 }
 
 pub async fn row_writer(services: &dyn Services, source: &Source) -> Result<RowWriter> {
@@ -208,21 +221,21 @@ pub async fn likely_schemas(services: &dyn Services, plan: &Plan) -> Result<Know
 pub async fn persistent_topology(
     application_id: &str,
     query: &Persistent,
-    around: &Surroundings,
+    surroundings: &Surroundings,
 ) -> Result<Topology> {
-    let services = &*around.services;
+    let services = &*surroundings.services;
     let writer = row_writer(services, &query.sink).await?;
     let target = Target::Source(query.sink.clone(), Box::new(writer));
     let known = likely_schemas(services, &query.plan).await?;
-    topology(application_id, &query.plan, &target, &known, around)
+    topology(application_id, &query.plan, &target, &known, surroundings)
 }
 
 /// Fails if the topics of the query are missing, or if those of a join have different numbers of
 /// partitions. Returns the partitions and replicas of the first.
-pub async fn check_inputs(plan: &Arc<Plan>, around: &Surroundings) -> Result<(i32, i16)> {
+pub async fn check_inputs(plan: &Arc<Plan>, surroundings: &Surroundings) -> Result<(i32, i16)> {
     let mut shapes = Vec::new();
     for source in plan.inputs.iter().map(|input| &input.source) {
-        let Some(shape) = around.services.topic(&source.topic).await? else {
+        let Some(shape) = surroundings.services.topic(&source.topic).await? else {
             refuse!(
                 "The topic {} of {} does not exist.",
                 source.topic,
@@ -232,7 +245,13 @@ pub async fn check_inputs(plan: &Arc<Plan>, around: &Surroundings) -> Result<(i3
         shapes.push((&source.topic, shape));
     }
 
-    let topology = topology("check", plan, &Target::Client, &KnownSchemas::new(), around)?;
+    let topology = topology(
+        "check",
+        plan,
+        &Target::Client,
+        &KnownSchemas::new(),
+        surroundings,
+    )?;
     for group in topology
         .subtopologies()
         .iter()
@@ -253,11 +272,12 @@ pub async fn check_inputs(plan: &Arc<Plan>, around: &Surroundings) -> Result<(i3
     Ok(shapes[0].1)
 }
 
-/// `like` is the shape of the topic that a query reads.
+/// Creates the topic of `source`, or checks the one that exists. `input_shape` has the partitions
+/// and replicas of the topic that a query reads, which are the defaults.
 async fn ensure_topic(
     services: &dyn Services,
     source: &Source,
-    like: Option<(i32, i16)>,
+    input_shape: Option<(i32, i16)>,
 ) -> Result<()> {
     let options = &source.options;
     let topic = &source.topic;
@@ -276,7 +296,7 @@ async fn ensure_topic(
         return Ok(());
     }
 
-    let (input_partitions, input_replicas) = like.unzip();
+    let (input_partitions, input_replicas) = input_shape.unzip();
     let Some(partitions) = options.partitions.or(input_partitions) else {
         refuse!(
             "Topic '{topic}' does not exist. If you want to create a new topic for the stream or \
@@ -305,11 +325,11 @@ async fn ensure_topic(
 /// Registers schemas for the columns of a declared source, if its topic has none.
 async fn ensure_schemas(services: &dyn Services, source: &Source) -> Result<()> {
     for part in [source.key_part(), source.value_part()] {
-        if let Some(own) = part.schema(&source.name)?
+        if let Some(derived) = part.schema(&source.name)?
             && part.encoding.format.in_registry().is_some()
             && registered(services, source, &part).await?.is_none()
         {
-            services.register(&subject(source, &part), &own).await?;
+            services.register(&subject(source, &part), &derived).await?;
         }
     }
 
@@ -332,6 +352,7 @@ pub async fn rehearse(
     let mut statement = parsed.statement.clone();
     let mut after = catalogue.clone();
 
+    // The command lists the columns from the registry, so that every replay gives the same source.
     if let Statement::CreateSource(create) = &parsed.statement
         && catalogue
             .skip_existing(&create.name, create.if_not_exists, create.or_replace)
@@ -344,6 +365,7 @@ pub async fn rehearse(
         }
     }
 
+    // The place of the command in the log is not known yet.
     let expected = after.apply(&statement, &command, i64::MAX)?;
     let query = expected
         .query_id
@@ -360,12 +382,12 @@ pub async fn rehearse(
 
 /// As [`rehearse`], and then creates what the statement needs.
 pub async fn prepare(
-    around: &Surroundings,
+    surroundings: &Surroundings,
     catalogue: &Catalogue,
     parsed: &Parsed,
     properties: &Properties,
 ) -> Result<Prepared> {
-    let services = &*around.services;
+    let services = &*surroundings.services;
     let (prepared, after) = rehearse(services, catalogue, parsed, properties).await?;
     if let Some(query) = &prepared.query {
         if crate::settings::is_internal(query.sink.topic.as_str()) {
@@ -378,9 +400,10 @@ pub async fn prepare(
         services
             .require(crate::permissions::of_persistent(query))
             .await?;
-        let like = check_inputs(&query.plan, around).await?;
+        let input_shape = check_inputs(&query.plan, surroundings).await?;
+        // Making a writer registers the schemas of the results.
         row_writer(services, &query.sink).await?;
-        ensure_topic(services, &query.sink, Some(like)).await?;
+        ensure_topic(services, &query.sink, Some(input_shape)).await?;
     } else if let Statement::CreateSource(create) = &parsed.statement
         && !prepared.expected.is_skipped
     {

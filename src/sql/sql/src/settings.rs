@@ -164,12 +164,13 @@ impl Limits {
     /// Those of `properties`, but no higher than those of `server`.
     pub fn new(properties: &Properties, server: Option<&Properties>) -> Limits {
         let [time, memory, rows] = LIMITS.map(|(key, default)| {
-            let of = |all: &Properties| {
-                all.get(key)
+            let limit_in = |layer: &Properties| {
+                layer
+                    .get(key)
                     .and_then(|text| text.parse().ok())
                     .unwrap_or(default)
             };
-            of(properties).min(server.map_or(u64::MAX, of))
+            limit_in(properties).min(server.map_or(u64::MAX, limit_in))
         });
 
         Limits {

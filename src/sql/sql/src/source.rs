@@ -251,6 +251,7 @@ impl Source {
                 ColumnRole::Header(_) => SqlType::Bytes,
                 _ => continue,
             };
+            // `HEADERS` holds every header, so it overlaps with any other header column.
             let overlaps = headers.iter().any(|&other| {
                 other == role || *other == ColumnRole::Headers || *role == ColumnRole::Headers
             });

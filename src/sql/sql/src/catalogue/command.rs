@@ -58,6 +58,8 @@ impl Command {
     pub fn decode(bytes: &[u8]) -> Option<Command> {
         let mut json: Value = serde_json::from_slice(bytes).ok()?;
         let compares_values = json["comparesKeyValues"] == true;
+
+        // Of the settings that ksqlDB's server had, only the default formats count.
         let mut properties = properties_of(&json["originalProperties"]);
         properties.retain(|key, _| key.starts_with("ksql.persistence.default.format."));
         properties.extend(properties_of(&json["streamsProperties"]));

@@ -48,6 +48,7 @@ impl<'a> With<'a> {
         (!value.is_null()).then(|| value.to_string())
     }
 
+    /// Parses the value of `key`, if it is set. `expected` describes the valid values in the error.
     fn get<T>(
         &self,
         key: &str,
@@ -282,6 +283,7 @@ pub fn derived(
     }
 
     let columns = plan.sink_columns()?;
+    // A source without keys has no key format to pass on.
     let key = match first.key.format {
         Format::None if !plan.keys.is_empty() => default_encoding(properties, DEFAULT_KEY_FORMAT)?,
         _ => Some(first.key.clone()),

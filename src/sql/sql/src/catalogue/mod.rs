@@ -43,6 +43,14 @@ pub struct Applied {
     pub is_skipped: bool,
 }
 
+/// What a statement does to a persistent query.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Control {
+    Terminate,
+    Pause,
+    Resume,
+}
+
 fn done(message: impl Into<String>) -> Result<Applied> {
     Ok(Applied {
         message: message.into(),
@@ -312,9 +320,9 @@ impl Catalogue {
                 None if *if_exists => skipped(format!("Type '{}' does not exist", name.text)),
                 None => refuse!(name.at; "Type {} does not exist.", name.text),
             },
-            Statement::Terminate(query) => self.control(query.as_ref(), None, "terminated"),
-            Statement::Pause(query) => self.control(query.as_ref(), Some(true), "paused"),
-            Statement::Resume(query) => self.control(query.as_ref(), Some(false), "resumed"),
+            Statement::Terminate(query) => self.control(query.as_ref(), Control::Terminate),
+            Statement::Pause(query) => self.control(query.as_ref(), Control::Pause),
+            Statement::Resume(query) => self.control(query.as_ref(), Control::Resume),
             Statement::AlterSystem { name, value } => {
                 self.system
                     .insert(crate::settings::check_property(name, value)?, value.clone());
@@ -324,7 +332,8 @@ impl Catalogue {
         }
     }
 
-    /// `Some` if the name is taken and must not be replaced.
+    /// The outcome of a `CREATE` whose name is taken and must not be replaced: it is skipped or
+    /// refused. `None` if it goes ahead.
     pub fn skip_existing(
         &self,
         name: &Name,
@@ -434,11 +443,11 @@ impl Catalogue {
                     .chars()
                     .filter(|&character| is_query_id_character(character))
                     .take(QUERY_ID_MAX);
-                let own = format!(
+                let generated_id = format!(
                     "{prefix}_{}_{sequence}",
                     String::from_iter(kept).to_uppercase()
                 );
-                command.foreign_query_id.clone().unwrap_or(own)
+                command.foreign_query_id.clone().unwrap_or(generated_id)
             }
         };
 
@@ -644,26 +653,26 @@ impl Catalogue {
         done(format!("{} {} altered.", title(kind), name.text))
     }
 
-    /// Pauses or resumes one query or all, or with `None` removes them.
-    fn control(
-        &mut self,
-        name: Option<&Name>,
-        is_paused: Option<bool>,
-        verb: &str,
-    ) -> Result<Applied> {
+    /// Applies `control` to the query with this name, or to all.
+    fn control(&mut self, name: Option<&Name>, control: Control) -> Result<Applied> {
         let chosen = name.map(|name| self.query(name)).transpose()?;
         let is_chosen = |id: &str| chosen.as_ref().is_none_or(|chosen| chosen.id == id);
 
-        if let Some(is_paused) = is_paused {
+        if control == Control::Terminate {
+            self.queries.retain(|id, _| !is_chosen(id));
+        } else {
             for (id, query) in &mut self.queries {
                 if is_chosen(id) {
-                    Arc::make_mut(query).is_paused = is_paused;
+                    Arc::make_mut(query).is_paused = control == Control::Pause;
                 }
             }
-        } else {
-            self.queries.retain(|id, _| !is_chosen(id));
         }
 
+        let verb = match control {
+            Control::Terminate => "terminated",
+            Control::Pause => "paused",
+            Control::Resume => "resumed",
+        };
         done(if name.is_some() {
             format!("Query {verb}.")
         } else {

@@ -4,8 +4,8 @@ use milena_schema::avro::{Avro, Field, Kind, Type, TypeId, put_block, put_bytes,
 use milena_sql_core::{Rounding, SqlType, Value};
 use serde_json::{Value as Json, json};
 
-use super::inference::{Inference, decimal};
-use super::json_read::{Parsed, Parser};
+use super::inference::{Inference, NameCase, decimal};
+use super::json_read::{BytesAs, Parsed, Parser};
 
 /// The schema that ksqlDB gives a type. `name` is the full name of the outermost record.
 pub fn schema_of(ty: &SqlType, name: &str) -> Json {
@@ -71,16 +71,16 @@ pub fn sql_type(avro: &Avro, inference: &mut Inference) -> Parsed<SqlType> {
 
 fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Parsed<SqlType> {
     let depth = inference.enter(depth)?;
-    let of = &avro[id];
+    let node = &avro[id];
 
-    Ok(match (&of.kind, of.logical_type()) {
+    Ok(match (&node.kind, node.logical_type()) {
         (Kind::Union(branches), _) => match avro.only_branch(branches) {
             Some(only) => infer(avro, only, inference, depth)?,
             // The text of whichever branch a record has.
             None => SqlType::String,
         },
         (Kind::Bytes | Kind::Fixed(_), Some("decimal")) => {
-            decimal(of.number("precision"), of.number("scale"))?
+            decimal(node.number("precision"), node.number("scale"))?
         }
         (Kind::Int, Some("date")) => SqlType::Date,
         (Kind::Int, Some("time-millis")) => SqlType::Time,
@@ -113,8 +113,9 @@ fn infer(avro: &Avro, id: TypeId, inference: &mut Inference, depth: usize) -> Pa
     })
 }
 
-fn is_map_entry(of: &Type) -> bool {
-    of.text("connect.internal.type") == Some("MapEntry") || of.simple_label() == "MapEntry"
+/// Whether a record is the entry of a map that Connect has written as an array.
+fn is_map_entry(node: &Type) -> bool {
+    node.text("connect.internal.type") == Some("MapEntry") || node.simple_label() == "MapEntry"
 }
 
 /// Appends what follows the schema id.
@@ -129,8 +130,8 @@ pub fn encode(avro: &Avro, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Pa
 }
 
 fn put(avro: &Avro, id: TypeId, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Parsed<()> {
-    let of = &avro[id];
-    match (&of.kind, value, ty) {
+    let node = &avro[id];
+    match (&node.kind, value, ty) {
         (Kind::Union(branches), ..) => put_union(avro, branches, value, ty, out),
         (Kind::Array(items), Value::Array(values), SqlType::Array(element)) => {
             put_block(values.iter(), out, |value, out| {
@@ -157,8 +158,8 @@ fn put(avro: &Avro, id: TypeId, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
         (Kind::Record { error: true, .. }, _, _) => {
             Err("the value does not fit the Avro type error".into())
         }
-        _ => put_simple(of, value, out).ok_or_else(|| {
-            format!("the value does not fit the Avro type {}", of.kind.name()).into()
+        _ => put_simple(node, value, out).ok_or_else(|| {
+            format!("the value does not fit the Avro type {}", node.kind.name()).into()
         }),
     }
 }
@@ -223,16 +224,20 @@ fn put_record(
 
 /// A field without a default is NULL.
 fn put_default(avro: &Avro, field: &Field, out: &mut Vec<u8>) -> Parsed<()> {
-    let ty = infer(avro, field.of, &mut Inference::new(true), 0).unwrap_or(SqlType::Null);
+    let ty = infer(avro, field.of, &mut Inference::new(NameCase::AsInSchema), 0)
+        .unwrap_or(SqlType::Null);
     let default = match field.default_value() {
-        Some(json) => Parser::new(json.to_string().as_bytes(), true).value(&ty)?,
+        Some(json) => {
+            Parser::with_bytes_as(json.to_string().as_bytes(), BytesAs::Characters).value(&ty)?
+        }
         None => Value::Null,
     };
     put(avro, field.of, &default, &ty, out)
 }
 
-fn put_simple(of: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
-    match (&of.kind, value) {
+/// Writes a value that has no parts. `None` if it does not fit the type.
+fn put_simple(node: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
+    match (&node.kind, value) {
         (Kind::Null, Value::Null) => {}
         (Kind::Boolean, Value::Boolean(truth)) => out.push(u8::from(*truth)),
         (
@@ -254,7 +259,7 @@ fn put_simple(of: &Type, value: &Value, out: &mut Vec<u8>) -> Option<()> {
             out.extend_from_slice(bytes)
         }
         (Kind::Bytes, Value::Decimal(number)) => {
-            let scale = of.number::<u64>("scale").unwrap_or(0).min(1000) as u32;
+            let scale = node.number::<u64>("scale").unwrap_or(0).min(1000) as u32;
             put_bytes(&number.rescale(scale, Rounding::HalfUp).to_be_bytes(), out);
         }
         _ => return None,

@@ -7,20 +7,22 @@ use super::json_read::Parsed;
 const DEPTH_MAX: usize = 40;
 const TYPES_MAX: usize = 20_000;
 
+/// How the names of a schema's fields become those of columns.
+#[derive(Clone, Copy)]
+pub enum NameCase {
+    AsInSchema,
+    Upper,
+}
+
 /// Ends recursive schemas, and those that grow exponentially through references.
-#[derive(Default)]
 pub struct Inference {
     types: usize,
-    /// Whether names stay as the schema has them, instead of in upper case.
-    keeps_case: bool,
+    case: NameCase,
 }
 
 impl Inference {
-    pub fn new(keeps_case: bool) -> Inference {
-        Inference {
-            types: 0,
-            keeps_case,
-        }
+    pub fn new(case: NameCase) -> Inference {
+        Inference { types: 0, case }
     }
 
     /// Counts one type, and returns the depth of its parts.
@@ -36,10 +38,9 @@ impl Inference {
     }
 
     pub fn name(&self, name: &str) -> String {
-        if self.keeps_case {
-            name.to_owned()
-        } else {
-            name.to_ascii_uppercase()
+        match self.case {
+            NameCase::AsInSchema => name.to_owned(),
+            NameCase::Upper => name.to_ascii_uppercase(),
         }
     }
 }

@@ -5,7 +5,11 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use milena_sql_core::{Decimal, SqlType, Value, cast};
 use milena_text::json::{self, Problem, Reader, Syntax};
 
+use super::Format;
+
 const DEPTH_MAX: usize = 100;
+/// Up to about this size, a double holds every whole number exactly.
+const EXACT_DOUBLE_MAX: f64 = 9e15;
 
 /// A field that is read, and its place in the row.
 #[derive(Clone, Debug)]
@@ -17,18 +21,40 @@ pub struct Wanted {
 
 pub type Parsed<T> = Result<T, Box<str>>;
 
+/// How a JSON text shows bytes in a string.
+#[derive(Clone, Copy)]
+pub enum BytesAs {
+    Base64,
+    /// One character for each byte, as in the JSON form of Avro.
+    Characters,
+}
+
+impl BytesAs {
+    /// For JSON that was decoded from a value in `format`.
+    pub fn of(format: Format) -> BytesAs {
+        if format == Format::Avro {
+            BytesAs::Characters
+        } else {
+            BytesAs::Base64
+        }
+    }
+}
+
 /// A position in one JSON text.
 pub struct Parser<'a> {
     reader: Reader<'a>,
-    /// Avro's bytes are shown as one character each; all others in base64.
-    is_avro: bool,
+    bytes_as: BytesAs,
 }
 
 impl<'a> Parser<'a> {
-    pub fn new(bytes: &'a [u8], is_avro: bool) -> Parser<'a> {
+    pub fn new(bytes: &'a [u8]) -> Parser<'a> {
+        Parser::with_bytes_as(bytes, BytesAs::Base64)
+    }
+
+    pub fn with_bytes_as(bytes: &'a [u8], bytes_as: BytesAs) -> Parser<'a> {
         Parser {
             reader: Reader::new(bytes, Syntax::Unchecked, DEPTH_MAX),
-            is_avro,
+            bytes_as,
         }
     }
 
@@ -105,7 +131,7 @@ impl<'a> Parser<'a> {
                 let bytes = self.reader.string().map_err(explain)?;
                 let text = str::from_utf8(&bytes)
                     .map_err(|_| expected("UTF-8", self.reader.position()))?;
-                from_text(text, ty, self.is_avro)
+                from_text(text, ty, self.bytes_as)
             }
             (b'{' | b'[', SqlType::String) => Ok(Value::string(compact(self.raw()?))),
             (b'{', _) => self.object_value(ty),
@@ -151,6 +177,7 @@ impl<'a> Parser<'a> {
         }
     }
 
+    /// Reads an object as the values of these fields. Names match as in [`Parser::fields`].
     fn structure(&mut self, fields: &[(&str, &SqlType)]) -> Parsed<Vec<Value>> {
         let mut values = vec![Value::Null; fields.len()];
         self.object(|parser, name| {
@@ -186,7 +213,7 @@ impl<'a> Parser<'a> {
 
         let mut entries = Vec::new();
         self.object(|parser, name| {
-            let key = from_text(&String::from_utf8_lossy(name), keys, false)?;
+            let key = from_text(&String::from_utf8_lossy(name), keys, BytesAs::Base64)?;
             entries.push((key, parser.value(values)?));
             Ok(())
         })?;
@@ -200,8 +227,13 @@ impl<'a> Parser<'a> {
         Ok(match ty {
             SqlType::Date => {
                 let parts = self.structure(&[("year", int), ("month", int), ("day", int)])?;
-                let [year, month, day] = [0, 1, 2].map(|at| parts[at].as_i64().unwrap_or(0));
-                from_text(&format!("{year:04}-{month:02}-{day:02}"), ty, false).ok()
+                let [year, month, day] = [0, 1, 2].map(|index| parts[index].as_i64().unwrap_or(0));
+                from_text(
+                    &format!("{year:04}-{month:02}-{day:02}"),
+                    ty,
+                    BytesAs::Base64,
+                )
+                .ok()
             }
             SqlType::Time => {
                 let parts = self.structure(&[
@@ -211,7 +243,7 @@ impl<'a> Parser<'a> {
                     ("nanos", int),
                 ])?;
                 let [hours, minutes, seconds, nanos] =
-                    [0, 1, 2, 3].map(|at| parts[at].as_i64().unwrap_or(0));
+                    [0, 1, 2, 3].map(|index| parts[index].as_i64().unwrap_or(0));
                 let millis = ((hours * 60 + minutes) * 60 + seconds) * 1000 + nanos / 1_000_000;
                 whole(millis, ty)
             }
@@ -282,6 +314,7 @@ fn decimal(number: &Decimal, ty: &SqlType) -> Option<Value> {
     (fitted == Value::Decimal(number.clone())).then_some(fitted)
 }
 
+/// A whole number as a value of type `ty`, if it fits. Times are days or milliseconds.
 #[inline]
 fn whole(number: i64, ty: &SqlType) -> Option<Value> {
     match ty {
@@ -316,7 +349,7 @@ fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
         // As in ksqlDB, a fraction is cut off.
         _ => {
             let number: f64 = text.parse().ok()?;
-            if number.abs() < 9e15 {
+            if number.abs() < EXACT_DOUBLE_MAX {
                 whole(number as i64, ty)
             } else {
                 None
@@ -327,10 +360,10 @@ fn number(word: &[u8], ty: &SqlType) -> Option<Value> {
 
 /// Reads the content of a string, or a field of a delimited record.
 #[inline]
-pub fn from_text(text: &str, ty: &SqlType, is_avro: bool) -> Parsed<Value> {
+pub fn from_text(text: &str, ty: &SqlType, bytes_as: BytesAs) -> Parsed<Value> {
     let value = match ty {
         SqlType::String | SqlType::Any => Some(Value::string(text)),
-        SqlType::Bytes if is_avro => {
+        SqlType::Bytes if matches!(bytes_as, BytesAs::Characters) => {
             Some(Value::Bytes(text.chars().map(|unit| unit as u8).collect()))
         }
         SqlType::Bytes => BASE64_STANDARD

@@ -73,6 +73,7 @@ fn infer(root: &Json, schema: &Json, inference: &mut Inference, depth: usize) ->
         .iter()
         .find_map(|key| schema[key].as_array())
     {
+        // A union with null has the type of its other branch. Any other union is read as text.
         let not_null = Vec::from_iter(branches.iter().filter(|branch| branch["type"] != "null"));
         return match not_null[..] {
             [only] => infer(root, only, inference, depth),

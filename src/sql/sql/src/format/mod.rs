@@ -11,6 +11,7 @@ mod reader;
 mod topic_reader;
 mod writer;
 
+pub use inference::NameCase;
 use milena_schema::Schema;
 use milena_sql_core::{Field, SqlType};
 pub use reader::{KnownSchemas, Reader, Unread, as_text};
@@ -82,13 +83,14 @@ impl Format {
         }
     }
 
-    /// Whether a single column can be written without a record around it, and whether with one.
-    pub fn wrappings(self) -> [bool; 2] {
-        match self {
-            Format::Json | Format::JsonSr | Format::Avro => [true, true],
-            Format::Protobuf | Format::ProtobufNoSr => [false, true],
-            Format::Delimited | Format::Kafka | Format::None => [true, false],
-        }
+    /// Whether a single column can be written without a record around it.
+    pub fn may_be_bare(self) -> bool {
+        !matches!(self, Format::Protobuf | Format::ProtobufNoSr)
+    }
+
+    /// Whether a single column can be written inside a record.
+    pub fn may_wrap(self) -> bool {
+        !matches!(self, Format::Delimited | Format::Kafka | Format::None)
     }
 }
 
@@ -139,9 +141,9 @@ impl Part {
 
     /// Whether a single column is written by itself. By default keys are, and values are not.
     pub fn is_bare(&self) -> bool {
-        let [may_be_bare, may_wrap] = self.encoding.format.wrappings();
-        let is_wrapped = may_wrap && self.encoding.wraps.unwrap_or(!self.is_key);
-        self.fields.len() == 1 && may_be_bare && !is_wrapped
+        let format = self.encoding.format;
+        let is_wrapped = format.may_wrap() && self.encoding.wraps.unwrap_or(!self.is_key);
+        self.fields.len() == 1 && format.may_be_bare() && !is_wrapped
     }
 
     /// The type of what is written.
@@ -159,10 +161,9 @@ impl Part {
         let name = self.encoding.format.name();
         let part = self.name();
 
-        let [may_be_bare, may_wrap] = format.wrappings();
         let is_wrapping_supported = match self.encoding.wraps {
-            Some(true) => may_wrap,
-            Some(false) => may_be_bare,
+            Some(true) => format.may_wrap(),
+            Some(false) => format.may_be_bare(),
             None => true,
         };
         if !is_wrapping_supported {
@@ -186,6 +187,7 @@ impl Part {
                     SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_)
                 ),
                 Format::Protobuf | Format::ProtobufNoSr => true,
+                // In JSON and Avro, the keys of maps must be strings.
                 _ => !ty.contains(
                     &|inner| matches!(inner, SqlType::Map(key, _) if **key != SqlType::String),
                 ),
@@ -274,8 +276,8 @@ fn message(
 }
 
 /// The SQL type of the records of `schema`. `name` selects a Protobuf message.
-pub fn infer(schema: &Schema, name: Option<&str>, keeps_case: bool) -> Result<SqlType> {
-    let inference = &mut inference::Inference::new(keeps_case);
+pub fn infer(schema: &Schema, name: Option<&str>, case: NameCase) -> Result<SqlType> {
+    let inference = &mut inference::Inference::new(case);
     let ty = if let Some(avro) = schema.avro() {
         avro::sql_type(&avro, inference)
     } else if schema.format() == milena_schema::Format::Json {

@@ -66,7 +66,8 @@ impl File {
                 _ if self.nullable == Some(Nullable::Optional) => ("optional ", ty),
                 _ => ("", ty),
             };
-            if element != ty && matches!(element, SqlType::Array(_) | SqlType::Map(..)) {
+            let is_array = element != ty;
+            if is_array && matches!(element, SqlType::Array(_) | SqlType::Map(..)) {
                 return Err("Protobuf has no arrays of arrays or of maps".into());
             }
 
@@ -87,6 +88,7 @@ impl File {
         Ok(format!("message {name} {{\n{body}{nested}}}\n"))
     }
 
+    /// The Protobuf type for `ty`. The messages that it needs are appended to `nested`.
     fn type_name(&mut self, ty: &SqlType, nested: &mut String) -> Parsed<String> {
         let (name, import) = match ty {
             SqlType::Boolean => ("bool", None),
@@ -106,6 +108,7 @@ impl File {
             _ => ("string", None),
         };
 
+        // Only scalars need no import, and each has a wrapper: `Int32Value` for `int32`.
         if import.is_none() && self.nullable == Some(Nullable::Wrapper) {
             self.imports.insert("google/protobuf/wrappers");
             return Ok(format!(
@@ -134,6 +137,7 @@ fn entry(key: &SqlType, value: &SqlType) -> [Field; 2] {
     })
 }
 
+/// Whether it is one of Google's messages around a single scalar, such as `Int32Value`.
 fn is_wrapper(message: &MessageDescriptor) -> bool {
     let is_simple = message
         .fields()
@@ -270,6 +274,7 @@ fn put_field(
     Some(())
 }
 
+/// Writes one occurrence of a field, with its tag.
 fn put(field: &FieldDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) -> Option<()> {
     let mut payload = Vec::new();
     let kind = field.kind();
@@ -306,6 +311,7 @@ fn put(field: &FieldDescriptor, value: &Value, ty: &SqlType, out: &mut Vec<u8>) 
     Some(())
 }
 
+/// Writes a struct, or a time, a decimal or a scalar as the message that stands for it.
 fn put_message(
     message: &MessageDescriptor,
     value: &Value,

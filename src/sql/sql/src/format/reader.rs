@@ -7,7 +7,7 @@ use milena_client::registry::RecordPart;
 use milena_schema::{Schema, SchemaId};
 use milena_sql_core::Value;
 
-use super::json_read::{Parser, Wanted, from_text};
+use super::json_read::{BytesAs, Parser, Wanted, from_text};
 use super::{Format, Part, plain};
 use crate::error::Result;
 
@@ -32,15 +32,15 @@ fn invalid(why: impl ToString) -> Unread {
     Unread::Invalid(why.to_string().into())
 }
 
-/// The payload as JSON, and whether its schema is Avro.
-fn decode(known: &KnownSchemas, id: SchemaId, payload: &[u8]) -> Result<(String, bool), Unread> {
+/// The payload as JSON, and how that shows bytes.
+fn decode(known: &KnownSchemas, id: SchemaId, payload: &[u8]) -> Result<(String, BytesAs), Unread> {
     let schema = known
         .get(&id)
         .ok_or(Unread::NeedsSchema(id))?
         .as_ref()
         .map_err(invalid)?;
     let json = schema.decode(payload).map_err(invalid)?;
-    Ok((json, schema.format() == milena_schema::Format::Avro))
+    Ok((json, BytesAs::of(Format::of_schema(schema))))
 }
 
 /// Any key or value as text for people, with the name of its format.
@@ -60,7 +60,7 @@ pub fn as_text(bytes: &[u8], known: &KnownSchemas) -> Result<(&'static str, Stri
     if let Ok(text) = str::from_utf8(bytes)
         && !text.contains(is_binary)
     {
-        let is_json = text.starts_with(['{', '[']) && Parser::new(bytes, false).skip().is_ok();
+        let is_json = text.starts_with(['{', '[']) && Parser::new(bytes).skip().is_ok();
         let format = if is_json { "JSON" } else { "KAFKA_STRING" };
         return Ok((format, text.to_owned()));
     }
@@ -130,7 +130,7 @@ impl Reader {
             // As in ksqlDB, both formats read JSON with and without a schema id.
             Format::Json | Format::JsonSr => {
                 let json = SchemaId::split(bytes).map_or(bytes, |(_, payload)| payload);
-                self.read_json(json, false, row)
+                self.read_json(json, BytesAs::Base64, row)
             }
             _ => self.read_other(bytes, headers, known, row),
         }
@@ -146,7 +146,7 @@ impl Reader {
         if let Some(schema) = &self.schema {
             // The 0 stands for the message indexes, and selects the first message.
             let json = schema.decode(&[&[0], bytes].concat()).map_err(invalid)?;
-            return self.read_json(json.as_bytes(), false, row);
+            return self.read_json(json.as_bytes(), BytesAs::Base64, row);
         }
 
         match self.part.encoding.format {
@@ -172,7 +172,7 @@ impl Reader {
                 for (wanted, &position) in self.wanted.iter().zip(&self.positions) {
                     let text = &fields[position];
                     if !text.is_empty() {
-                        row[wanted.slot] = from_text(text, &wanted.ty, false)?;
+                        row[wanted.slot] = from_text(text, &wanted.ty, BytesAs::Base64)?;
                     }
                 }
             }
@@ -185,8 +185,8 @@ impl Reader {
                 let (id, payload) = part
                     .split(bytes, headers)
                     .ok_or_else(|| invalid("it has no schema id"))?;
-                let (json, is_avro) = decode(known, id, &payload)?;
-                return self.read_json(json.as_bytes(), is_avro, row);
+                let (json, bytes_as) = decode(known, id, &payload)?;
+                return self.read_json(json.as_bytes(), bytes_as, row);
             }
         }
 
@@ -194,17 +194,20 @@ impl Reader {
     }
 
     #[inline]
-    fn read_json(&self, json: &[u8], is_avro: bool, row: &mut [Value]) -> Result<bool, Unread> {
-        let mut parser = Parser::new(json, is_avro);
-        let first = parser.peek();
-        match first {
-            b'n' => parser.skip()?,
-            _ if self.is_bare => row[self.wanted[0].slot] = parser.value(&self.wanted[0].ty)?,
-            _ => parser.fields(&self.wanted, row)?,
+    fn read_json(&self, json: &[u8], bytes_as: BytesAs, row: &mut [Value]) -> Result<bool, Unread> {
+        let mut parser = Parser::with_bytes_as(json, bytes_as);
+        let is_null = parser.peek() == b'n';
+        if is_null {
+            parser.skip()?;
+        } else if self.is_bare {
+            let only = &self.wanted[0];
+            row[only.slot] = parser.value(&only.ty)?;
+        } else {
+            parser.fields(&self.wanted, row)?;
         }
 
         parser.end()?;
-        Ok(first != b'n')
+        Ok(!is_null)
     }
 }
 
@@ -212,6 +215,6 @@ impl Reader {
 pub(super) fn untyped(bytes: &[u8], known: &KnownSchemas) -> Result<Value, Unread> {
     Ok(match as_text(bytes, known)? {
         ("KAFKA_STRING" | "JSON" | "BYTES", text) => Value::string(text),
-        (_, json) => Parser::new(json.as_bytes(), false).value(&milena_sql_core::SqlType::Any)?,
+        (_, json) => Parser::new(json.as_bytes()).value(&milena_sql_core::SqlType::Any)?,
     })
 }

@@ -11,7 +11,7 @@ use milena_client::{Header, TopicName};
 use milena_schema::SchemaId;
 use milena_sql_core::Value;
 
-use super::json_read::{Parsed, Parser, Wanted};
+use super::json_read::{BytesAs, Parsed, Parser, Wanted};
 use super::reader::untyped;
 use super::{Format, KnownSchemas, Unread};
 
@@ -39,7 +39,7 @@ pub struct TopicReader {
 /// A value as JSON.
 struct Decoded<'a> {
     json: Cow<'a, [u8]>,
-    is_avro: bool,
+    bytes_as: BytesAs,
 }
 
 impl TopicReader {
@@ -66,6 +66,8 @@ impl TopicReader {
         if self.fields.is_empty() && self.whole_value.is_none() {
             return Ok(problem);
         }
+
+        // A topic whose values have no fields shows each value as a whole.
         if self.format == Format::None
             && let Some(slot) = self.whole_value
         {
@@ -122,7 +124,7 @@ impl TopicReader {
         let Some((id, payload)) = schema_id(value, headers) else {
             return Ok(Decoded {
                 json: Cow::Borrowed(value),
-                is_avro: false,
+                bytes_as: BytesAs::Base64,
             });
         };
 
@@ -130,7 +132,7 @@ impl TopicReader {
         if self.format == Format::Json {
             return Ok(Decoded {
                 json: payload,
-                is_avro: false,
+                bytes_as: BytesAs::Base64,
             });
         }
 
@@ -142,7 +144,7 @@ impl TopicReader {
         if format == Format::JsonSr {
             return Ok(Decoded {
                 json: payload,
-                is_avro: false,
+                bytes_as: BytesAs::Base64,
             });
         }
 
@@ -151,13 +153,13 @@ impl TopicReader {
             .map_err(|error| Unread::Invalid(error.to_string().into()))?;
         Ok(Decoded {
             json: Cow::Owned(json.into_bytes()),
-            is_avro: format == Format::Avro,
+            bytes_as: BytesAs::of(format),
         })
     }
 
     #[inline]
     fn read_fields(&self, decoded: &Decoded<'_>, row: &mut [Value]) -> Parsed<()> {
-        let mut parser = Parser::new(&decoded.json, decoded.is_avro);
+        let mut parser = Parser::with_bytes_as(&decoded.json, decoded.bytes_as);
         parser.fields(&self.fields, row)?;
         parser.end()
     }

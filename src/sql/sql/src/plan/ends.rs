@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use milena_sql_core::ast::ColumnRole;
-use milena_sql_core::{BoundExpr, SqlType, Value, cast};
+use milena_sql_core::{BoundExpr, Env, SqlType, Value, cast};
 use milena_streams::{BoxError, Processor, ProcessorContext, StreamRecord};
 
 use super::keys::{self, KeyCodec, KeyReader, KeyWriter};
@@ -41,12 +41,13 @@ impl Target {
     }
 }
 
+/// Reads a record as a row, and gives it a new key if `rekey` says so.
 #[derive(Clone)]
 pub(super) struct Parse {
     pub reader: RowReader,
     pub rekey: Option<(Vec<BoundExpr>, KeyWriter)>,
     pub known: KnownSchemas,
-    pub around: Surroundings,
+    pub surroundings: Surroundings,
 }
 
 impl Processor<Bytes, Bytes> for Parse {
@@ -76,10 +77,10 @@ impl Processor<Bytes, Bytes> for Parse {
             match self.reader.read(raw, &self.known, &mut row) {
                 Ok(has_value) => break has_value,
                 Err(Unread::NeedsSchema(id)) => {
-                    learn_schema(&*self.around.services, id, &mut self.known).await?
+                    learn_schema(&*self.surroundings.services, id, &mut self.known).await?
                 }
                 Err(Unread::Invalid(why)) => {
-                    self.around
+                    self.surroundings
                         .problems
                         .report(format_args!("{origin} is skipped: {why}"));
                     return Ok(());
@@ -89,8 +90,8 @@ impl Processor<Bytes, Bytes> for Parse {
 
         let key = match &self.rekey {
             Some((exprs, writer)) => {
-                let problems = self.around.problems.of_record(origin);
-                writer.write(&problems.eval_all(exprs, &row, &self.around.services.env()))
+                let problems = self.surroundings.problems.of_record(origin);
+                writer.write(&problems.eval_all(exprs, &row, &self.surroundings.services.env()))
             }
             None => record.key,
         };
@@ -119,11 +120,11 @@ pub(super) struct Finish {
     /// The bytes of the key are those that the target needs.
     keeps_key: bool,
     known: KnownSchemas,
-    around: Surroundings,
+    surroundings: Surroundings,
 }
 
 impl Finish {
-    pub fn new(plan: &Arc<Plan>, target: &Target, around: &Surroundings) -> Result<Finish> {
+    pub fn new(plan: &Arc<Plan>, target: &Target, surroundings: &Surroundings) -> Result<Finish> {
         let mut columns = Vec::new();
         let mut keeps_key = false;
         if let Target::Source(sink, _) = target {
@@ -154,9 +155,9 @@ impl Finish {
             columns,
             keeps_key,
             known: KnownSchemas::new(),
-            around: Surroundings {
-                problems: around.problems.of_results(plan),
-                ..around.clone()
+            surroundings: Surroundings {
+                problems: surroundings.problems.of_results(plan),
+                ..surroundings.clone()
             },
         })
     }
@@ -171,16 +172,17 @@ impl Finish {
         problems: &Problems,
     ) -> Result<Row, Unread> {
         let plan = &self.plan;
-        let env = self.around.services.env();
+        let env = self.surroundings.services.env();
         let mut selected = match row {
             Some(row) => plan.project(row, &env, problems),
             None => vec![Value::Null; plan.select.len()],
         };
 
-        let is_complete = plan.joins.is_empty()
-            || plan.partition_by.is_some()
-            || matches!(self.target, Target::Client);
-        if row.is_some() && is_complete {
+        // The key of a join is read from the record, also where there is a row.
+        let needs_record_key = !plan.joins.is_empty()
+            && plan.partition_by.is_none()
+            && !matches!(self.target, Target::Client);
+        if row.is_some() && !needs_record_key {
             return Ok(selected);
         }
 
@@ -190,22 +192,7 @@ impl Finish {
         };
 
         if let Some(exprs) = &plan.partition_by {
-            let mut blank = vec![Value::Null; plan.width + plan.table_functions.len()];
-            let slots = plan.inputs[0].source.slots(ColumnRole::Key);
-            for (&slot, value) in slots.iter().zip(keys) {
-                blank[slot] = value;
-            }
-
-            // Each part of the new key that needs only the old key is known.
-            keys = Row::new();
-            for expr in exprs {
-                let is_known = expr.columns().iter().all(|slot| slots.contains(slot));
-                keys.push(if is_known {
-                    problems.eval(expr, &blank, &env)
-                } else {
-                    Value::Null
-                });
-            }
+            keys = self.new_key_from_old(exprs, keys, &env, problems);
         }
 
         for (value, column) in selected.iter_mut().zip(&plan.select) {
@@ -223,6 +210,35 @@ impl Finish {
         Ok(selected)
     }
 
+    /// The key after `PARTITION BY exprs` for a record without a row. Each part that needs more
+    /// than the old key is NULL.
+    fn new_key_from_old(
+        &self,
+        exprs: &[BoundExpr],
+        old_key: Row,
+        env: &Env,
+        problems: &Problems,
+    ) -> Row {
+        let plan = &self.plan;
+        let mut row = vec![Value::Null; plan.width + plan.table_functions.len()];
+        let slots = plan.inputs[0].source.slots(ColumnRole::Key);
+        for (&slot, value) in slots.iter().zip(old_key) {
+            row[slot] = value;
+        }
+
+        let mut new_key = Row::new();
+        for expr in exprs {
+            let is_known = expr.columns().iter().all(|slot| slots.contains(slot));
+            new_key.push(if is_known {
+                problems.eval(expr, &row, env)
+            } else {
+                Value::Null
+            });
+        }
+        new_key
+    }
+
+    /// The record for the target.
     fn finish(
         &self,
         record: &StreamRecord<Bytes, Row>,
@@ -308,9 +324,11 @@ impl Processor<Bytes, Row> for Finish {
     ) -> Result<(), BoxError> {
         // Neither a group nor a record without a value has the columns that name a record.
         let is_unnamed = self.plan.grouping.is_some() || record.value.is_none();
-        let of_record = if is_unnamed { context.origin() } else { None };
-        let of_record = of_record.map(|origin| self.around.problems.of_record(origin));
-        let problems = of_record.as_ref().unwrap_or(&self.around.problems);
+        let origin = if is_unnamed { context.origin() } else { None };
+        let record_problems = origin.map(|origin| self.surroundings.problems.of_record(origin));
+        let problems = record_problems
+            .as_ref()
+            .unwrap_or(&self.surroundings.problems);
 
         loop {
             match self.finish(&record, problems) {
@@ -320,7 +338,7 @@ impl Processor<Bytes, Row> for Finish {
                     problems.report_row(row, format_args!("the result is skipped: {why}"));
                 }
                 Err(Unread::NeedsSchema(id)) => {
-                    learn_schema(&*self.around.services, id, &mut self.known).await?;
+                    learn_schema(&*self.surroundings.services, id, &mut self.known).await?;
                     continue;
                 }
             }

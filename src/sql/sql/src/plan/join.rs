@@ -71,6 +71,7 @@ pub fn join(
         steps: vec![format!("SOURCE {} (topic {})", source.name, source.topic)],
     };
 
+    // No join step gives a table on the left new keys, so it gets usable ones when it is read.
     if !query.joins.is_empty()
         && source.kind == SourceKind::Table
         && !plan.codec.is_joinable(comparison)
@@ -151,6 +152,7 @@ fn sides<'a>(join: &'a Join, scope: &Scope, offset: usize) -> Result<[(&'a Expr,
     Ok(sides)
 }
 
+/// Refuses the joins that are not supported. The flags say which sides of the condition are keys.
 fn check(
     plan: &Plan,
     join: &Join,
@@ -221,7 +223,8 @@ fn add(
     let right_is_key = matches!(&key_exprs(&right)[..], [key] if scope.same(key, right_expr));
     check(plan, join, &right, [left_is_key, right_is_key])?;
 
-    // Both sides need the same key bytes. A side that has usable ones is not repartitioned.
+    // Both sides need the same key bytes. A side that has usable ones is not repartitioned. If both
+    // have, the left side keeps its keys, except that a stream adapts to a table.
     let right_codec = KeyCodec::Topic(source.key_part());
     let is_foreign = plan.kind == SourceKind::Table && !left_is_key;
     let is_usable = |codec: &KeyCodec| codec.is_joinable(plan.comparison) || plan.window.is_some();
@@ -261,6 +264,8 @@ fn add(
         synthetic_key: None,
     };
 
+    // After a foreign-key join, the key is still that of the left table. Otherwise it is the joined
+    // value, which either side of the condition can name; columns are the preferred names.
     if !is_foreign {
         let mut keys = if left_is_key {
             plan.keys.concat()
@@ -271,8 +276,9 @@ fn add(
         let is_column = |key: &Expr| matches!(key.kind, ExprKind::Column { .. });
         keys.sort_by_key(|key| !is_column(key));
 
+        // If no column of a source always has that value, the row gets a column for it.
         if !is_column(&keys[0]) || join.kind == JoinKind::Full {
-            // The key of an earlier join can no longer be named.
+            // The key of an earlier join can no longer be named: no identifier ends in NUL.
             for column in columns.iter_mut() {
                 if column.qualifier.is_none() {
                     column.name.push('\0');

@@ -119,7 +119,7 @@ pub struct Plan {
     /// For each key column of the result: the expressions that have its value.
     pub keys: Vec<Vec<Expr>>,
     pub window: Option<KeyWindow>,
-    /// The keys of the records that reach the select list, and how many columns they have.
+    /// The encoding of the keys of the records that reach the select list.
     codec: KeyCodec,
     comparison: KeyComparison,
     /// What its stores and internal topics depend on. A query can replace one with the same text.
@@ -188,6 +188,7 @@ impl Plan {
         check_clauses(query, purpose)?;
         let query = &select::unqualify_bounds(query);
         let (mut plan, scope) = join::join(query, sources, comparison)?;
+        // A scan yields each row of a table once, so the later steps see a stream.
         if purpose == Purpose::Scan {
             plan.kind = SourceKind::Stream;
         }
@@ -229,6 +230,7 @@ impl Plan {
         Ok(plan)
     }
 
+    /// Returns the scope of the rows after this step.
     fn add_table_functions(&mut self, scope: Scope, results: &[&Expr]) -> Result<Scope> {
         let mut added = Vec::new();
         for call in calls(&scope, results, table_calls) {
@@ -249,6 +251,8 @@ impl Plan {
         })
     }
 
+    /// Plans `GROUP BY`, `WINDOW`, `HAVING` and the aggregates in `results`, if there are any.
+    /// Returns the scope of the rows after this step.
     fn add_grouping(
         &mut self,
         query: &Query,
@@ -257,6 +261,7 @@ impl Plan {
         purpose: Purpose,
     ) -> Result<Scope> {
         let calls = calls(&scope, results, aggregate_calls);
+        // A misspelled aggregate must be reported as such, and not as a missing one.
         if calls.is_empty() {
             for expr in results {
                 milena_sql_core::check_function_names(expr)?;
@@ -309,13 +314,15 @@ impl Plan {
             }
         }
 
+        // A stream that is grouped by its own key needs no repartitioning, if equal keys have equal
+        // bytes.
         let is_key =
             |(expr, key): (&Expr, &Vec<Expr>)| key.iter().any(|other| scope.same(expr, other));
-        let has_key =
+        let groups_by_own_key =
             keys.len() == self.keys.len() && query.group_by.iter().zip(&self.keys).all(is_key);
         let is_plain =
             self.kind == SourceKind::Stream && self.window.is_none() && self.codec.is_canonical();
-        let keeps_key = has_key && is_plain && !keys.is_empty();
+        let keeps_key = groups_by_own_key && is_plain && !keys.is_empty();
 
         let scope = scope.grouped(columns);
         let having = query

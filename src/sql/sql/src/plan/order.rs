@@ -26,6 +26,7 @@ impl TimeReader {
         }
 
         Ok(Some(TimeReader {
+            // It wants no columns; the reader always reads the timestamp column.
             reader: RowReader::new(source, Some(&[].into()))?,
             known: known.clone(),
             uses_registry: source.value.format.in_registry().is_some(),
@@ -92,7 +93,7 @@ impl InputOrder {
         let input = self
             .inputs
             .iter()
-            .position(|(own, _)| own == topic)
+            .position(|(input_topic, _)| input_topic == topic)
             .unwrap_or(0);
 
         let mut time = match self.inputs.get(input) {

@@ -154,10 +154,10 @@ impl Problems {
         }
     }
 
-    /// Whether a log or a client that has heard of `told` problems should hear that there are now
-    /// `count`.
-    pub fn is_worth_announcing(told: u64, count: u64) -> bool {
-        count > told && (told < ANNOUNCED_MAX || count.ilog2() > told.ilog2())
+    /// Whether a log or a client that has heard of `announced` problems should hear that there are
+    /// now `count`. Beyond [`ANNOUNCED_MAX`], it hears only when the count passes a power of two.
+    pub fn is_worth_announcing(announced: u64, count: u64) -> bool {
+        count > announced && (announced < ANNOUNCED_MAX || count.ilog2() > announced.ilog2())
     }
 
     pub fn count(&self) -> u64 {
@@ -170,13 +170,13 @@ impl Problems {
             .with_now(|seen| (seen.count > 0).then(|| (seen.count, seen.first.clone())))
     }
 
-    /// Those of the latest problems that came after the first `told`, each with its number.
-    pub fn latest_after(&self, told: u64) -> Vec<(u64, String)> {
+    /// Those of the latest problems that came after the first `announced`, each with its number.
+    pub fn latest_after(&self, announced: u64) -> Vec<(u64, String)> {
         self.seen.with_now(|seen| {
             let oldest = seen.count + 1 - seen.latest.len() as u64;
             (oldest..)
                 .zip(seen.latest.iter().cloned())
-                .filter(|(number, _)| *number > told)
+                .filter(|(number, _)| *number > announced)
                 .collect()
         })
     }

@@ -37,6 +37,7 @@ impl Raw<'_> {
     }
 }
 
+/// The time in the timestamp column of a row. A string is parsed with the pattern.
 fn time_of(row: &[Value], (slot, pattern): &(usize, Option<TimePattern>)) -> Result<i64, Box<str>> {
     let time = match (&row[*slot], pattern) {
         (Value::BigInt(time) | Value::Timestamp(time), _) => *time,
@@ -76,6 +77,7 @@ impl RowReader {
         let is_time = |slot: &usize| timestamp.as_ref().is_some_and(|(time, _)| time == slot);
         let is_wanted =
             |slot: &usize| wanted.is_none_or(|wanted| wanted.contains(slot)) || is_time(slot);
+        // For each column of the key or value: its slot, or `None` if it is skipped.
         let slots = |role| {
             source
                 .slots(role)
@@ -111,7 +113,7 @@ impl RowReader {
         })
     }
 
-    /// Tells `problems` of the records that give a row although they do not parse.
+    /// Reports to `problems` the records that give a row although they do not parse.
     pub fn reporting_to(self, problems: &Problems) -> RowReader {
         RowReader {
             problems: Some(problems.clone()),

@@ -48,38 +48,15 @@ pub fn expand(
                     let aliases = plan.inputs.iter().map(|input| input.alias.as_str());
                     return Err(error.suggest(&name.text, aliases).into());
                 };
-                items.extend(all(input, query, purpose, *at));
+                items.extend(source_columns(input, query, purpose, *at));
             }
             SelectItem::All {
                 qualifier: None,
                 at,
             } => {
-                // First come the keys that are no column of a source.
-                for expr in &query.partition_by {
-                    match &expr.kind {
-                        ExprKind::Column { name, .. }
-                            if PSEUDO_COLUMNS[..slot::OF_EVERY_ROW]
-                                .contains(&name.text.as_str()) =>
-                        {
-                            items.push((names.next_generated(), expr.clone()))
-                        }
-                        ExprKind::Column { .. } | ExprKind::Literal(Value::Null) => {}
-                        _ => items.push((names.name_for(expr), expr.clone())),
-                    }
-                }
-
-                for column in scope.columns() {
-                    if column.qualifier.is_some() {
-                        continue;
-                    }
-                    let expr = Expr::column(None, &column.name);
-                    if plan.keys.iter().any(|key| key.contains(&expr)) {
-                        items.push((column.name.clone(), expr));
-                    }
-                }
-
+                items.extend(computed_keys(query, plan, scope, &mut names));
                 for input in &plan.inputs {
-                    items.extend(all(input, query, purpose, *at));
+                    items.extend(source_columns(input, query, purpose, *at));
                 }
             }
             SelectItem::Fields(base) => {
@@ -106,6 +83,40 @@ pub fn expand(
     Ok(items)
 }
 
+/// The keys that are no column of a source, with which `*` starts: expressions of `PARTITION BY`,
+/// and the column that a join has added for its key.
+fn computed_keys(
+    query: &Query,
+    plan: &Plan,
+    scope: &Scope,
+    names: &mut ColumnNames,
+) -> Vec<(String, Expr)> {
+    let mut items = Vec::new();
+    for expr in &query.partition_by {
+        match &expr.kind {
+            ExprKind::Column { name, .. }
+                if PSEUDO_COLUMNS[..slot::OF_EVERY_ROW].contains(&name.text.as_str()) =>
+            {
+                items.push((names.next_generated(), expr.clone()))
+            }
+            ExprKind::Column { .. } | ExprKind::Literal(Value::Null) => {}
+            _ => items.push((names.name_for(expr), expr.clone())),
+        }
+    }
+
+    for column in scope.columns() {
+        if column.qualifier.is_some() {
+            continue;
+        }
+        let expr = Expr::column(None, &column.name);
+        if plan.keys.iter().any(|key| key.contains(&expr)) {
+            items.push((column.name.clone(), expr));
+        }
+    }
+    items
+}
+
+/// The name of a selected expression without an alias.
 fn name_of(expr: &Expr, plan: &Plan, scope: &Scope, names: &mut ColumnNames) -> Result<String> {
     let is_topic = plan.inputs[0].source.is_topic;
     Ok(match &expr.kind {
@@ -133,7 +144,12 @@ fn name_of(expr: &Expr, plan: &Plan, scope: &Scope, names: &mut ColumnNames) -> 
 }
 
 /// The columns of one source: its key, the bounds of its window, and the others.
-fn all(input: &Input, query: &Query, purpose: Purpose, at: Position) -> Vec<(String, Expr)> {
+fn source_columns(
+    input: &Input,
+    query: &Query,
+    purpose: Purpose,
+    at: Position,
+) -> Vec<(String, Expr)> {
     let source = &input.source;
     let is_join = !query.joins.is_empty();
 
@@ -186,10 +202,10 @@ pub fn resolve_aliases(
         return Ok(query);
     }
 
-    let mut repeated = 0;
+    let mut repeated_bytes = 0;
     let mut repeat = |item: &Expr| {
-        repeated += item.to_string().len();
-        if repeated > REPEATED_BYTES_MAX {
+        repeated_bytes += item.to_string().len();
+        if repeated_bytes > REPEATED_BYTES_MAX {
             refuse!(
                 item.at;
                 "The query repeats more than {REPEATED_BYTES_MAX} bytes of its select list."
@@ -232,12 +248,13 @@ pub fn resolve_aliases(
         }
     }
 
-    let mut open = Vec::from_iter(&mut query.having);
-    open.extend(query.order_by.iter_mut().map(|sort| &mut sort.expr));
-    while let Some(expr) = open.pop() {
+    // Inside an expression, a name means an alias only if no column has it.
+    let mut pending = Vec::from_iter(&mut query.having);
+    pending.extend(query.order_by.iter_mut().map(|sort| &mut sort.expr));
+    while let Some(expr) = pending.pop() {
         match aliased(expr, false) {
             Some(item) => *expr = repeat(item)?,
-            None => open.extend(expr.children_mut()),
+            None => pending.extend(expr.children_mut()),
         }
     }
 
@@ -252,21 +269,21 @@ pub fn unqualify_bounds(query: &Query) -> Query {
         return query;
     }
 
-    let mut open = Vec::new();
+    let mut pending = Vec::new();
     for item in &mut query.select {
         if let SelectItem::Expr { expr, .. } = item {
-            open.push(expr);
+            pending.push(expr);
         }
     }
-    open.extend(&mut query.having);
+    pending.extend(&mut query.having);
 
-    while let Some(expr) = open.pop() {
+    while let Some(expr) = pending.pop() {
         if let ExprKind::Column { qualifier, name } = &mut expr.kind
             && PSEUDO_COLUMNS[slot::OF_EVERY_ROW..].contains(&name.text.as_str())
         {
             *qualifier = None;
         }
-        open.extend(expr.children_mut());
+        pending.extend(expr.children_mut());
     }
 
     query

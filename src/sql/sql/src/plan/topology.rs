@@ -23,11 +23,13 @@ use crate::source::{KeyWindow, slot};
 /// Without `GRACE PERIOD`, a window accepts records until a day after its start.
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// Rows in stores and internal topics. A row that was stored before its source got more columns is
-/// padded.
-struct Rows(usize);
+/// The format of rows in stores and internal topics.
+struct RowFormat {
+    /// A row that was stored before its source got more columns is padded to this width.
+    width: usize,
+}
 
-impl Format<Row> for Rows {
+impl Format<Row> for RowFormat {
     fn serialize(&self, _: &str, row: &Row, out: &mut Vec<u8>) -> Result<(), BoxError> {
         keys::encode(row, out);
         Ok(())
@@ -35,7 +37,7 @@ impl Format<Row> for Rows {
 
     fn deserialize(&self, _: &str, bytes: &[u8]) -> Result<Row, BoxError> {
         let mut row = keys::decode(bytes).ok_or("a stored row is damaged")?;
-        row.resize(row.len().max(self.0), Value::Null);
+        row.resize(row.len().max(self.width), Value::Null);
         Ok(row)
     }
 }
@@ -56,24 +58,24 @@ pub fn topology(
     plan: &Arc<Plan>,
     target: &Target,
     known: &KnownSchemas,
-    around: &Surroundings,
+    surroundings: &Surroundings,
 ) -> Result<Topology> {
     let builder = Builder::new(application_id);
-    builder.default_serde(Serde::new(Rows(0)));
+    builder.default_serde(Serde::new(RowFormat { width: 0 }));
     if !plan.joins.is_empty() {
         builder.keep_time_order();
     }
-    let problems = around.problems.clone();
+    let problems = surroundings.problems.clone();
     builder.on_skip(move |warning| problems.report(warning));
     let traced = plan.clone();
     builder.trace_origins(move |topic, row: &Row| trace(&traced, topic, row));
 
-    let problems = around.problems.of_inputs(plan);
+    let problems = surroundings.problems.of_inputs(plan);
     let parts = Parts {
         plan: plan.clone(),
-        around: Surroundings {
+        surroundings: Surroundings {
             problems,
-            ..around.clone()
+            ..surroundings.clone()
         },
     };
     let mut flow = parts.read(&builder, 0, known)?;
@@ -85,7 +87,7 @@ pub fn topology(
     let flow = parts.filter(flow);
     let results = match (&plan.grouping, flow) {
         (Some(grouping), flow) => parts.group(flow, grouping)?,
-        // For a client, a record without a value would be a deleted row.
+        // For a client, a record without a value would be a deleted row. The filter drops those.
         (None, Flow::Stream(stream)) if matches!(target, Target::Client) => {
             stream.filter_values(|_| true)
         }
@@ -93,7 +95,7 @@ pub fn topology(
         (None, Flow::Table(table)) => table.to_stream(),
     };
 
-    let finish = Finish::new(plan, target, around)?;
+    let finish = Finish::new(plan, target, surroundings)?;
     let records = results.process(&[], move || finish.clone());
     match (target, plan.window) {
         (Target::Client, _) => records.to(Target::CLIENT_TOPIC),
@@ -111,7 +113,7 @@ pub fn topology(
 /// The record that has led to a row of a repartition topic. For a joined row, it is that of the
 /// first input.
 fn trace(plan: &Plan, topic: &str, row: &Row) -> Option<Origin> {
-    // The repartition topic of one input has only the columns of that.
+    // The repartition topic of one input has only the columns of that input.
     let own_topic = topic
         .strip_suffix("-repartition")
         .and_then(|name| name.rsplit_once("-Source-"));
@@ -124,7 +126,8 @@ fn trace(plan: &Plan, topic: &str, row: &Row) -> Option<Origin> {
         .find_map(|input| origin_of(&input.source.topic, row.get(input.offset..)?))
 }
 
-/// The window must not select the partition.
+/// Writes keys that end in their window. They are split, so that the partition depends only on the
+/// key and not on the window.
 fn write_windowed(records: &Stream<Bytes, Bytes>, window: KeyWindow, topic: &str) {
     let serde = match window.size() {
         Some(size) => Serde::time_windowed(Serde::bytes(), millis(size)),
@@ -145,11 +148,18 @@ fn write_windowed(records: &Stream<Bytes, Bytes>, window: KeyWindow, topic: &str
         .to(topic);
 }
 
+/// What a row does to the state of its group.
+#[derive(Clone, Copy)]
+enum Change {
+    Add,
+    Undo,
+}
+
 /// What the functions of the topology keep.
 #[derive(Clone)]
 struct Parts {
     plan: Arc<Plan>,
-    around: Surroundings,
+    surroundings: Surroundings,
 }
 
 impl Parts {
@@ -157,7 +167,7 @@ impl Parts {
         let Input { source, rekey, .. } = &self.plan.inputs[index];
         let reader = RowReader::new(source, None)?;
         let name = format!("Source-{index}");
-        let reader = reader.reporting_to(&self.around.problems);
+        let reader = reader.reporting_to(&self.surroundings.problems);
 
         let mut records = builder.stream(source.topic.as_str(), Serde::bytes(), Serde::bytes());
         if let Some(time) = TimeReader::new(&self.plan, source, known)? {
@@ -190,18 +200,20 @@ impl Parts {
             reader,
             rekey,
             known: known.clone(),
-            around: self.around.clone(),
+            surroundings: self.surroundings.clone(),
         };
 
-        let rows = Rows(source.width());
+        let row_format = RowFormat {
+            width: source.width(),
+        };
         let rows = match parse.rekey {
             Some(_) => records
                 .process(&[], move || parse.clone())
-                .with_value_serde(Serde::new(rows))
+                .with_value_serde(Serde::new(row_format))
                 .repartition(&*name),
             None => records
                 .process_values(&[], move || parse.clone())
-                .with_value_serde(Serde::new(rows)),
+                .with_value_serde(Serde::new(row_format)),
         };
 
         Ok(if source.kind == SourceKind::Table {
@@ -214,16 +226,17 @@ impl Parts {
     fn key_of(&self, rekey: &Rekey) -> Result<impl Fn(&Row) -> Option<Bytes> + Clone + use<>> {
         let exprs = rekey.exprs.clone();
         let writer = rekey.codec.writer()?;
-        let around = self.around.clone();
+        let surroundings = self.surroundings.clone();
         Ok(move |row: &Row| {
-            let env = around.services.env();
-            writer.write(&around.problems.eval_all(&exprs, row, &env))
+            let env = surroundings.services.env();
+            writer.write(&surroundings.problems.eval_all(&exprs, row, &env))
         })
     }
 
+    /// The function that makes one row of two. A missing side is filled with NULL.
     fn joiner(&self, step: &JoinStep) -> impl Fn(Option<&Row>, Option<&Row>) -> Row + use<> {
         let step = step.clone();
-        let around = self.around.clone();
+        let surroundings = self.surroundings.clone();
         move |left, right| {
             let mut row = Row::new();
             for (side, width) in [left, right].into_iter().zip(step.widths) {
@@ -234,7 +247,11 @@ impl Parts {
 
             if let Some([left_key, right_key]) = &step.synthetic_key {
                 let key = if left.is_some() { left_key } else { right_key };
-                row.push(around.problems.eval(key, &row, &around.services.env()));
+                row.push(
+                    surroundings
+                        .problems
+                        .eval(key, &row, &surroundings.services.env()),
+                );
             }
 
             row
@@ -301,13 +318,13 @@ impl Parts {
 
     /// `WHERE` and the table functions.
     fn filter(&self, mut flow: Flow) -> Flow {
-        let Parts { plan, around } = self.clone();
+        let Parts { plan, surroundings } = self.clone();
         if let Some(filter) = plan.filter.clone() {
-            let around = around.clone();
+            let surroundings = surroundings.clone();
             let keep = move |row: &Row| {
-                around
+                surroundings
                     .problems
-                    .test(Some(&filter), row, &around.services.env())
+                    .test(Some(&filter), row, &surroundings.services.env())
             };
             flow = match flow {
                 Flow::Stream(stream) => Flow::Stream(stream.filter_values(keep)),
@@ -318,7 +335,7 @@ impl Parts {
         match flow {
             Flow::Stream(stream) if !plan.table_functions.is_empty() => {
                 Flow::Stream(stream.flat_map_values(move |row| {
-                    plan.explode(row, &around.services.env(), &around.problems)
+                    plan.explode(row, &surroundings.services.env(), &surroundings.problems)
                 }))
             }
             flow => flow,
@@ -326,10 +343,10 @@ impl Parts {
     }
 
     /// Adds a row to the state of its group, which is empty at first, or takes it out.
-    fn fold(&self, adds: bool) -> impl Fn(&Bytes, &Row, Row) -> Row + use<> {
-        let Parts { plan, around } = self.clone();
+    fn fold(&self, change: Change) -> impl Fn(&Bytes, &Row, Row) -> Row + use<> {
+        let Parts { plan, surroundings } = self.clone();
         move |_, row, mut state| {
-            let mut env = around.services.env();
+            let mut env = surroundings.services.env();
             let Some(grouping) = &plan.grouping else {
                 return state;
             };
@@ -340,13 +357,12 @@ impl Parts {
                 .and_then(Value::as_i64)
                 .unwrap_or(0);
             if state.is_empty() {
-                state = grouping.start(around.problems.eval_all(&grouping.keys, row, &env));
+                state = grouping.start(surroundings.problems.eval_all(&grouping.keys, row, &env));
             }
 
-            if adds {
-                grouping.add(&mut state, row, &env, &around.problems);
-            } else {
-                grouping.undo(&mut state, row, &env, &around.problems);
+            match change {
+                Change::Add => grouping.add(&mut state, row, &env, &surroundings.problems),
+                Change::Undo => grouping.undo(&mut state, row, &env, &surroundings.problems),
             }
             state
         }
@@ -359,7 +375,7 @@ impl Parts {
         bounds: fn(&K) -> Option<[i64; 2]>,
     ) -> Stream<K, Row> {
         let plan = self.plan.clone();
-        let around = self.around.clone();
+        let surroundings = self.surroundings.clone();
         let rows = states.map_with_key(move |key, state| {
             Some(plan.grouping.as_ref()?.result(state, bounds(key)))
         });
@@ -368,8 +384,8 @@ impl Parts {
         let Some(having) = grouping.and_then(|grouping| grouping.having.clone()) else {
             return rows.to_stream();
         };
-        let problems = around.problems.of_results(&self.plan);
-        rows.filter(move |_, row| problems.test(Some(&having), row, &around.services.env()))
+        let problems = surroundings.problems.of_results(&self.plan);
+        rows.filter(move |_, row| problems.test(Some(&having), row, &surroundings.services.env()))
             .to_stream()
     }
 
@@ -382,13 +398,13 @@ impl Parts {
         let grouped = match flow {
             Flow::Stream(stream) if self.plan.inputs[0].source.is_topic => {
                 let exprs = grouping.keys.clone();
-                let around = self.around.clone();
+                let surroundings = self.surroundings.clone();
 
                 // As in a scan of the topic, NULL forms a group, and 2.5 is in the group of 2.50.
                 let group_key = move |row: &Row| {
-                    let env = around.services.env();
+                    let env = surroundings.services.env();
                     let mut key = Vec::new();
-                    for value in around.problems.eval_all(&exprs, row, &env) {
+                    for value in surroundings.problems.eval_all(&exprs, row, &env) {
                         value.encode_key(&mut key);
                     }
                     Bytes::from(key)
@@ -401,7 +417,7 @@ impl Parts {
             Flow::Stream(stream) => stream.select_key(move |_, row| key(row?)).group_by_key(),
             Flow::Table(table) => {
                 let key_of_row = key.clone();
-                let problems = self.around.problems.clone();
+                let problems = self.surroundings.problems.clone();
                 let table = table.filter(move |_, row| {
                     let has_key = key_of_row(row).is_some();
                     if !has_key {
@@ -411,14 +427,18 @@ impl Parts {
                 });
                 let grouped =
                     table.group_by(move |_, row| (key(row).unwrap_or_default(), row.clone()));
-                let states =
-                    grouped.aggregate(Row::new, self.fold(true), self.fold(false), "Aggregate");
+                let states = grouped.aggregate(
+                    Row::new,
+                    self.fold(Change::Add),
+                    self.fold(Change::Undo),
+                    "Aggregate",
+                );
                 return Ok(self.results(&states, |_| None));
             }
         };
 
         let (Some(window), Some(key_window)) = (grouping.window, self.plan.window) else {
-            let states = grouped.aggregate(Row::new, self.fold(true), "Aggregate");
+            let states = grouped.aggregate(Row::new, self.fold(Change::Add), "Aggregate");
             return Ok(self.results(&states, |_| None));
         };
 
@@ -441,6 +461,8 @@ impl Parts {
             store = store.retention(millis(retention));
         }
 
+        // By default a window accepts records for a day from its start, or for as long as it is
+        // retained. With `EMIT FINAL` it closes at its end.
         let open_for = window.retention_ms.unwrap_or(DAY_MS).min(DAY_MS);
         let grace = |size: i64| {
             let default = if is_final { 0 } else { open_for - size };
@@ -454,10 +476,10 @@ impl Parts {
                 advance_ms,
             } => (size_ms, advance_ms),
             WindowKind::Session { gap_ms } => {
-                let Parts { plan, around } = self.clone();
+                let Parts { plan, surroundings } = self.clone();
                 let merge = move |_: &Bytes, later: &Row, mut state: Row| match &plan.grouping {
                     Some(grouping) if !state.is_empty() => {
-                        grouping.merge(&mut state, later, &around.problems);
+                        grouping.merge(&mut state, later, &surroundings.problems);
                         state
                     }
                     _ => later.clone(),
@@ -468,7 +490,7 @@ impl Parts {
                 if is_final {
                     sessions = sessions.emit_on_close();
                 }
-                return sessions.aggregate(Row::new, self.fold(true), merge, store);
+                return sessions.aggregate(Row::new, self.fold(Change::Add), merge, store);
             }
         };
 
@@ -477,7 +499,7 @@ impl Parts {
         if is_final {
             windows = windows.emit_on_close();
         }
-        windows.aggregate(Row::new, self.fold(true), store)
+        windows.aggregate(Row::new, self.fold(Change::Add), store)
     }
 }
 

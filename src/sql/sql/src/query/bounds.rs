@@ -52,6 +52,7 @@ fn comparisons(filter: &Expr) -> Vec<(&Expr, Comparison, &Expr)> {
 impl Bounds {
     /// `scope` has the columns of `source`.
     pub fn new(filter: Option<&Expr>, source: &Source, scope: &Scope, env: &Env) -> Bounds {
+        // The bounds of each pseudo column, and the values that equalities give to any column.
         let mut ranges = [[i64::MIN, i64::MAX]; slot::OF_EVERY_ROW];
         let mut row = vec![Value::Null; source.width()];
         for (column, op, other) in filter.map(comparisons).unwrap_or_default() {
@@ -62,14 +63,12 @@ impl Bounds {
             else {
                 continue;
             };
-
-            let Some(bound) = scope
-                .bind(other)
-                .ok()
-                .filter(|other| other.columns().is_empty())
-            else {
+            let Ok(bound) = scope.bind(other) else {
                 continue;
             };
+            if !bound.columns().is_empty() {
+                continue;
+            }
 
             if op == Comparison::Equal {
                 row[slot] = constant(other, &scope.columns()[slot].ty, env).unwrap_or_default();
@@ -95,6 +94,7 @@ impl Bounds {
             *high = most.min(*high);
         }
 
+        // With a timestamp column, ROWTIME is not the timestamp of the record.
         if source.timestamp.is_some() {
             ranges[slot::ROWTIME] = [i64::MIN, i64::MAX];
         }

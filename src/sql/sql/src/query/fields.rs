@@ -9,7 +9,7 @@ use milena_sql_core::{SqlType, common_type};
 
 use crate::error::{Error, Result};
 use crate::format::json_read::Parser;
-use crate::format::{Format, infer, schema_id};
+use crate::format::{Format, NameCase, infer, schema_id};
 use crate::services::Services;
 use crate::source::Source;
 
@@ -76,7 +76,8 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
     for value in &plain {
         with_fields += usize::from(columns.add_json(value));
     }
-    if with_fields * 2 < with_id + plain.len() {
+    let most_lack_fields = with_fields * 2 < with_id + plain.len();
+    if most_lack_fields {
         return Ok(Sampled {
             format: Format::None,
             fields: Vec::new(),
@@ -91,7 +92,7 @@ pub async fn sampled_fields(services: &dyn Services, sample: &[Record]) -> Resul
 
 /// The fields of `schema` that are no columns of `source`.
 pub fn missing_from(source: &Source, schema: &Schema) -> Vec<String> {
-    let Ok(SqlType::Struct(fields)) = infer(schema, None, true) else {
+    let Ok(SqlType::Struct(fields)) = infer(schema, None, NameCase::AsInSchema) else {
         return Vec::new();
     };
 
@@ -132,7 +133,9 @@ impl Columns {
 
         let mut with_fields = 0;
         for (message, payloads) in by_message {
-            if let Ok(SqlType::Struct(fields)) = infer(schema, message.as_deref(), true) {
+            if let Ok(SqlType::Struct(fields)) =
+                infer(schema, message.as_deref(), NameCase::AsInSchema)
+            {
                 self.add(
                     fields
                         .iter()
@@ -157,7 +160,7 @@ impl Columns {
     /// Adds the fields of a JSON object. Returns whether `value` is one.
     fn add_json(&mut self, value: &[u8]) -> bool {
         let mut names = Vec::new();
-        let parsed = Parser::new(value, false).object(|parser, name| {
+        let parsed = Parser::new(value).object(|parser, name| {
             if names.len() < COLUMNS_MAX {
                 names.push(String::from_utf8_lossy(name).into_owned());
             }

@@ -30,10 +30,10 @@ pub fn starts_at_end(source: &Source, properties: &Properties) -> bool {
 
 impl Run<'_> {
     pub(super) async fn push(&self, plan: Arc<Plan>) -> Result<()> {
-        let around = self.cluster.surroundings();
-        check_inputs(&plan, &around).await?;
+        let surroundings = self.cluster.surroundings();
+        check_inputs(&plan, &surroundings).await?;
         let known = likely_schemas(&**self.cluster, &plan).await?;
-        let topology = topology("push", &plan, &Target::Client, &known, &around)?;
+        let topology = topology("push", &plan, &Target::Client, &known, &surroundings)?;
         let mut tail = Tail::new(&self.cluster.client);
         let mut partitions = BTreeMap::new();
 
@@ -46,14 +46,16 @@ impl Run<'_> {
         let limits =
             LimitsByTopic::from_iter(internal_topics.map(|topic| (topic.clone(), time_limits)));
 
-        let is_live = plan
+        // A table that is joined with a stream from its end must be complete before the first
+        // lookup.
+        let any_starts_at_end = plan
             .inputs
             .iter()
             .any(|input| starts_at_end(&input.source, self.properties));
         for source in plan.inputs.iter().map(|input| &input.source) {
             let start = if starts_at_end(source, self.properties) {
                 Start::Latest
-            } else if is_live {
+            } else if any_starts_at_end {
                 Start::Preloaded
             } else {
                 Start::Earliest
@@ -66,7 +68,7 @@ impl Run<'_> {
         let mut tasks = Tasks::new(self.cluster.client.runtime(), topology, &partitions)
             .with_limits(Arc::new(limits));
         let mut left = plan.limit.unwrap_or(u64::MAX);
-        let mut problems_told = 0;
+        let mut problems_announced = 0;
         while left > 0 {
             let mut results = Vec::new();
             let mut bytes = 0;
@@ -96,8 +98,8 @@ impl Run<'_> {
                 self.send_rows(&plan, rows, are_deleted).await;
             }
 
-            problems_told = self
-                .send_new_problems(&around.problems, problems_told)
+            problems_announced = self
+                .send_new_problems(&surroundings.problems, problems_announced)
                 .await;
             if needs_fetch && left > 0 {
                 tail.fetch().await?;
@@ -124,6 +126,7 @@ impl Run<'_> {
             return limits;
         }
 
+        // The most generous limit of all inputs applies.
         limits.timestamp_after_max_ms = 0;
         for input in &plan.inputs {
             // A user who may not read the settings gets the default.
@@ -136,25 +139,26 @@ impl Run<'_> {
                 .iter()
                 .flatten()
                 .find(|setting| setting.name == "message.timestamp.after.max.ms");
-            let own = setting.and_then(|setting| setting.value.as_ref()?.parse().ok());
-            let own = own.unwrap_or(TopicLimits::of_default_topic().timestamp_after_max_ms);
-            limits.timestamp_after_max_ms = limits.timestamp_after_max_ms.max(own);
+            let topic_max_ms = setting
+                .and_then(|setting| setting.value.as_ref()?.parse().ok())
+                .unwrap_or(TopicLimits::of_default_topic().timestamp_after_max_ms);
+            limits.timestamp_after_max_ms = limits.timestamp_after_max_ms.max(topic_max_ms);
         }
         limits
     }
 
-    /// The client knows of `told` problems. Returns of how many it knows afterwards.
-    async fn send_new_problems(&self, problems: &Problems, told: u64) -> u64 {
+    /// The client knows of `announced` problems. Returns of how many it knows afterwards.
+    async fn send_new_problems(&self, problems: &Problems, announced: u64) -> u64 {
         let count = problems.count();
-        if !Problems::is_worth_announcing(told, count) {
-            return told;
+        if !Problems::is_worth_announcing(announced, count) {
+            return announced;
         }
 
-        if told == 0 {
+        // The summary shows the first problem, so the list starts after that.
+        if announced == 0 {
             self.send_problems(problems).await;
         }
-
-        for (number, problem) in problems.latest_after(told.max(1)) {
+        for (number, problem) in problems.latest_after(announced.max(1)) {
             self.send(Event::Warning(format!("Problem {number}: {problem}")))
                 .await;
         }
@@ -162,7 +166,8 @@ impl Run<'_> {
         count
     }
 
-    async fn text(
+    /// The name of the format of a key or value, and its text. `None` for a null.
+    async fn format_and_text(
         &self,
         bytes: Option<&[u8]>,
         known: &mut KnownSchemas,
@@ -199,6 +204,7 @@ impl Run<'_> {
 
         self.send(Event::Columns(Vec::new())).await;
         let mut known = KnownSchemas::new();
+        // The formats of key and value are announced whenever they change.
         let mut formats = ["", ""];
         let mut count = 0u64;
         while left > 0 {
@@ -216,7 +222,7 @@ impl Run<'_> {
             let parts = [("Key", &record.key), ("Value", &record.value)];
             for ((title, bytes), shown) in parts.into_iter().zip(&mut formats) {
                 let (format, text) = self
-                    .text(bytes.as_deref(), &mut known)
+                    .format_and_text(bytes.as_deref(), &mut known)
                     .await
                     .unwrap_or((*shown, "<null>".to_owned()));
 

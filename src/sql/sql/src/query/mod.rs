@@ -106,7 +106,8 @@ pub struct Run<'a> {
     pub events: &'a mpsc::Sender<Event>,
 }
 
-/// Also gives the slots of fields that only the query names.
+/// Plans a query on streams and tables, or on a topic without a definition. For such a topic it
+/// also returns the slots of the fields that the query names although the sample lacks them.
 pub async fn plan(
     cluster: &Cluster,
     catalogue: &Catalogue,
@@ -121,6 +122,7 @@ pub async fn plan(
         .caller
         .require(&permissions::of_inputs(query, catalogue))
         .await?;
+
     if inputs(query).all(|name| catalogue.sources.contains_key(&name.text)) {
         return Ok((catalogue.plan(query, purpose)?, Vec::new()));
     }
@@ -128,6 +130,7 @@ pub async fn plan(
     // The error for an unknown name suggests others, so it may know only those that the user may
     // see.
     let catalogue = &permissions::visible(&cluster.caller, catalogue).await?;
+    // Only a query without joins can read a topic that has no definition.
     if !query.joins.is_empty() {
         topic::require_declared(query, cluster.topics().await?.keys(), catalogue)?;
         return Ok((catalogue.plan(query, purpose)?, Vec::new()));
@@ -231,7 +234,7 @@ impl Run<'_> {
         }
     }
 
-    /// Returns whether there were any.
+    /// Sends the number of problems and the first one. Returns whether there were any.
     async fn send_problems(&self, problems: &Problems) -> bool {
         let Some((count, first)) = problems.summary() else {
             return false;

@@ -43,6 +43,7 @@ pub async fn offsets(client: &Client, topic: &TopicName, spec: OffsetSpec) -> Re
         .collect()
 }
 
+/// Records from both ends of the first few partitions that are not empty.
 pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
     let starts = offsets(client, topic, OffsetSpec::Earliest).await?;
     let ends = offsets(client, topic, OffsetSpec::Latest).await?;
@@ -51,6 +52,7 @@ pub async fn sample(client: &Client, topic: &TopicName) -> Result<Vec<Record>> {
         .filter(|(_, (start, end))| start < end);
     let mut sample = Vec::new();
     for (partition, (start, end)) in filled.take(SAMPLED_PARTITIONS) {
+        // In a short partition both offsets are the same, and it is fetched once.
         for from in BTreeSet::from([start, start.max(end - SAMPLED_RECORDS as i64)]) {
             let fetched = fetch_kept(client, topic, partition, from).await?;
             sample.extend(fetched.records.into_iter().take(SAMPLED_RECORDS));

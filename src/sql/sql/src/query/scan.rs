@@ -43,6 +43,7 @@ async fn ranges(
 
     let mut ranges = Vec::new();
     for (partition, (start, end)) in (0..).zip(starts.into_iter().zip(ends)) {
+        // The start is -1 if no record is as late as the bound on the time.
         let can_match = start >= 0
             && bounds.partition.contains(&i64::from(partition))
             && key_partition.is_none_or(|only| only == partition);
@@ -63,7 +64,10 @@ struct Chunk {
     is_last: bool,
 }
 
-/// Ends at the first error, or when nothing receives any more.
+/// Sends the records in `ranges` to `chunks`. With `copies`, it takes those whose keys start with
+/// the prefix from the server's copy of the table, if that fits in memory.
+///
+/// It ends at the first error, or when nothing receives any more.
 async fn fetch(
     client: Client,
     topic: TopicName,
@@ -157,8 +161,8 @@ impl Run<'_> {
             .sum();
         self.send_columns(&plan).await;
 
-        // In a copy, keys are equal only if their bytes are, and it starts where the partition
-        // does.
+        // In a copy, keys are equal only if their bytes are, which schema ids prevent. A copy also
+        // starts where the partition does.
         let is_whole = *bounds.time.start() <= 0 && *bounds.offset.start() <= 0;
         let is_copied = source.kind == SourceKind::Table
             && source.key.format.in_registry().is_none()
@@ -178,7 +182,11 @@ impl Run<'_> {
         );
 
         let can_match = |record: &&Record| match &bounds.key {
-            Some(key) => record.key.as_ref().is_some_and(|own| own.starts_with(key)),
+            Some(prefix) => record
+                .key
+                .as_ref()
+                .is_some_and(|key| key.starts_with(prefix)),
+            // In a table, a record outside the time range still replaces the row of its key.
             None => {
                 source.kind == SourceKind::Table || bounds.time.contains(&record.timestamp.get())
             }
@@ -201,13 +209,15 @@ impl Run<'_> {
 
                 while let Some(id) = scanner.feed(chunk.partition, record)? {
                     learn_schema(&**self.cluster, id, &mut scanner.known).await?;
-                    let of_value = record
+
+                    // A schema that the sample did not have may have further fields.
+                    let value_schema = record
                         .value
                         .as_deref()
                         .and_then(|value| schema_id(value, &record.headers));
-
+                    let is_value_schema = value_schema.is_some_and(|(value_id, _)| value_id == id);
                     if selects_all_fields
-                        && of_value.is_some_and(|(own, _)| own == id)
+                        && is_value_schema
                         && let Some(Ok(schema)) = scanner.known.get(&id)
                     {
                         left_out.extend(fields::missing_from(&source, schema));

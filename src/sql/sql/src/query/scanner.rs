@@ -24,6 +24,11 @@ const ENTRY_BYTES: usize = 128;
 /// Aggregates grow, so the groups are measured again after this much input, or after a quarter of
 /// their size.
 const MEASURE_AFTER_BYTES: usize = 1 << 20;
+/// With `ORDER BY` and `LIMIT`, rows are sorted and cut when there are twice as many as the limit,
+/// or as this number if that is greater.
+const SORT_ROWS_MIN: u64 = 256;
+/// Results are handed to the caller when they have this size, or a quarter of the memory.
+const READY_BYTES_MAX: usize = 1 << 20;
 
 struct Group {
     state: Row,
@@ -52,10 +57,13 @@ pub struct Scanner {
     pub problems: Problems,
     /// Slots that have been NULL in every record.
     pub unseen: Vec<usize>,
+    /// A buffer for the row of the current record.
     row: Row,
+    /// A buffer for the current key of a table or a group.
     key: Vec<u8>,
     /// For a table: the slots that identify a row.
     table_key: Option<Vec<usize>>,
+    /// For a table: the last row of each key of the current partition, if it passes the filter.
     latest: BTreeMap<Vec<u8>, Row>,
     groups: BTreeMap<Vec<u8>, Group>,
     /// If the order of rows matters: the groups of earlier partitions, with which `groups` merge by
@@ -148,6 +156,7 @@ impl Scanner {
         }
 
         self.unmeasured += ENTRY_BYTES + record.value.as_ref().map_or(0, |value| value.len());
+        // Offsets of different partitions do not compare, so the time orders the rows.
         self.env.offset = record.timestamp.get();
         let passes = has_value
             && self
@@ -192,6 +201,13 @@ impl Scanner {
             self.accept(&row)?;
         }
 
+        self.merge_ordered_groups();
+        self.check_memory()
+    }
+
+    /// If an aggregate depends on the order of rows, each partition starts with empty groups, and
+    /// this merges them into those of the earlier partitions.
+    fn merge_ordered_groups(&mut self) {
         if let Some(grouping) = &self.plan.grouping
             && grouping.is_ordered
         {
@@ -209,8 +225,6 @@ impl Scanner {
                 self.earlier.insert(key, merged);
             }
         }
-
-        self.check_memory()
     }
 
     fn check_memory(&self) -> Result<()> {
@@ -219,6 +233,7 @@ impl Scanner {
         self.limits.check_memory(total)
     }
 
+    /// Takes a row that has passed the filter through the remaining steps.
     #[inline]
     fn accept(&mut self, row: &[Value]) -> Result<()> {
         if self.plan.table_functions.is_empty() {
@@ -246,10 +261,10 @@ impl Scanner {
             }
         }
 
-        let length = self.key.len();
+        let length_without_window = self.key.len();
         for window in windows(grouping, row[slot::ROWTIME].as_i64().unwrap_or(0)) {
             if let Some([start, _]) = window {
-                self.key.truncate(length);
+                self.key.truncate(length_without_window);
                 self.key.extend(start.to_be_bytes());
             }
 
@@ -293,6 +308,7 @@ impl Scanner {
             return self.emit(selected);
         }
 
+        // Without a schema, a string that holds a number sorts as that number.
         let sorts = self.plan.order_by.iter().map(|sort| {
             let value = self.problems.eval(&sort.expr, row, &self.env);
             if *sort.expr.ty() == SqlType::Any {
@@ -307,7 +323,7 @@ impl Scanner {
 
         // With a limit, only the best rows so far are kept.
         if let Some(limit) = self.plan.limit
-            && self.unsorted.len() as u64 / 2 >= limit.max(256)
+            && self.unsorted.len() as u64 / 2 >= limit.max(SORT_ROWS_MIN)
         {
             self.sort();
             self.held.unsorted = self.unsorted.iter().map(|entry| size(entry)).sum();
@@ -316,6 +332,7 @@ impl Scanner {
         self.check_memory()
     }
 
+    /// Sorts the waiting rows, and drops those beyond `LIMIT`.
     fn sort(&mut self) {
         self.unsorted
             .sort_by(|left, right| compare(&self.plan.order_by, left, right));
@@ -339,7 +356,7 @@ impl Scanner {
     /// Whether the caller should take the results before it feeds more.
     #[inline]
     pub fn is_full(&self) -> bool {
-        self.ready_bytes > (self.limits.memory / 4).min(1 << 20)
+        self.ready_bytes > (self.limits.memory / 4).min(READY_BYTES_MAX)
     }
 
     pub fn take(&mut self) -> Vec<Row> {
@@ -404,6 +421,7 @@ fn windows(grouping: &Grouping, time: i64) -> impl Iterator<Item = Option<[i64; 
         WindowKind::Session { .. } => None,
     });
 
+    // It starts with the last window, and steps back while the window still contains the time.
     let sized = move |start: i64, size: i64| Some([start, start.saturating_add(size)]);
     let last = shape.and_then(|(size, advance)| sized(time.max(0) / advance * advance, size));
     std::iter::successors(Some(last), move |later| {

@@ -20,22 +20,26 @@ use crate::error::Result;
 const IDLE_MAX: Duration = Duration::from_secs(600);
 const ENTRY_BYTES: usize = 256;
 
+/// A topic that is created again has another id, and so gets new copies.
+type PartitionKey = (TopicName, TopicId, i32);
+
+/// The last record of each key of one partition.
 #[derive(Default)]
-struct Copy {
-    next: i64,
+struct TableCopy {
+    next_offset: i64,
     records: BTreeMap<Bytes, Record>,
     bytes: usize,
 }
 
 struct Entry {
     /// `None`: the partition did not fit.
-    copy: Option<Arc<Mutex<Copy>>>,
-    bytes: usize,
-    used: Instant,
+    copy: Option<Arc<Mutex<TableCopy>>>,
+    reserved_bytes: usize,
+    last_used: Instant,
 }
 
 pub struct Tables {
-    partitions: Shared<BTreeMap<(TopicName, TopicId, i32), Entry>>,
+    partitions: Shared<BTreeMap<PartitionKey, Entry>>,
     bytes_max: usize,
 }
 
@@ -48,11 +52,13 @@ fn size(record: &Record) -> usize {
     ENTRY_BYTES + length(&record.key) + length(&record.value) + headers.sum::<usize>()
 }
 
-impl Copy {
-    /// It copies the bytes, which would keep their whole fetch in memory.
+impl TableCopy {
+    /// Copies the bytes of the record, which would otherwise keep their whole fetch in memory.
     fn apply(&mut self, record: &Record) {
-        let own = |bytes: &Option<Bytes>| bytes.as_deref().map(Bytes::copy_from_slice);
-        let Some(key) = own(&record.key) else { return };
+        let copy_bytes = |bytes: &Option<Bytes>| bytes.as_deref().map(Bytes::copy_from_slice);
+        let Some(key) = copy_bytes(&record.key) else {
+            return;
+        };
         self.bytes -= self.records.remove(&key).as_ref().map_or(0, size);
 
         if record.value.is_none() {
@@ -61,16 +67,33 @@ impl Copy {
 
         let headers = record.headers.iter().map(|header| Header {
             key: Bytes::copy_from_slice(&header.key),
-            value: own(&header.value),
+            value: copy_bytes(&header.value),
         });
         let copied = Record {
             key: Some(key.clone()),
-            value: own(&record.value),
+            value: copy_bytes(&record.value),
             headers: headers.collect(),
             ..*record
         };
         self.bytes += size(record);
         self.records.insert(key, copied);
+    }
+
+    /// The records whose keys start with `prefix`, from `start_offset` on, in the order of the log.
+    fn records_with_prefix(&self, prefix: &Bytes, start_offset: i64) -> Vec<Record> {
+        let matching = self
+            .records
+            .range(prefix.clone()..)
+            .take_while(|(key, _)| key.starts_with(prefix));
+
+        let mut records = Vec::new();
+        for (_, record) in matching {
+            if record.offset.get() >= start_offset {
+                records.push(record.clone());
+            }
+        }
+        records.sort_by_key(|record| record.offset);
+        records
     }
 }
 
@@ -97,61 +120,70 @@ impl Tables {
             return Ok(None);
         };
 
-        let name = (topic.clone(), id, partition);
+        let key = (topic.clone(), id, partition);
         let now = client.runtime().clock.now();
-        let found = self.partitions.with_now(|all| {
-            all.retain(|_, entry| now.since(entry.used) < IDLE_MAX);
-            let entry = all.entry(name.clone()).or_insert_with(|| Entry {
-                copy: Some(Arc::default()),
-                bytes: 0,
-                used: now,
-            });
-            // A partition that did not fit expires, and is then tried again.
-            if entry.copy.is_some() {
-                entry.used = now;
-            }
-            entry.copy.clone()
-        });
-        let Some(copy) = found else { return Ok(None) };
+        let Some(copy) = self.get_or_create_copy(&key, now) else {
+            return Ok(None);
+        };
 
         let mut copy = copy.lock().await;
-        while copy.next < offsets.end {
-            let fetched =
-                fetch_kept(client, topic, partition, copy.next.max(offsets.start)).await?;
+        while copy.next_offset < offsets.end {
+            let fetch_offset = copy.next_offset.max(offsets.start);
+            let fetched = fetch_kept(client, topic, partition, fetch_offset).await?;
             for record in &fetched.records {
                 copy.apply(record);
             }
-            copy.next = fetched.next_offset.get();
+            copy.next_offset = fetched.next_offset.get();
 
-            let fits = self.partitions.with_now(|all| {
-                let total = all.values().map(|entry| entry.bytes).sum::<usize>() + copy.bytes;
-                let Some(entry) = all.get_mut(&name) else {
-                    return false;
-                };
-
-                if total - entry.bytes > self.bytes_max {
-                    milena_probe::reachable!("the copy of a table outgrows its memory");
-                    entry.copy = None;
-                }
-                entry.bytes = if entry.copy.is_some() { copy.bytes } else { 0 };
-                entry.copy.is_some()
-            });
-            if !fits {
+            if !self.try_reserve(&key, copy.bytes) {
                 return Ok(None);
             }
         }
 
-        let matching = copy
-            .records
-            .range(prefix.clone()..)
-            .take_while(|(key, _)| key.starts_with(&prefix));
-        let mut records = Vec::new();
-        for (_, record) in matching {
-            if record.offset.get() >= offsets.start {
-                records.push(record.clone());
+        Ok(Some(copy.records_with_prefix(&prefix, offsets.start)))
+    }
+
+    /// Also drops the copies that are idle. `None` if the partition has recently not fit in memory.
+    fn get_or_create_copy(
+        &self,
+        key: &PartitionKey,
+        now: Instant,
+    ) -> Option<Arc<Mutex<TableCopy>>> {
+        self.partitions.with_now(|entries| {
+            entries.retain(|_, entry| now.since(entry.last_used) < IDLE_MAX);
+
+            let entry = entries.entry(key.clone()).or_insert_with(|| Entry {
+                copy: Some(Arc::default()),
+                reserved_bytes: 0,
+                last_used: now,
+            });
+            // A partition that did not fit expires, and is then tried again.
+            if entry.copy.is_some() {
+                entry.last_used = now;
             }
-        }
-        records.sort_by_key(|record| record.offset);
-        Ok(Some(records))
+            entry.copy.clone()
+        })
+    }
+
+    /// Records that the copy of a partition now has `bytes`. If all copies together would then be
+    /// too large, it drops this one. Returns whether the copy is kept.
+    fn try_reserve(&self, key: &PartitionKey, bytes: usize) -> bool {
+        self.partitions.with_now(|entries| {
+            let reserved_by_all: usize = entries.values().map(|entry| entry.reserved_bytes).sum();
+            let Some(entry) = entries.get_mut(key) else {
+                return false;
+            };
+
+            let reserved_by_others = reserved_by_all - entry.reserved_bytes;
+            if reserved_by_others + bytes > self.bytes_max {
+                milena_probe::reachable!("the copy of a table outgrows its memory");
+                entry.copy = None;
+            }
+
+            // Another query may have dropped the copy while this one waited for its lock.
+            let is_kept = entry.copy.is_some();
+            entry.reserved_bytes = if is_kept { bytes } else { 0 };
+            is_kept
+        })
     }
 }

@@ -22,7 +22,7 @@ struct Position {
     next: Offset,
     /// The end at the last fetch.
     end: Offset,
-    /// The first offset that has not been given out.
+    /// Where the last fetch started. Its first batch may have earlier records, which are skipped.
     from: Offset,
     batches: VecDeque<Batch>,
     records: VecDeque<(Rank, Record)>,
@@ -105,6 +105,8 @@ impl Tail {
                 }
             }
 
+            // This partition has records that are not fetched yet, and one of them may be the
+            // earliest.
             if position.records.is_empty() && position.next < position.end {
                 return Ok(None);
             }
@@ -116,7 +118,8 @@ impl Tail {
             .filter(|(_, position)| !position.records.is_empty());
         let first = heads.min_by_key(|(_, position)| {
             let (rank, head) = position.records.front()?;
-            Some((head.offset >= position.preloaded, *rank))
+            let is_preloaded = head.offset < position.preloaded;
+            Some((!is_preloaded, *rank))
         });
         let Some((partition, position)) = first else {
             return Ok(None);

@@ -23,7 +23,7 @@ const ENTRY_BYTES: usize = 96;
 pub const OUTPUT_BYTES: usize = 1 << 20;
 
 /// A store that adds its size to a total.
-struct Measured {
+struct MeasuredStore {
     store: MemoryStore,
     total: Shared<usize>,
     /// Segments below this one are dropped.
@@ -34,7 +34,7 @@ fn size(key: &[u8], value: &[u8]) -> usize {
     ENTRY_BYTES + key.len() + value.len()
 }
 
-impl Store for Measured {
+impl Store for MeasuredStore {
     fn get(&self, key: &[u8]) -> Read<'_, Option<Bytes>> {
         self.store.get(key)
     }
@@ -61,7 +61,8 @@ impl Store for Measured {
     }
 
     fn expire(&mut self, segment: u64) {
-        if segment <= std::mem::replace(&mut self.expired, segment) {
+        let already_expired = std::mem::replace(&mut self.expired, segment);
+        if segment <= already_expired {
             return;
         }
 
@@ -106,12 +107,14 @@ impl Tasks {
     ) -> Tasks {
         let mut routes = BTreeMap::new();
         for (id, part) in topology.subtopologies().iter().enumerate() {
-            let own = part
+            // A subtopology that reads only internal topics gets as many partitions as the largest
+            // topic.
+            let of_own_topics = part
                 .sources
                 .iter()
                 .filter_map(|source| partitions.get(&source.topic))
                 .max();
-            let count = *own.or(partitions.values().max()).unwrap_or(&1);
+            let count = *of_own_topics.or(partitions.values().max()).unwrap_or(&1);
             for (position, source) in part.sources.iter().enumerate() {
                 let route = Route {
                     subtopology: id,
@@ -159,7 +162,7 @@ impl Tasks {
     ) -> Task {
         let mut open = |spec: &StoreSpec| {
             stores.remove(&spec.name).unwrap_or_else(|| {
-                Box::new(Measured {
+                Box::new(MeasuredStore {
                     store: MemoryStore::default(),
                     total: self.bytes.clone(),
                     expired: 0,
@@ -184,14 +187,14 @@ impl Tasks {
         task
     }
 
-    /// Processes a record and all that it causes, up to `most` results. Each result says whether
-    /// its row is deleted. Returns the size of what it has caused.
+    /// Processes a record and all that it causes, up to `results_max` results. Each result says
+    /// whether its row is deleted. Returns the size of what it has caused.
     pub async fn process(
         &mut self,
         partition: TopicPartition,
         record: Record,
         results: &mut Vec<(Row, bool)>,
-        most: u64,
+        results_max: u64,
         limits: &Limits,
     ) -> Result<usize> {
         let collect = |output: Output| {
@@ -199,7 +202,7 @@ impl Tasks {
                 output.key.as_deref(),
                 output.value.as_deref(),
             ));
-            (results.len() as u64) < most
+            (results.len() as u64) < results_max
         };
 
         let wall_clock = self.runtime.clock.wall().get();
@@ -219,7 +222,7 @@ impl Tasks {
         mut emit: impl FnMut(Output) -> bool,
     ) -> Result<usize> {
         let mut waiting = VecDeque::from([(origin.topic, origin.partition.get(), record)]);
-        let mut caused = 0;
+        let mut output_bytes = 0;
         while let Some((topic, partition, record)) = waiting.pop_front() {
             let Some(&Route {
                 subtopology: id,
@@ -242,10 +245,12 @@ impl Tasks {
             loop {
                 step.map_err(|error| Error::Unavailable(error.to_string()))?;
                 for output in task.drain() {
-                    caused += size(&[], output.value.as_deref().unwrap_or_default());
+                    output_bytes += size(&[], output.value.as_deref().unwrap_or_default());
+
+                    // A topic that no task reads is the sink.
                     let Some(route) = self.routes.get(&output.topic) else {
                         if !emit(output) {
-                            return Ok(caused);
+                            return Ok(output_bytes);
                         }
                         continue;
                     };
@@ -275,7 +280,7 @@ impl Tasks {
                     waiting.push_back((topic, partition.or(by_key).unwrap_or(0), record));
                 }
 
-                limits.check_memory(caused + self.bytes.with_now(|bytes| *bytes))?;
+                limits.check_memory(output_bytes + self.bytes.with_now(|bytes| *bytes))?;
                 if !task.is_busy() {
                     break;
                 }
@@ -284,6 +289,6 @@ impl Tasks {
             }
         }
 
-        Ok(caused)
+        Ok(output_bytes)
     }
 }

@@ -97,6 +97,24 @@ fn names_in(query: &Query) -> Vec<&Name> {
     names.into_iter().map(|(_, name)| name).collect()
 }
 
+/// Whether a name is that of a column which a topic has besides the fields of its values.
+fn is_pseudo(name: &str) -> bool {
+    PSEUDO_COLUMNS[..slot::OF_EVERY_ROW]
+        .iter()
+        .chain(&["ROWKEY"])
+        .any(|pseudo| pseudo.eq_ignore_ascii_case(name))
+}
+
+/// Whether the sample has keys, and all look like BIGINTs in the KAFKA format: 8 bytes that start
+/// with a control character or with the sign of a negative number, as no text does.
+fn has_number_keys(sample: &[Record]) -> bool {
+    let mut keys = sample
+        .iter()
+        .filter_map(|record| record.key.as_deref())
+        .peekable();
+    keys.peek().is_some() && keys.all(|key| key.len() == 8 && matches!(key[0], 0..32 | 255))
+}
+
 /// The topic as a stream, and the slots of the fields that the query names although the sample
 /// lacks them.
 pub async fn define(
@@ -106,29 +124,26 @@ pub async fn define(
     query: &Query,
 ) -> Result<(Source, Vec<usize>)> {
     let Sampled { format, mut fields } = sampled_fields(services, sample).await?;
-    let is_pseudo = |name: &str| {
-        PSEUDO_COLUMNS[..slot::OF_EVERY_ROW]
-            .iter()
-            .chain(&["ROWKEY"])
-            .any(|pseudo| pseudo.eq_ignore_ascii_case(name))
-    };
     fields.retain(|(name, _)| !is_pseudo(name));
 
     let names = names_in(query);
     let has_key = sample.iter().any(|record| record.key.is_some())
         || names.iter().any(|name| name.text == "ROWKEY");
-    let first = slot::OF_EVERY_ROW + usize::from(has_key);
-    let mut unsampled = Vec::new();
+    let first_field_slot = slot::OF_EVERY_ROW + usize::from(has_key);
 
     // A field that is really called ROWVAL keeps its name.
     let is_whole = |name: &str| name.eq_ignore_ascii_case(WHOLE_VALUE);
     let wants_whole = format == Format::None || names.iter().any(|name| is_whole(&name.text));
     let mut whole_value = None;
     if wants_whole && !fields.iter().any(|(field, _)| is_whole(field)) {
-        whole_value = Some(first + fields.len());
+        whole_value = Some(first_field_slot + fields.len());
         fields.push((WHOLE_VALUE.to_owned(), SqlType::Any));
     }
 
+    // A name that no sampled record has becomes a column too, unless it looks like a typing
+    // mistake.
+    let sampled_count = fields.len();
+    let mut unsampled = Vec::new();
     for name in names {
         if format == Format::None || PSEUDO_COLUMNS.contains(&name.text.as_str()) {
             continue;
@@ -140,7 +155,7 @@ pub async fn define(
             continue;
         }
 
-        let sampled = fields[..fields.len() - unsampled.len()]
+        let sampled = fields[..sampled_count]
             .iter()
             .map(|(field, _)| field.as_str());
         if !name.quoted
@@ -154,18 +169,12 @@ pub async fn define(
             );
         }
 
-        unsampled.push(first + fields.len());
+        unsampled.push(first_field_slot + fields.len());
         fields.push((name.written.clone(), SqlType::Any));
     }
 
-    // A number of 8 bytes starts as a schema id does.
-    let mut keys = sample
-        .iter()
-        .filter_map(|record| record.key.as_deref())
-        .peekable();
-    let are_numbers = format.in_registry().is_none()
-        && keys.peek().is_some()
-        && keys.all(|key| key.len() == 8 && matches!(key[0], 0..32 | 255));
+    // A key that starts with a schema id can look like a number too.
+    let are_numbers = format.in_registry().is_none() && has_number_keys(sample);
     let (key_format, ty) = if are_numbers {
         (Format::Kafka, SqlType::BigInt)
     } else {

@@ -27,11 +27,18 @@ use crate::services::learn_schema;
 use crate::settings::{Limits, Properties, Session};
 use crate::source::Source;
 
-/// Nothing in a sandbox waits.
-pub(crate) fn now<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
+/// Runs a future that does not wait, as none in a sandbox does.
+pub(crate) fn run_now<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
     future
         .now_or_never()
         .unwrap_or_else(|| Err(Error::new("A statement waits for a cluster.")))
+}
+
+/// What an `ASSERT` expects of the next record.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RecordKind {
+    Row,
+    Tombstone,
 }
 
 /// Streams, tables and queries in memory. It runs the test files of ksqlDB, with their `ASSERT`
@@ -42,7 +49,7 @@ pub struct Sandbox {
     pub session: Session,
     runtime: Runtime,
     memory: Arc<memory::Memory>,
-    pub(crate) around: Surroundings,
+    pub(crate) surroundings: Surroundings,
     pub(crate) catalogue: Catalogue,
     sequence: i64,
     /// The persistent queries, by their ids.
@@ -66,7 +73,7 @@ impl Sandbox {
         Sandbox {
             session: Session::default(),
             runtime: runtime.clone(),
-            around: Surroundings {
+            surroundings: Surroundings {
                 services: memory.clone(),
                 problems: Problems::new(runtime, None),
             },
@@ -99,7 +106,7 @@ impl Sandbox {
     /// How many records the queries have skipped and how many expressions have failed, and the
     /// first of these problems.
     pub fn problems(&self) -> Option<(u64, String)> {
-        self.around.problems.summary()
+        self.surroundings.problems.summary()
     }
 
     fn execute(&mut self, parsed: &Parsed) -> Result<Vec<Vec<String>>> {
@@ -107,8 +114,8 @@ impl Sandbox {
             statement if self.session.apply(statement)? => {}
             Statement::Query(query) if query.emit.is_none() => return self.scan(query),
             Statement::InsertValues(row) => self.insert(row)?,
-            Statement::AssertValues(row) => self.assert_row(row, true)?,
-            Statement::AssertTombstone(row) => self.assert_row(row, false)?,
+            Statement::AssertValues(row) => self.assert_row(row, RecordKind::Row)?,
+            Statement::AssertTombstone(row) => self.assert_row(row, RecordKind::Tombstone)?,
             Statement::AssertSource(expected) => self.assert_source(expected)?,
             statement if command_id(statement).is_some() => self.change(parsed)?,
             _ => self.check(parsed)?,
@@ -119,9 +126,9 @@ impl Sandbox {
 
     fn insert(&mut self, row: &ast::Row) -> Result<()> {
         let source = self.catalogue.writable(&row.target)?;
-        let services = &*self.around.services;
+        let services = &*self.surroundings.services;
         let values = insert::listed(&source, row, &services.env())?;
-        let writer = now(row_writer(services, &source))?;
+        let writer = run_now(row_writer(services, &source))?;
         let ([key, value], time) = insert::record(&source, &writer, values)?;
 
         let now_ms = self.memory.now_ms();
@@ -169,11 +176,16 @@ impl Sandbox {
                     1,
                     source.options.replicas.unwrap_or(1),
                 );
-                now(self.around.services.create_topic(topic))?;
+                run_now(self.surroundings.services.create_topic(topic))?;
             }
         }
 
-        let prepared = now(prepare(&self.around, &self.catalogue, parsed, &properties))?;
+        let prepared = run_now(prepare(
+            &self.surroundings,
+            &self.catalogue,
+            parsed,
+            &properties,
+        ))?;
         // A server does not log such a statement, and the ids of queries count those in the log.
         if prepared.expected.is_skipped {
             return Ok(());
@@ -206,11 +218,11 @@ impl Sandbox {
     }
 
     fn scan(&self, query: &Query) -> Result<Vec<Vec<String>>> {
-        let services = &*self.around.services;
-        let of = |topic: TopicName| {
+        let services = &*self.surroundings.services;
+        let records_of = |topic: TopicName| {
             self.records
                 .iter()
-                .filter(move |(own, _)| *own == topic)
+                .filter(move |(record_topic, _)| *record_topic == topic)
                 .map(|(_, record)| record)
         };
 
@@ -221,8 +233,8 @@ impl Sandbox {
         } else {
             let topics = BTreeSet::from_iter(self.records.iter().map(|(topic, _)| topic));
             let topic = topic::find(&query.from.name, topics.iter().copied(), &self.catalogue)?;
-            let sample = Vec::from_iter(of(topic.clone()).cloned());
-            let (source, _) = now(topic::define(services, topic, &sample, query))?;
+            let sample = Vec::from_iter(records_of(topic.clone()).cloned());
+            let (source, _) = run_now(topic::define(services, topic, &sample, query))?;
             Plan::new(query, vec![Arc::new(source)], Purpose::Scan)?
         };
         let plan = Arc::new(plan);
@@ -230,14 +242,14 @@ impl Sandbox {
             plan.clone(),
             Limits::new(&self.session.properties, None),
             services.env(),
-            self.around.problems.clone(),
+            self.surroundings.problems.clone(),
         )?;
 
         for (partition, places) in self.partitions_of(&plan.inputs[0].source.topic) {
             for &place in places {
                 let (_, record) = &self.records[place];
                 while let Some(id) = scanner.feed(partition.partition.get(), record)? {
-                    now(learn_schema(services, id, &mut scanner.known))?;
+                    run_now(learn_schema(services, id, &mut scanner.known))?;
                 }
             }
             scanner.end_partition()?;
@@ -256,7 +268,7 @@ impl Sandbox {
             match reader.read(Raw::of(0, record), &known, &mut row) {
                 Ok(has_value) => return Ok((row, has_value)),
                 Err(Unread::NeedsSchema(id)) => {
-                    now(learn_schema(&*self.around.services, id, &mut known))?
+                    run_now(learn_schema(&*self.surroundings.services, id, &mut known))?
                 }
                 Err(Unread::Invalid(why)) => {
                     refuse!("A record of {} cannot be read: {why}.", source.name)
@@ -265,17 +277,18 @@ impl Sandbox {
         }
     }
 
-    fn assert_row(&mut self, expected: &ast::Row, has_value: bool) -> Result<()> {
+    /// Checks the next record of a source that no `ASSERT` has seen.
+    fn assert_row(&mut self, expected: &ast::Row, expected_kind: RecordKind) -> Result<()> {
         let source = self.catalogue.source(&expected.target)?;
         let mut expected = expected.clone();
-        if !has_value && expected.columns.is_empty() {
+        if expected_kind == RecordKind::Tombstone && expected.columns.is_empty() {
             expected.columns = source
                 .with_role(ColumnRole::Key)
                 .map(|(_, column)| ast::Name::exact(&column.name))
                 .collect();
         }
 
-        let values = insert::listed(&source, &expected, &self.around.services.env())?;
+        let values = insert::listed(&source, &expected, &self.surroundings.services.env())?;
         let from = self.asserted.get(&source.name);
         let mut unseen = self
             .records
@@ -290,26 +303,28 @@ impl Sandbox {
             )));
         };
 
-        let (row, found_value) = self.read(&source, record)?;
+        let (row, has_value) = self.read(&source, record)?;
+        let found_kind = if has_value {
+            RecordKind::Row
+        } else {
+            RecordKind::Tombstone
+        };
         self.asserted.insert(source.name.clone(), place + 1);
-        if found_value == has_value && values.iter().all(|(slot, value)| row[*slot] == *value) {
+        if found_kind == expected_kind && values.iter().all(|(slot, value)| row[*slot] == *value) {
             return Ok(());
         }
 
         let wanted = Vec::from_iter(values.iter().map(|(_, value)| value.to_string())).join(", ");
         let found =
             Vec::from_iter(values.iter().map(|(slot, _)| row[*slot].to_string())).join(", ");
-        let kind = |has_value| {
-            if has_value {
-                "the row"
-            } else {
-                "a null value with"
-            }
+        let describe = |kind| match kind {
+            RecordKind::Row => "the row",
+            RecordKind::Tombstone => "a null value with",
         };
         Err(Error::Assertion(format!(
             "Expected {} ({wanted}), but got {} ({found}).",
-            kind(has_value),
-            kind(found_value)
+            describe(expected_kind),
+            describe(found_kind)
         )))
     }
 
@@ -333,13 +348,13 @@ impl Sandbox {
             ("FORMAT", value),
             ("TIMESTAMP", time.map_or("", |column| &column.name)),
         ];
-        let contradicted = facts.into_iter().find(|(name, own)| {
+        let contradicted = facts.into_iter().find(|(name, fact)| {
             with.text(name)
-                .is_some_and(|stated| !stated.eq_ignore_ascii_case(own))
+                .is_some_and(|stated| !stated.eq_ignore_ascii_case(fact))
         });
 
         let problem = match contradicted {
-            Some((name, own)) => format!("has {name}='{own}'"),
+            Some((name, fact)) => format!("has {name}='{fact}'"),
             None if actual.kind != expected.kind => {
                 format!("is a {}", crate::source::kind_name(actual.kind))
             }

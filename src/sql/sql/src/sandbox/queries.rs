@@ -7,7 +7,7 @@ use std::sync::Arc;
 use milena_client::{Record, TopicPartition};
 use milena_streams::{LimitsByTopic, Output, StreamRecord, TopicLimits, Topology};
 
-use super::{Sandbox, now};
+use super::{Sandbox, run_now};
 use crate::catalogue::Persistent;
 use crate::error::Result;
 use crate::plan::InputOrder;
@@ -25,9 +25,9 @@ pub(super) struct Running {
 impl Sandbox {
     /// A query that replaces another goes on with the state and the positions of that.
     pub(super) fn start(&mut self, query: &Persistent) -> Result<()> {
-        let topology = now(persistent_topology(&query.id, query, &self.around))?;
+        let topology = run_now(persistent_topology(&query.id, query, &self.surroundings))?;
         let limits = Arc::new(self.output_limits(query, &topology)?);
-        let known = now(likely_schemas(&*self.memory, &query.plan))?;
+        let known = run_now(likely_schemas(&*self.memory, &query.plan))?;
         let order = InputOrder::new(&query.plan, &known, TopicLimits::of_default_topic())?;
 
         let mut counts = BTreeMap::new();
@@ -135,9 +135,11 @@ impl Sandbox {
             outputs.push(output);
             true
         };
-        now(running
-            .tasks
-            .run(partition, record, self.memory.now_ms(), &limits, collect))?;
+        run_now(
+            running
+                .tasks
+                .run(partition, record, self.memory.now_ms(), &limits, collect),
+        )?;
 
         for output in outputs {
             let partition_key = output.partition_key.or(output.key.clone());

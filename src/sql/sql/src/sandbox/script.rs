@@ -7,7 +7,7 @@ use milena_client::NewTopic;
 use milena_sql_core::ast::{ConnectorKind, Property, Query, Statement};
 use milena_sql_core::{Context, Parsed, parse};
 
-use super::{Sandbox, now};
+use super::{Sandbox, run_now};
 use crate::catalogue::define::With;
 use crate::error::{Error, Result, refuse};
 use crate::plan::Purpose;
@@ -76,7 +76,7 @@ impl Sandbox {
                         expanded: text.clone(),
                         at: parsed.at,
                     };
-                    now(rehearse(
+                    run_now(rehearse(
                         &*self.memory,
                         &self.catalogue,
                         &inner,
@@ -134,7 +134,7 @@ impl Sandbox {
                 Purpose::Scan
             };
             let plan = Arc::new(self.catalogue.plan(query, purpose)?);
-            now(check_inputs(&plan, &self.around))?;
+            run_now(check_inputs(&plan, &self.surroundings))?;
         }
 
         Ok(())
@@ -144,13 +144,13 @@ impl Sandbox {
         let with = With::new(properties, "PARTITIONS REPLICAS")?;
         let partitions = with.number::<i32>("PARTITIONS", 1)?;
         let replicas = with.number::<i16>("REPLICAS", 1)?;
-        let services = &*self.around.services;
+        let services = &*self.surroundings.services;
 
-        let problem = match now(services.topic(&topic_name(topic)?))? {
+        let problem = match run_now(services.topic(&topic_name(topic)?))? {
             // No connector runs here, so the script is taken at its word.
             None if exists && self.has_source_connector => {
                 let new = NewTopic::new(topic, partitions.unwrap_or(1), replicas.unwrap_or(1));
-                return now(services.create_topic(new));
+                return run_now(services.create_topic(new));
             }
             None if exists => "does not exist".to_owned(),
             Some(_) if !exists => "exists".to_owned(),
@@ -171,6 +171,8 @@ fn placed(error: Error, script: &str, line: usize, text: &str) -> Error {
     match error {
         Error::Assertion(why) => Error::Assertion(format!("line {line}: {why}")),
         Error::Statement(mut error) if error.at.line > 0 => {
+            // Only the first line of a statement can start in the middle of a line. `text` is a
+            // slice of `script`.
             if error.at.line == 1 {
                 let before = &script[..text.as_ptr().addr() - script.as_ptr().addr()];
                 error.at.column += before

@@ -44,6 +44,7 @@ impl WaitingRequests {
     /// see that a client has gone, so refusing the new request would let abandoned ones block all
     /// others for hours.
     pub fn admit(&mut self) -> Place {
+        // A request that has ended has dropped its sender.
         self.0
             .retain_mut(|request| request.try_recv() == Err(TryRecvError::Empty));
         if self.0.len() >= WAITING_REQUESTS_MAX {
@@ -66,7 +67,9 @@ impl Place {
         statement: &Statement,
         execution: impl Future<Output = Result<T>>,
     ) -> Result<T> {
-        if timeout_of(statement).is_none() && !self.0.is_closed() {
+        let waits = timeout_of(statement).is_some();
+        let has_lost_place = self.0.is_closed();
+        if !waits && !has_lost_place {
             return execution.await;
         }
 
@@ -141,6 +144,7 @@ impl Server {
         Err(Error::Assertion(format!("Topic {topic} {problem}.")))
     }
 
+    /// Whether a schema has both the subject and the id, as far as they are given.
     async fn has_schema(&self, subject: Option<&str>, id: Option<i32>) -> Result<bool> {
         let registry = self.cluster.registry()?;
         let found = async {

@@ -235,7 +235,7 @@ impl Server {
     }
 
     fn list_properties(&self, catalogue: &Catalogue, session: &Session) -> Json {
-        let full = |key: &str| {
+        let full_name = |key: &str| {
             if key.starts_with("ksql.") || key.starts_with("milena.") {
                 key.to_owned()
             } else {
@@ -261,13 +261,13 @@ impl Server {
         let mut properties = Vec::new();
         for (key, value) in &all {
             properties.push(json!({
-                "name": full(key),
+                "name": full_name(key),
                 "scope": "KSQL",
                 "value": value,
                 "editable": crate::settings::check_key(key).is_ok(),
             }));
         }
-        let overwritten = Vec::from_iter(session.properties.keys().map(|key| full(key)));
+        let overwritten = Vec::from_iter(session.properties.keys().map(|key| full_name(key)));
         json!({
             "@type": "properties",
             "properties": properties,
@@ -404,13 +404,13 @@ impl Server {
     }
 
     fn plan_description(&self, plan: &Arc<Plan>, application: &str, text: &str) -> Result<Json> {
-        let around = self.cluster.surroundings();
+        let surroundings = self.cluster.surroundings();
         let topology = topology(
             application,
             plan,
             &Target::Client,
             &Default::default(),
-            &around,
+            &surroundings,
         )?
         .describe();
 

@@ -102,8 +102,13 @@ impl Server {
             // Servers that start together all try the statement, and it fails for those that come
             // second.
             let is_change = crate::catalogue::command_id(&parsed.statement).is_some();
-            let now = self.log.catch_up().await?;
-            if !is_change || self.missing_change(parsed, &now, session).await?.is_some() {
+            let latest = self.log.catch_up().await?;
+            if !is_change
+                || self
+                    .missing_change(parsed, &latest, session)
+                    .await?
+                    .is_some()
+            {
                 return Err(error);
             }
             milena_probe::reachable!("another SQL server applies a statement of the file first");
@@ -160,6 +165,7 @@ impl Server {
         catalogue: &Catalogue,
         session: &Session,
     ) -> Result<Option<Parsed>> {
+        // The statement is tried as if the name were free, to learn what it would define.
         let mut without = catalogue.clone();
         let old = catalogue.source(&create.name)?;
         without.sources.remove(&old.name);

@@ -75,6 +75,8 @@ impl Server {
 }
 
 impl Inserts {
+    /// Sends `acks`, then writes and acknowledges further rows until the request ends or a row
+    /// fails.
     async fn follow(mut self, mut acks: String, mut more: MoreLines, body: mpsc::Sender<Bytes>) {
         loop {
             if !acks.is_empty() && body.send(acks.into()).await.is_err() {
@@ -138,6 +140,7 @@ impl Inserts {
         acks
     }
 
+    /// The line that acknowledges the next row. A failure also ends the insert.
     fn ack(&mut self, outcome: Result<()>) -> String {
         let sequence = self.sequence;
         self.sequence += 1;

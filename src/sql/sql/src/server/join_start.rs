@@ -22,7 +22,7 @@ use crate::plan::{Target, topology};
 /// How often a wait checks that what it waits for still runs.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// How long the server that has accepted a statement may take to join the group of its query.
-const JOIN_PATIENCE: Duration = Duration::from_secs(10);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this time, the log says for which query a join waits.
 const LONG_WAIT: Duration = Duration::from_secs(10);
 
@@ -69,7 +69,7 @@ impl Server {
     pub(super) async fn until_turn(
         &self,
         query: &Persistent,
-        own: &Topology,
+        query_topology: &Topology,
         config: &StreamsConfig,
     ) -> Result<()> {
         if !depends_on_order(query, config) {
@@ -79,13 +79,13 @@ impl Server {
 
         for writer in feeding(query, &self.log.catalogue()) {
             let application = self.application_id(&writer);
-            let around = self.cluster.surroundings();
-            let writers = topology(
+            let surroundings = self.cluster.surroundings();
+            let writer_topology = topology(
                 &application,
                 &writer.plan,
                 &Target::Client,
                 &KnownSchemas::new(),
-                &around,
+                &surroundings,
             )?;
 
             select! {
@@ -96,22 +96,25 @@ impl Server {
                         writer.id
                     );
                 }
-                caught_up = until_caught_up(client, &writers) => if let Err(error) = caught_up {
-                    tracing::warn!(
-                        "query {} starts without waiting for {}: {error}",
-                        query.id,
-                        writer.id
-                    );
-                },
+                caught_up = until_caught_up(client, &writer_topology) => {
+                    if let Err(error) = caught_up {
+                        tracing::warn!(
+                            "query {} starts without waiting for {}: {error}",
+                            query.id,
+                            writer.id
+                        );
+                    }
+                }
             }
         }
 
         // The server that has accepted the statement goes through the backlog, and the others join
         // it afterwards.
-        if needs_single_thread(query, own, config) {
+        if needs_single_thread(query, query_topology, config) {
+            let group = query_topology.application_id();
             select! {
-                unattended = self.until_unattended(query, own.application_id()) => unattended?,
-                caught_up = until_caught_up(client, own) => caught_up?,
+                unattended = self.until_unattended(query, group) => unattended?,
+                caught_up = until_caught_up(client, query_topology) => caught_up?,
             }
         }
         Ok(())
@@ -122,17 +125,17 @@ impl Server {
     pub(super) async fn starts_with_one_thread(
         &self,
         query: &Persistent,
-        own: &Topology,
+        topology: &Topology,
         config: &StreamsConfig,
     ) -> Result<bool> {
-        if config.threads == 1 || !needs_single_thread(query, own, config) {
+        if config.threads == 1 || !needs_single_thread(query, topology, config) {
             return Ok(false);
         }
 
         // After a crash, the group still has a member for each thread, and only the thread with the
         // same number takes its place. With one thread, the tasks of the others would lie idle
         // until their sessions time out.
-        Ok(self.member_count(own.application_id()).await? <= 1)
+        Ok(self.member_count(topology.application_id()).await? <= 1)
     }
 
     async fn member_count(&self, group: &str) -> Result<usize> {
@@ -157,7 +160,7 @@ impl Server {
                 .catalogue()
                 .queries
                 .get(&query.id)
-                .is_some_and(|now| !now.is_paused);
+                .is_some_and(|latest| !latest.is_paused);
             let running = self
                 .running
                 .with_now(|running| running.get(application).cloned());
@@ -180,9 +183,9 @@ impl Server {
 
     /// Returns when no other server can be expected to process the backlog of `query`.
     async fn until_unattended(&self, query: &Persistent, group: &str) -> Result<()> {
-        let patient_until = self.runtime.clock.now().after(JOIN_PATIENCE);
+        let join_deadline = self.runtime.clock.now().after(JOIN_TIMEOUT);
         while self.log.is_news_from_another_server(query.sequence) {
-            if self.runtime.clock.now() >= patient_until && self.member_count(group).await? == 0 {
+            if self.runtime.clock.now() >= join_deadline && self.member_count(group).await? == 0 {
                 milena_probe::reachable!("the server that accepted a join never starts it");
                 break;
             }

@@ -108,6 +108,7 @@ impl Server {
             }
         }
 
+        // A server that was stopped while it loaded stays so.
         self.phase
             .with_now(|phase| *phase = Phase::Ready.max(*phase));
         let server = self.clone();
@@ -136,6 +137,7 @@ impl Server {
     /// other servers continue them at once.
     pub async fn stop(&self) {
         self.phase.with_now(|phase| *phase = Phase::Stopping);
+        // Dropping a client's query ends it.
         self.transient.with_now(BTreeMap::clear);
         self.log.changed.raise();
         self.log

@@ -125,6 +125,7 @@ impl Server {
             };
             milena_probe::reachable!("a persistent query fails");
 
+            // After a long run without a failure, the backoff starts over.
             if self.runtime.clock.now().since(started) > BACKOFF_MAX {
                 failures = 0;
             }
@@ -201,11 +202,11 @@ impl Server {
             );
         }
 
-        let around = Surroundings {
+        let surroundings = Surroundings {
             services: self.cluster.clone(),
             problems: running.problems.clone(),
         };
-        let topology = persistent_topology(application, query, &around).await?;
+        let topology = persistent_topology(application, query, &surroundings).await?;
         self.commit_start(query, application).await?;
 
         let settings = self.settings.streams_config(&query.command.properties)?;
@@ -219,6 +220,8 @@ impl Server {
             .starts_with_one_thread(query, &topology, &settings)
             .await?
         {
+            // One thread works through the backlog. Then the query starts again with all its
+            // threads.
             let mut single = query.clone();
             single
                 .command
@@ -237,10 +240,10 @@ impl Server {
             self.run_instance(&single, topology.clone(), running, until)
                 .await?;
 
+            // Without an outcome, the instance has ended before it caught up.
             let Some(outcome) = caught_up else {
                 return Ok(());
             };
-
             outcome?;
         }
         self.run_instance(query, topology, running, outdated).await
@@ -341,15 +344,15 @@ impl Server {
         }
 
         let prefix = format!("{application}-");
-        let own: Vec<TopicName> = client
+        let internal_topics: Vec<TopicName> = client
             .list_topics()
             .await?
             .topics
             .into_keys()
             .filter(|topic| topic.as_str().starts_with(&prefix))
             .collect();
-        if !own.is_empty() {
-            client.delete_topics(&own).await?;
+        if !internal_topics.is_empty() {
+            client.delete_topics(&internal_topics).await?;
         }
 
         Ok(())
@@ -362,6 +365,8 @@ impl Server {
             .attach(&self.settings.streams.state_dir, true)
             .await?;
 
+        // Files go first. Each directory is listed after its parent, so the reverse order removes
+        // it before that.
         let mut directories = vec![application.to_owned()];
         let mut next = 0;
         while let Some(directory) = directories.get(next).cloned() {

@@ -197,6 +197,7 @@ impl Server {
         )
     }
 
+    /// The body for a `GET` of `path`. `None` if there is no such route.
     async fn about(&self, path: &[&str]) -> Result<Option<Json>> {
         let cluster = self.cluster.client.cluster().await.cluster_id;
         let service = &self.settings.service_id;

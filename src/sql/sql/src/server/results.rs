@@ -49,6 +49,7 @@ struct Encoder {
     shape: Shape,
     id: String,
     is_pull: bool,
+    /// For the final message: each warning, after a line break.
     warnings: String,
 }
 
@@ -171,6 +172,7 @@ impl Server {
         caller: Caller,
         shape: Shape,
     ) -> Result<Response> {
+        // The lines of `PRINT` are plain text, which no JSON array may enclose.
         let (is_pull, shape) = match &parsed.statement {
             Statement::Query(query) => (query.emit.is_none(), shape),
             _ => (false, Shape::Delimited),
@@ -179,7 +181,7 @@ impl Server {
         let id = format!("{prefix}_{}", self.runtime.entropy.next_u64() >> 1);
 
         let (cancel, cancelled) = oneshot::channel();
-        let most = self.settings.max_client_queries;
+        let queries_max = self.settings.max_client_queries;
         let transient = Transient {
             text: parsed.text.clone(),
             caller: caller.clone(),
@@ -188,10 +190,10 @@ impl Server {
 
         let is_admitted = self
             .transient
-            .with_now(|all| all.len() < most && all.insert(id.clone(), transient).is_none());
+            .with_now(|all| all.len() < queries_max && all.insert(id.clone(), transient).is_none());
         if !is_admitted {
             return Err(Error::Unavailable(format!(
-                "Clients run {most} queries already (ksql.max.concurrent.push.queries)."
+                "Clients run {queries_max} queries already (ksql.max.concurrent.push.queries)."
             )));
         }
 
@@ -209,6 +211,7 @@ impl Server {
             warnings,
         };
 
+        // One task runs the query.
         let runtime = self.runtime.clone();
         runtime.spawn(Lane::Data, "sql client query", async move {
             let properties = self.properties(&catalogue, &session);
@@ -241,6 +244,8 @@ impl Server {
             _ = finished.send(outcome);
         });
 
+        // The response starts only with the first event, so that an early failure gets an error
+        // status.
         let Some(first) = received.recv().await else {
             return match outcome.await {
                 Ok(Err(error)) => Err(error),
@@ -248,6 +253,7 @@ impl Server {
             };
         };
 
+        // Another task writes the events, and then the outcome, to the response.
         let (response, body) = streamed(&runtime, shape.media_type());
         runtime.spawn(Lane::Data, "sql results", async move {
             let mut next = Some(first);

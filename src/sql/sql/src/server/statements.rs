@@ -38,13 +38,14 @@ impl Server {
         caller: &Caller,
     ) -> Result<Option<Json>> {
         if session.apply(&parsed.statement)? {
-            let is_set =
+            // The warnings of a queries file stay in the session, for the log.
+            let shows_warnings =
                 matches!(parsed.statement, Statement::Set { .. }) && !session.is_queries_file;
-            let warnings = if is_set {
-                session.take_warnings()
-            } else {
-                Vec::new()
-            };
+            if !shows_warnings {
+                return Ok(None);
+            }
+
+            let warnings = session.take_warnings();
             return Ok((!warnings.is_empty()).then(|| warning(&warnings.join(" "))));
         }
 
@@ -196,15 +197,16 @@ impl Server {
         caller: &Caller,
     ) -> Result<Json> {
         let properties = self.properties(catalogue, session);
-        let most = self.settings.max_persistent_queries;
+        let queries_max = self.settings.max_persistent_queries;
         let query = match &parsed.statement {
             Statement::CreateAs(create) => Some(&*create.query),
             Statement::InsertInto { query, .. } => Some(&**query),
             _ => None,
         };
-        if query.is_some() && catalogue.queries.len() >= most {
+        if query.is_some() && catalogue.queries.len() >= queries_max {
             refuse!(
-                "There are {most} persistent queries already (ksql.query.persistent.active.limit)."
+                "There are {queries_max} persistent queries already \
+                 (ksql.query.persistent.active.limit)."
             );
         }
 
@@ -299,9 +301,9 @@ impl Server {
 
     /// Waits for the queries that ran in `before` and are now terminated, paused or replaced.
     async fn until_closed(&self, before: &Catalogue) {
-        let now = self.log.catalogue();
+        let latest = self.log.catalogue();
         for old in before.queries.values() {
-            let goes_on = now
+            let goes_on = latest
                 .queries
                 .get(&old.id)
                 .is_some_and(|new| !new.is_paused && new.sequence == old.sequence);

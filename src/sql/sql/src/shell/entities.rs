@@ -51,6 +51,7 @@ fn items(json: &Json) -> impl Iterator<Item = &Json> {
     json.as_array().into_iter().flatten()
 }
 
+/// A string without its quotes, an array as a list, and nothing for null.
 fn text(json: &Json) -> String {
     match json {
         Json::Null => String::new(),
@@ -66,6 +67,7 @@ fn table(names: &[&str], entries: impl Iterator<Item = Json>) -> Vec<Event> {
         ty: SqlType::Any,
         is_key: false,
     };
+    // The partitions and replicas of a topic follow from its replica count for each partition.
     let cell = |entry: &Json, name: &str| match (name, &entry[name]) {
         ("partitions", _) => items(&entry["replicaInfo"]).count().to_string(),
         ("replicas", _) => entry["replicaInfo"][0].to_string(),
@@ -80,10 +82,10 @@ fn table(names: &[&str], entries: impl Iterator<Item = Json>) -> Vec<Event> {
 }
 
 /// A line or more for each of the fields that has a value.
-fn facts(of: &Json, names: &str) -> Vec<Event> {
+fn facts(entity: &Json, names: &str) -> Vec<Event> {
     let mut events = Vec::new();
     for name in names.split(' ') {
-        let value = text(&of[name]);
+        let value = text(&entity[name]);
         if value.is_empty() {
             continue;
         }
@@ -119,8 +121,8 @@ fn type_text(schema: &Json) -> String {
     }
 }
 
-fn fields(of: &Json) -> Vec<Event> {
-    let rows = items(&of["fields"]).map(|field| {
+fn fields(description: &Json) -> Vec<Event> {
+    let rows = items(&description["fields"]).map(|field| {
         json!({
             "field": field["name"],
             "type": type_text(&field["schema"]),

@@ -146,6 +146,7 @@ impl Shell {
             Err(error) if !error.message.to_lowercase().contains("type") => {
                 return Err(error.into());
             }
+            // The error may be about a type that the catalogue has, so the first word must tell.
             Err(_) => text
                 .trim_start()
                 .get(..6)

@@ -77,7 +77,7 @@ pub async fn execute(
 fn row(line: &[u8]) -> Parsed<Event> {
     let mut cells = Vec::new();
     let mut is_deleted = false;
-    Parser::new(line, false).object(|parser, _| {
+    Parser::new(line).object(|parser, _| {
         parser.object(|parser, name| {
             if name == b"columns" {
                 return parser.array(|parser| {
@@ -110,6 +110,8 @@ fn line_events(line: &[u8]) -> Result<Vec<Event>> {
             ))),
         };
     }
+
+    // Any other line is text of `PRINT`, unless it is empty or a lone bracket.
     if !entity.starts_with(b"{") {
         if line.len() <= 1 {
             return Ok(Vec::new());
@@ -158,6 +160,7 @@ pub async fn query(
     // comes at the pace of its topics.
     let (sender, mut lines) = mpsc::unbounded_channel();
     let request = async move {
+        // Whole lines are passed on. What remains is an unfinished line, or the body of an error.
         let mut rest = Vec::new();
         let mut receive = |status: StatusCode, piece: &[u8]| {
             rest.extend_from_slice(piece);

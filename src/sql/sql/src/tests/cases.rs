@@ -15,7 +15,7 @@ use crate::format::json_read::Parser;
 use crate::format::json_write::{Times, to_json};
 use crate::format::{Format, Part, Writer};
 use crate::prepare::row_writer;
-use crate::sandbox::now;
+use crate::sandbox::run_now;
 use crate::source::Source;
 
 type Outcome<T = ()> = Result<T, String>;
@@ -37,7 +37,7 @@ fn line(line: &str) -> Outcome<Line<'_>> {
     let (topic, rest) = line
         .split_once(' ')
         .ok_or("a record needs a key and a value")?;
-    let mut parser = Parser::new(rest.as_bytes(), false);
+    let mut parser = Parser::new(rest.as_bytes());
     let parts = [parser.raw()?, parser.raw()?];
     let end = parts[1].as_ptr() as usize - rest.as_ptr() as usize + parts[1].len();
 
@@ -57,7 +57,7 @@ fn line(line: &str) -> Outcome<Line<'_>> {
                     .split_once("..")
                     .and_then(|(a, b)| Some([a.parse().ok()?, b.parse().ok()?]))
             }
-            ("h", json) => Parser::new(json.as_bytes(), false).object(|parser, key| {
+            ("h", json) => Parser::new(json.as_bytes()).object(|parser, key| {
                 let value = parser
                     .value(&SqlType::String)?
                     .as_str()
@@ -77,7 +77,7 @@ fn line(line: &str) -> Outcome<Line<'_>> {
 
 /// The values of the columns of `part` in `json`. A DELIMITED part is a string.
 fn values(part: &Part, json: &[u8]) -> Outcome<Vec<Value>> {
-    Ok(match Parser::new(json, false).value(&part.ty())? {
+    Ok(match Parser::new(json).value(&part.ty())? {
         Value::Struct(values) if !part.is_bare() => values.to_vec(),
         value => vec![value],
     })
@@ -93,7 +93,7 @@ fn encode(part: &Part, writer: &Writer, json: &[u8]) -> Outcome<Option<Bytes>> {
         _ if json == b"null" => None,
         Format::Json => Some(Bytes::copy_from_slice(json)),
         _ if is_text(part) => Some(
-            Parser::new(json, false)
+            Parser::new(json)
                 .value(&SqlType::String)?
                 .to_string()
                 .into(),
@@ -137,8 +137,8 @@ impl Case {
     fn send(&mut self, it: Line) -> Outcome {
         let [key, value] = match self.source(it.topic) {
             Some(source) => {
-                let writer =
-                    now(row_writer(&*self.sandbox.around.services, &source)).map_err(text)?;
+                let writer = run_now(row_writer(&*self.sandbox.surroundings.services, &source))
+                    .map_err(text)?;
                 let mut key = encode(&source.key_part(), &writer.key, it.parts[0])?;
                 if let Some((window, bounds)) = source.window.zip(it.window) {
                     key = key.map(|key| window.join(&key, bounds).into());
@@ -217,7 +217,7 @@ impl Case {
 
             // the reader skips fields that are no columns
             let mut names_exist = true;
-            _ = Parser::new(json, false).object(|parser, name| {
+            _ = Parser::new(json).object(|parser, name| {
                 names_exist &= part.is_bare()
                     || part
                         .fields
@@ -227,7 +227,7 @@ impl Case {
             });
 
             if !names_exist
-                || !Parser::new(json, false)
+                || !Parser::new(json)
                     .value(&ty)
                     .is_ok_and(|expected| is_close(&expected, &actual))
             {
@@ -288,11 +288,12 @@ impl Case {
                     .in_registry()
                     .ok_or("no format of the registry")?;
 
-                now(self
-                    .sandbox
-                    .around
-                    .services
-                    .register(subject, &Schema::parse(format, schema, &[]).map_err(text)?))
+                run_now(
+                    self.sandbox
+                        .surroundings
+                        .services
+                        .register(subject, &Schema::parse(format, schema, &[]).map_err(text)?),
+                )
                 .map(drop)
                 .map_err(text)
             }

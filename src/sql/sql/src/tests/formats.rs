@@ -59,9 +59,9 @@ proptest! {
     #[test]
     fn json_is_read_as_serde_reads_it(value in json()) {
         let text = serde_json::to_string_pretty(&value).unwrap();
-        let read = Parser::new(text.as_bytes(), false).value(&SqlType::Any).unwrap();
+        let read = Parser::new(text.as_bytes()).value(&SqlType::Any).unwrap();
         prop_assert_eq!(serde_json::from_str::<serde_json::Value>(&to_json(&read, &SqlType::Any, Times::Text)).unwrap(), value);
-        prop_assert_eq!(Parser::new(text.as_bytes(), false).raw().unwrap(), text.as_bytes());
+        prop_assert_eq!(Parser::new(text.as_bytes()).raw().unwrap(), text.as_bytes());
     }
 
     #[test]

@@ -24,7 +24,7 @@ fn internal_topics(sandbox: &Sandbox, id: &str) -> Vec<String> {
         &plan,
         &Target::Client,
         &KnownSchemas::new(),
-        &sandbox.around,
+        &sandbox.surroundings,
     )
     .unwrap();
 

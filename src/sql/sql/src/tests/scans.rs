@@ -91,7 +91,7 @@ fn the_latest_value_can_be_in_any_partition() {
         Arc::new(plan),
         limits,
         Env::new(0, 0),
-        sandbox.around.problems.clone(),
+        sandbox.surroundings.problems.clone(),
     )
     .unwrap();
 
